@@ -27,7 +27,7 @@ from functools import wraps
 from inspect import getattr_static, signature
 from typing import Any
 
-from minikafka.node import MS, Node
+from minikafka.node import MS, NEVER, Node
 from minikafka.trace import Trace
 from minikafka.wire.errors import KafkaError
 
@@ -97,6 +97,7 @@ def _name_batches(client: Any) -> dict[int, int]:
     node = client.node
     newest: dict[int, int] = {}
     queues: dict[int, deque[int]] = defaultdict(deque)
+    first_request_at = NEVER
 
     def emit(kind: str, index: int, **fields: object) -> None:
         if kind == "batch_opened":
@@ -109,6 +110,9 @@ def _name_batches(client: Any) -> dict[int, int]:
 
     @wraps(client.seal)
     def seal(batch: Any) -> Any:
+        nonlocal first_request_at
+        first_request_at = min(first_request_at, node.now)
+        has_waited = client.producer_id >= 0 and node.now == first_request_at  # it asks only then
         if batch.is_closed:
             reason = None  # its event has said why
         elif node.now >= batch.opened_at + client.linger_ms * MS:
@@ -117,7 +121,8 @@ def _name_batches(client: Any) -> dict[int, int]:
             reason = "flush" if client.is_flushing else "request"
         data = _method(client, "seal")(batch)
         if queues[batch.index]:
-            node.add_report("batch_sent", batch=queues[batch.index][0], data=data, reason=reason)
+            why = {"reason": reason, "waited_for": "producer id" if has_waited else None}
+            node.add_report("batch_sent", batch=queues[batch.index][0], data=data, **why)
         return data
 
     client.emit = emit

@@ -10,7 +10,7 @@ from typing import Any
 
 from minikafka.simulator.account import account_of
 from minikafka.simulator.history import History
-from minikafka.trace import Event, Trace
+from minikafka.trace import Trace
 
 Row = list[int]
 """A time in µs, and the total from then on."""
@@ -90,11 +90,6 @@ def total(rows: list[Row]) -> int:
 def partition_of(what: dict[str, Any]) -> str:
     """The partition that an event is about, such as "orders-0"."""
     return f"{what['topic']}-{what['partition']}"
-
-
-def sending_of(trace: Trace, event: Event) -> Event:
-    """The "sent" event of the message whose delivery has caused this event."""
-    return trace.events[trace.events[event.cause].cause]
 
 
 def not_committed(trace: Trace) -> set[Place]:

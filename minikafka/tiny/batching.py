@@ -78,6 +78,7 @@ class Client:
                 self.is_stale = True
                 if not error.retriable:
                     self.error = error
+                    self.node.add_report("gave_up", error=error.code.name)  # for the pictures
                 await self.node.sleep(RETRY_BACKOFF_MS)
 
     def any_broker(self) -> str:

@@ -68,10 +68,15 @@ def tiny(sim, after=None):
         after(sim)
 
 
-def untimed(sim, acks):
+def with_tiny_producer(sim, acks):
     producer = TinyProducer(sim, sim.broker().address, "t", acks=acks)
     producer.send(b"tea")
     producer.flush()
+
+
+def test_a_sweep_times_the_tiny_producer():
+    (row,) = sweep(with_tiny_producer, {"acks": [1]}, seeds=1, workers=1)
+    assert row["acknowledged"] == 1 and row["p50_ms"] > 0
 
 
 @pytest.mark.slow
@@ -261,7 +266,6 @@ def test_a_broken_invariant_is_harm_too(cell):
         (lambda: sweep(tiny, {"after": "all"}), ValueError, "needs a list"),
         (lambda: sweep(tiny, {"seed": [1]}), ValueError, "is a column"),
         (lambda: sweep(lambda sim, a: None, {"a": [1]}, workers=1), ValueError, "its brokers"),
-        (lambda: sweep(untimed, {"acks": [1]}, workers=1), ValueError, "from sim.producer"),
         (lambda: sweep(tiny, {}), ValueError, "settings must look like"),
     ],
 )

@@ -256,6 +256,11 @@ class Producer(Facade):
             left_ms -= user.spend_lateness(min(left_ms * MS, self._blocked_us)) / MS
         try:
             await self._wait(lambda: self._try_to_place(pending), left_ms)
+        except (Exception, KeyboardInterrupt) as interruption:
+            if pending.future is None:
+                name = type(interruption).__name__
+                self._record_unsent("send_failed", topic, record, error=name, **pending.call)
+            raise
         finally:
             # This turn wakes the other waiting sends, unless the producer was closed meanwhile.
             with suppress(WorldStopped), self._host.entered() as now:

@@ -2,7 +2,8 @@
 
       trace ─► history.py: logs, leaders, commits ─┬─► writes.py ─► fates.py ─┬─► tables.py
                                                    ├─► reads.py ──────────────┘
-                                                   └─► groups.py
+                                                   ├─► groups.py, clients.py ─► waits.py
+                                                   └─► outages.py
 
 Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
 """

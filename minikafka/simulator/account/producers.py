@@ -7,13 +7,42 @@ Each of these entries names its batch. writes.py adds what the requests show.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter, defaultdict
 from dataclasses import replace
+from operator import itemgetter
 from typing import Any
 
+from minikafka.record.errors import CorruptBatch
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import History, Partition
+from minikafka.simulator.history import History, Partition, records_of
 from minikafka.trace import Call, Event
+
+
+class Obstacles:
+    """What has held back the batches of one producer's partition, and for how long in all."""
+
+    def __init__(self) -> None:
+        self._changes = [(0, "", Counter[str]())]  # a time, the new obstacle, and the totals so far
+
+    @property
+    def current(self) -> str:
+        return self._changes[-1][1]
+
+    def add(self, time: int, obstacle: str) -> None:
+        self._changes.append((time, obstacle, self._totals_at(time)))
+
+    def longest(self, since: int, until: int) -> str:
+        if until <= since:
+            return ""
+        durations = self._totals_at(until) - self._totals_at(since)
+        del durations[""]
+        return max(durations, key=lambda obstacle: durations[obstacle], default="")
+
+    def _totals_at(self, time: int) -> Counter[str]:
+        place = bisect_right(self._changes, time, key=itemgetter(0)) - 1
+        since, obstacle, totals = self._changes[place]
+        return totals + Counter({obstacle: time - since})
 
 
 class Producers:
@@ -21,6 +50,7 @@ class Producers:
 
     def __init__(self, history: History) -> None:
         self.sends: list[Send] = []
+        self.void: set[Send] = set()
         self.by_data: dict[int, Write] = {}  # by the id of its bytes in a request
         self.unfinished: dict[str, set[Write]] = defaultdict(set)  # by producer
         self.send_times: dict[tuple[str, Partition], list[int | None]] = {}
@@ -29,12 +59,12 @@ class Producers:
         self._settings: dict[str, dict[str, Any]] = {}
         self._named: dict[int | None, Write] = {}
         self._blocked: dict[str, dict[int | None, Send]] = defaultdict(dict)  # by their tickets
-        self._obstacles: dict[tuple[str, Partition], list[tuple[int, str]]] = defaultdict(list)
+        self._obstacles: dict[tuple[str, Partition], Obstacles] = defaultdict(Obstacles)
         self._latest_of_user: dict[object, Send] = {}
         self._splitting: list[Send] = []  # those that are not in a half yet
 
     def add_send(self, producer: str, topic: str, key: Any, value: Any) -> Send:
-        self.sends.append(Send(len(self.sends), producer, topic, key, value))
+        self.sends.append(Send(producer, topic, key, value))
         return self.sends[-1]
 
     def finish(self, write: Write, outcome: str, moment: int) -> None:
@@ -46,8 +76,7 @@ class Producers:
     def note_obstacle(self, write: Write) -> None:
         """If a batch has never left, note what holds it back now."""
         if not write.attempts:
-            for _, obstacle in self._obstacles[write.producer, write.partition][-1:]:
-                write.waited_for = obstacle
+            write.waited_for = self._obstacles[write.producer, write.partition].current
 
     def on_configure(self, moment: int, call: Call) -> None:
         if "linger_ms" in call.what:
@@ -126,7 +155,7 @@ class Producers:
 
     def on_batches_wait(self, moment: int, report: Call) -> None:
         partition = self._history.partition_of(report.what)
-        self._obstacles[report.node, partition].append((report.time, report.what["obstacle"]))
+        self._obstacles[report.node, partition].add(report.time, report.what["obstacle"])
 
     def on_batch_sent(self, moment: int, report: Call) -> None:
         what = report.what
@@ -136,9 +165,8 @@ class Producers:
         self.by_data[id(what["data"])] = write
         if write.attempts:
             return
-        if "ready_us" not in what:  # the tiny producer
-            write.closed = write.closed or moment
-            write.reason = what["reason"] or write.reason
+        if "ready_us" not in what:
+            self._on_tiny_batch(moment, write, what)
             return
         ready_us = max(what["ready_us"], write.sends[0].returned_us or 0)
         if write.reason not in ("linger", "request"):
@@ -146,19 +174,22 @@ class Producers:
             if closed_us < ready_us <= report.time:  # a learner's rule lets a closed batch wait
                 write.reason = "linger"
             ready_us = max(ready_us, closed_us)
-        write.waited_for = self._longest_obstacle(write, ready_us, report.time)
+        obstacles = self._obstacles[write.producer, write.partition]
+        write.waited_for = obstacles.longest(ready_us, report.time)
 
-    def _longest_obstacle(self, write: Write, since: int, until: int) -> str:
-        if until <= since:
-            return ""
-        durations = Counter({"": 0})
-        for time, obstacle in reversed(self._obstacles[write.producer, write.partition]):
-            if obstacle:
-                durations[obstacle] += until - max(since, time)
-            if time <= since:
-                break
-            until = time
-        return durations.most_common(1)[0][0]
+    def _on_tiny_batch(self, moment: int, write: Write, what: dict[str, Any]) -> None:
+        """The `send` of a subclass may serialize its record, or even add several."""
+        records = valid_records(what["data"])
+        if len(records) != write.count:  # from now on, only its requests count
+            self.void.update(write.sends)
+            del self._named[what["batch"]]
+            del self.by_data[id(what["data"])]
+        for send, record in zip(write.sends, records, strict=False):
+            send.key = record.key
+            send.value = record.value
+        write.closed = write.closed or moment
+        write.reason = what["reason"] or write.reason
+        write.waited_for = what["waited_for"]
 
     def on_batch_acknowledged(self, moment: int, event: Event) -> None:
         if write := self._named.get(event.what.get("batch")):
@@ -169,6 +200,11 @@ class Producers:
             write.error = event.what["error"]
             self.finish(write, "failed", moment)
 
+    def on_gave_up(self, moment: int, report: Call) -> None:
+        for write in self.unfinished.pop(report.node, ()):
+            write.error = report.what["error"]
+            self.finish(write, "failed", moment)
+
     def on_killed(self, moment: int, event: Event) -> None:
         for write in self.unfinished.pop(event.node, ()):
             if write.outcome == "waiting":
@@ -177,3 +213,10 @@ class Producers:
             send.returned_us = event.time if send.returned_us is None else send.returned_us
 
     on_crashed = on_killed
+
+
+def valid_records(data: Any) -> list[Any]:
+    try:
+        return records_of(data)
+    except CorruptBatch:  # the broker will refuse it
+        return []

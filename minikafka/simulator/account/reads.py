@@ -84,7 +84,7 @@ class Reads:
         self._libraries: dict[str, dict[str | None, Library]]  # by node and client id
         self._libraries = defaultdict(lambda: defaultdict(Library))
         self._fetching: dict[Channel, Library] = {}
-        self._arrivals: dict[tuple[str, Key], list[tuple[int, bytes]]] = defaultdict(list)
+        self._arrivals: dict[tuple[str, Key], list[tuple[int, range]]] = defaultdict(list)
         polls = [call for call in entries.calls if call.kind == "poll"]
         for moment, entry in in_order(entries.events, polls):
             if isinstance(entry, Call):
@@ -110,10 +110,9 @@ class Reads:
 
     def _latest_arrival(self, consumer: str, key: Key, offset: int) -> int | None:
         """A tiny consumer does not say which response has brought a record."""
-        for moment, data in reversed(self._arrivals[consumer, key]):
-            for _, header in batches(data):
-                if header.base_offset <= offset < header.next_offset:
-                    return moment
+        for moment, offsets in reversed(self._arrivals[consumer, key]):
+            if offset in offsets:
+                return moment
         return None
 
     def _reads(
@@ -149,8 +148,9 @@ class Reads:
         for key, result in results_of(self._history, event.what.body):
             if result.records and library:
                 self._on_records(library, moment, key, result)
-            elif result.records:
-                self._arrivals[event.node, key].append((moment, result.records))
+            elif headers := [header for _, header in batches(result.records or b"")]:
+                offsets = range(headers[0].base_offset, headers[-1].next_offset)
+                self._arrivals[event.node, key].append((moment, offsets))
 
     # --- other libraries ---
     def _on_request(self, node: str, request: Request) -> None:

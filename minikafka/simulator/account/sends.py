@@ -42,7 +42,7 @@ class Write:
     reason: str | None = None  # why it was ready to leave; see engine/producer/accumulator.py
     waited_for: str | None = None  # what has held it back after that; "" if nothing has
     """One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
-    "producer id", "quota", "requests in flight" and "earlier batch". Only the engine says it."""
+    "producer id", "quota", "requests in flight" and "earlier batch". None if it is not said."""
     acks: int | None = None
     data: Any = None  # its bytes in the latest request
     attempts: list[Attempt] = field(default_factory=list)
@@ -86,11 +86,11 @@ class Write:
 class Send:
     """A record that a program has given to a producer."""
 
-    number: int  # its place among all sends of the run
     producer: str
     topic: str
     key: bytes | None = None
     value: bytes | None = None
+    number: int = 0  # its place among all sends of the run
     settings: dict[str, Any] | None = None  # one object for each start of one of our producers
     sent_us: int | None = None  # when `send` was called
     queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that

@@ -6,6 +6,7 @@ does not apply is "", because polars takes a column's type from its first rows.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from textwrap import fill
 from typing import Any
@@ -50,13 +51,17 @@ class Table(list[Row]):
         if same or is_long:
             common = f"; the same in every row: {', '.join(same)}" if same else ""
             lines.append(fill(f"{len(self):,} rows{common}.", WIDTH))
+        fates = Counter(row.get("fate") for row in self)
+        if is_long and len(fates) > 1:  # the rows that matter may be among the hidden ones
+            counts = (f"{count:,} {fate or 'unknown'}" for fate, count in fates.most_common())
+            lines.append(f"Fates: {', '.join(counts)}.")
         return "\n".join(lines)
 
 
 def _cell(value: object) -> str:
     text = f"{value:.3f}" if isinstance(value, float) else str(value)
     if isinstance(value, bytes):
-        text = value.decode(errors="backslashreplace")
+        text = escaped(value.decode(errors="backslashreplace"))
         if len(text) > MOST_CHARACTERS:
             text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
     return escaped(text)
@@ -131,7 +136,11 @@ def reads_table(trace: Trace) -> Table:
 def _read_row(account: Account, read: Read) -> Row:
     send = account.writes.send_at(read.batch, read.offset)
     polled_us = read.time_us if read.is_polled else None
-    high_watermark = read.partition.log_at(read.moment).high_watermark.at(read.moment)
+    log = read.partition.log_at(read.moment)
+    if read.consumer in account.reads.read_committed:
+        readable_end = log.stable_at(read.moment)
+    else:
+        readable_end = log.high_watermark.at(read.moment)
     return {
         "record": send.number if send else None,
         "consumer": read.consumer,
@@ -144,7 +153,7 @@ def _read_row(account: Account, read: Read) -> Row:
         "fetched_ms": account.history.time_of(read.fetched) / MS if read.fetched else None,
         "read_ms": _ms(polled_us),
         "latency_ms": _age_ms(send, polled_us),
-        "lag": max(0, high_watermark - read.offset - 1),
+        "lag": max(0, readable_end - read.offset - 1),
     }
 
 

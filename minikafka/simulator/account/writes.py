@@ -14,12 +14,11 @@ from typing import Any
 
 from minikafka.node import Channel
 from minikafka.record.batch import HEADER_BYTES, read_header
-from minikafka.record.errors import CorruptBatch
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.fates import Fates
-from minikafka.simulator.account.producers import Producers
+from minikafka.simulator.account.producers import Producers, valid_records
 from minikafka.simulator.account.sends import Attempt, Send, Write
-from minikafka.simulator.history import Batch, Key, Partition, in_order, records_of
+from minikafka.simulator.history import Batch, Key, Partition, in_order
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
@@ -45,7 +44,9 @@ class Writes:
         self._to_retry: dict[object, list[Write]] = defaultdict(list)
         self._endings: dict[tuple[Channel, int], tuple[int, EndTxnRequest]] = {}
         self._read(entries)
-        self.sends = self._producers.sends
+        self.sends = [send for send in self._producers.sends if send not in self._producers.void]
+        for number, send in enumerate(self.sends):
+            send.number = number
         self.all = list(dict.fromkeys(send.write for send in self.sends if send.write))
         self.by_partition: dict[Partition, list[Write]] = {}
         for write in self.all:
@@ -87,7 +88,7 @@ class Writes:
             self._read_response(moment, message.body, self._exchanges.get(exchange, {}))
         elif kind is EndTxnRequest:
             self._endings[exchange] = moment, message.body
-        elif kind is EndTxnResponse and not message.body.error_code:
+        elif kind is EndTxnResponse and exchange in self._endings and not message.body.error_code:
             asked, request = self._endings[exchange]
             self._fates.end_transaction(asked, request.producer_id, is_commit=request.committed)
 
@@ -99,19 +100,17 @@ class Writes:
             write = self._producers.by_data.get(id(data))
             if write is None:
                 write = self._foreign_write(moment, event.node, key, data)
-            elif write.waited_for is None and not write.attempts:  # its `send` may serialize
-                for send, record in zip(write.sends, _records_in(data), strict=False):
-                    send.key = record.key
-                    send.value = record.value
             if write is not None:
                 write.data = data
                 write.acks = request.body.acks
                 write.attempts.append(Attempt(broker, len(data), moment))
                 carried[key] = write, write.attempts[-1]
+                if write.is_foreign and write.acks == 0:  # it may close before its "left" event
+                    self._producers.finish(write, "acknowledged", moment)
         return carried
 
     def _foreign_write(self, moment: int, producer: str, key: Key, data: Any) -> Write | None:
-        records = _records_in(data)
+        records = valid_records(data)
         if not records:
             return None
         partition = self._history.partition_at(key)
@@ -199,10 +198,3 @@ class Writes:
         if write.is_foreign and write.outcome == "waiting":
             write.outcome = None
             self._to_retry[self._foreign[write]].append(write)
-
-
-def _records_in(data: Any) -> list[Any]:
-    try:
-        return records_of(data)
-    except CorruptBatch:  # the broker will refuse it
-        return []

@@ -167,7 +167,7 @@ class Loop(asyncio.AbstractEventLoop):
         """Set during a turn. It returns False if the process is to die at this step."""
         self.wall_clock: Any = None  # time-machine's, during a turn
         self.signal_handlers: dict[int, Any] = {}
-        self.sends: dict[str, deque[int]] = {}
+        self.sends: dict[object, deque[int]] = {}
         """By their contents, when aiokafka got the records that have not left yet."""
         self.is_struck = self.has_threads = self._is_closed = self._is_debug = False
         self._ready: deque[asyncio.Handle] = deque()

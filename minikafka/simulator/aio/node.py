@@ -14,7 +14,7 @@ from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Respo
 from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import Record, records_in
 from minikafka.simulator.aio.loop import Loop, Pipe
-from minikafka.simulator.aio.world import World
+from minikafka.simulator.aio.world import World, content_of
 from minikafka.wire.connection import ServerConnection, encode_response
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
@@ -113,7 +113,7 @@ class AsyncioNode(Node):
 
     def _sent_at(self, record: Record) -> int | None:
         """A timestamp has only whole milliseconds, and a program may choose any."""
-        content = repr((record.timestamp, record.key, record.value))
+        content = content_of(record.timestamp, record.key, record.value)
         times = self._loop.sends.pop(content, None)
         if times is None:  # the batch is not from aiokafka
             return None

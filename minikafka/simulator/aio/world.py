@@ -153,15 +153,22 @@ WITH_SETS = [
 ]
 
 
-_SEND_BEGAN: ContextVar[int] = ContextVar("send_began")
+_SEND_BEGAN: ContextVar[int] = ContextVar("send_began", default=0)
 
 
 async def _send(real: Any, loop: Loop, *given: Any, **named: Any) -> Any:
     """A record may wait for metadata or memory before `_append` sees it."""
-    token = _SEND_BEGAN.set(loop.now)
-    future = await real(*given, **named)
-    _SEND_BEGAN.reset(token)
-    return future
+    _SEND_BEGAN.set(loop.now)
+    try:
+        return await real(*given, **named)
+    finally:
+        _SEND_BEGAN.set(0)
+
+
+def content_of(timestamp: int, *parts: object) -> tuple[object, ...]:
+    """What identifies a record, whether its key and value are bytes or another kind of buffer."""
+    buffers = (part for part in parts if isinstance(part, bytes | bytearray | memoryview))
+    return timestamp, *map(bytes, buffers)
 
 
 def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: Any) -> Any:
@@ -169,8 +176,8 @@ def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: An
     timestamp = loop.now // 1_000 if timestamp is None else timestamp
     appended = real(builder, timestamp=timestamp, **fields)
     if appended is not None:  # otherwise the batch is full
-        content = repr((timestamp, fields["key"], fields["value"]))
-        loop.sends.setdefault(content, deque()).append(_SEND_BEGAN.get(loop.now))
+        content = content_of(timestamp, fields["key"], fields["value"])
+        loop.sends.setdefault(content, deque()).append(_SEND_BEGAN.get() or loop.now)
     return appended
 
 

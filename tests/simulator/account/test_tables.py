@@ -166,9 +166,72 @@ def test_a_long_table_prints_its_ends_as_plain_text(sim):
         producer.send("t", b"\x1b[2J\n\xff%d" % number)
     text = repr(sim.records())
     assert "100 rows" in text and "topic=t" in text and "\x1b" not in text
-    assert len(text.splitlines()) < 50
+    assert len(text.splitlines()) < 50 and text.endswith("Fates: 99 waiting, 1 stored.")
 
 
 def test_the_tables_need_a_trace():
     with pytest.raises(ValueError, match="trace=False"):
         mk.Simulator(trace=False).records()
+
+
+def test_a_tiny_send_that_adds_several_records(sim):
+    class Words(tiny.Producer):
+        def send(self, value, key=None):
+            for word in value.split():
+                super().send(word, key)
+
+    producer = Words(sim, sim.address(), "t")
+    producer.send(b"tea jam")
+    producer.flush()
+    assert columns(sim, "record", "value", "fate") == [(0, b"tea", "stored"), (1, b"jam", "stored")]
+
+
+def test_a_tiny_producer_that_gives_up(sim):
+    producer = tiny.Producer(sim, sim.address(), "t")
+    producer.send(bytes(2_000_000))
+    sim.run(1_000)
+    assert columns(sim, "fate", "error") == [("failed", "MESSAGE_TOO_LARGE")]
+    assert max(map(len, repr(sim.records()).splitlines())) <= 110
+
+
+def test_an_interrupted_send_waits_no_longer(sim):
+    def interrupt():
+        raise KeyboardInterrupt
+
+    sim.broker_hosts()[0].pause()
+    sim.call_later(100, interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        sim.producer().send("t", b"tea")
+    assert columns(sim, "fate", "error") == [("failed", "KeyboardInterrupt")]
+
+
+def test_an_open_transaction_is_no_lag_for_read_committed(sim):
+    warm_producer(sim)
+    producer = sim.producer(transactional_id="till")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.send("t", b"tea", partition=0).result()
+    consumer = sim.consumer(auto_offset_reset="earliest", isolation_level="read_committed")
+    consumer.assign([("t", 0)])
+    consumer.poll(1_000)
+    assert [row["lag"] for row in sim.reads()] == [0]
+
+
+@pytest.mark.slow
+def test_aiokafka_sends_a_bytearray_with_acks_0_and_closes(sim):
+    import asyncio
+
+    from aiokafka import AIOKafkaProducer
+
+    times_ms = []
+
+    async def shop(servers):
+        async with AIOKafkaProducer(bootstrap_servers=servers, acks=0) as producer:
+            times_ms.append(sim.now / 1_000)
+            await producer.send("t", bytearray(b"tea"))
+        await asyncio.sleep(1)
+
+    sim.process(mk.asyncio_program(shop))
+    sim.run(3_000)
+    (row,) = sim.records()
+    assert [row["sent_ms"]] == times_ms and row["acknowledged_ms"] == row["left_ms"]
