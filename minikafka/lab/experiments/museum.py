@@ -100,8 +100,12 @@ def kafka_shop(sim: Simulator) -> None:
 
 @shortens(ADMIN)
 def changing_leaders(sim: Simulator) -> None:
-    """An operator moves the leadership to the other broker every second."""
+    """An operator moves the leadership to the other broker every second.
+
+    The kiosk cannot reach broker 2. Otherwise, retries would give both leaders the same records.
+    """
     _open_shop(sim, "till", "kiosk")
+    sim.cut("kiosk", "broker-2")
     admin = sim.admin(**ADMIN)
     for replicas in [[2, 1], [1, 2]] * 3:
         sim.run(1_000)
@@ -243,7 +247,7 @@ _EXHIBITS = [
         "the leader's.",
         {"has_diverged": compare_offsets, "truncation_offset": one_step},
         changing_leaders,
-        [f"1.5 s: cut {LINK}", f"3.5 s: repair {LINK}"],
+        [f"1.2 s: cut {LINK}", f"3.5 s: repair {LINK}"],
     ),
     Exhibit(
         "the last replica standing",
