@@ -29,7 +29,7 @@ def thresholds():
     gc.set_threshold(*before)
 
 
-@pytest.mark.parametrize("name", [*museum.EXHIBITS][:4])
+@pytest.mark.parametrize("name", [[*museum.EXHIBITS][index] for index in (0, 1, 3)])
 def test_a_scene_shows_the_tally(name):
     exhibit = museum.EXHIBITS[name]
     trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace

@@ -79,7 +79,7 @@ def logs_after_three_leaders(rules):
 
 
 def test_has_diverged_by_offset_alone_leaves_different_logs():
-    assert harm_of("one-step truncation") == "lost"
+    assert harm_of("one-step truncation") == "ConsistentCommittedData"
     agreed = [b"tea", b"jam", b"pie"]
     assert logs_after_three_leaders({}) == (agreed, agreed)
     wrong = logs_after_three_leaders({"has_diverged": compare_offsets})

@@ -100,12 +100,8 @@ def kafka_shop(sim: Simulator) -> None:
 
 @shortens(ADMIN)
 def changing_leaders(sim: Simulator) -> None:
-    """An operator moves the leadership to the other broker every second.
-
-    The kiosk cannot reach broker 2. Otherwise, retries would give both leaders the same records.
-    """
+    """An operator moves the leadership to the other broker every second."""
     _open_shop(sim, "till", "kiosk")
-    sim.cut("kiosk", "broker-2")
     admin = sim.admin(**ADMIN)
     for replicas in [[2, 1], [1, 2]] * 3:
         sim.run(1_000)
@@ -247,7 +243,7 @@ _EXHIBITS = [
         "the leader's.",
         {"has_diverged": compare_offsets, "truncation_offset": one_step},
         changing_leaders,
-        [f"1.2 s: cut {LINK}", f"3.5 s: repair {LINK}"],
+        [f"1.2 s: cut {LINK}", f"3.2 s: repair {LINK}"],
     ),
     Exhibit(
         "the last replica standing",
