@@ -260,6 +260,7 @@ class Consumer(Lookups):
 
         Returns how much of `timeout_ms` is left.
         """
+        self._node.add_report("stops_reading")
         group = self._node.group
         if group is None:
             return timeout_ms
@@ -462,6 +463,7 @@ class Consumer(Lookups):
         with self._entered():
             for state in [self._node.state(tp) for tp in chosen]:
                 state.paused = paused
+                self._node.add_report("pause_set", key=state.tp, is_paused=paused)
         if paused:
             self._may_yield = False
 

@@ -403,6 +403,7 @@ class Membership(GroupMember, ABC):
         if matching != self.topics or not self._knows_matches:
             self._knows_matches = True
             self.topics = matching
+            self.node.add_report("matched", topics=matching)
             self._on_topics_changed("the topics that match the pattern have changed")
             self.node.want_topics()
 

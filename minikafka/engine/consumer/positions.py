@@ -67,6 +67,7 @@ class Positions:
         policy = state.reset_policy
         if policy == "none":
             why = f"{state.tp} has no position and auto.offset.reset is none: seek first"
+            self.node.add_report("no_position", key=state.tp)
             self.node.fail(state, NoOffsetForPartition(ErrorCode.OFFSET_OUT_OF_RANGE, why))
         elif state.retry_at > now:
             self.node.wake_at(state.retry_at)

@@ -15,6 +15,7 @@ from functools import cached_property
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import Groups
 from minikafka.simulator.account.reads import Reads
+from minikafka.simulator.account.waits import Waits
 from minikafka.simulator.account.writes import Writes
 from minikafka.simulator.history import History
 from minikafka.trace import Trace
@@ -34,6 +35,10 @@ class Account(Entries):
     @cached_property
     def reads(self) -> Reads:
         return Reads(self)
+
+    @cached_property
+    def waits(self) -> Waits:
+        return Waits(self)
 
 
 def account_of(trace: Trace, until: int | None = None) -> Account:

@@ -1,4 +1,4 @@
-"""The state in which a run leaves its consumers, and the names by which sentences call clients.
+"""The state in which each consumer ends, and the names by which sentences call clients.
 
 Our own consumer reports what its program has asked for. Of any other, only the messages are known.
 """
@@ -6,6 +6,7 @@ Our own consumer reports what its program has asked for. Of any other, only the 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -17,96 +18,139 @@ from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.list_offsets import LATEST
 from minikafka.wire.topics import partitions_of
 
+EXITS = ("killed", "crashed", "stopped")
+
 
 @dataclass
 class Client:
     """The latest client of one name."""
 
+    name: str = ""
+    process: str | None = None
+    began: int = 0
     settings: dict[str, Any] = field(default_factory=dict)  # of a consumer that records its calls
     group: str | None = None
+    coordinator: str = ""
     phase: str = ""  # of our own consumer's membership
     topics: list[str] | None = None  # its subscription
     assigned: list[Key] | None = None
+    paused: set[Key] = field(default_factory=set)
+    unplaced: set[Key] = field(default_factory=set)  # it has found no position in these
     granted: int | None = None  # how many partitions a coordinator lets it keep (KIP-848)
-    unknown: list[str] = field(default_factory=list)  # the topics that its metadata lacks
+    sizes: dict[str, int] = field(default_factory=dict)  # the partition counts in its metadata
     starts: dict[Key, tuple[int, int]] = field(default_factory=dict)  # a moment and an offset
     offsets: dict[Key, int] = field(default_factory=dict)  # in its latest fetches
     asked_ends: set[Key] = field(default_factory=set)
-    channel: Channel | None = None  # of its latest fetch
-    began: int = 0
+    errors: dict[str, set[int]] = field(default_factory=dict)  # in an API's latest response
+    joins: set[Channel] = field(default_factory=set)  # on which a JoinGroup waits
+    channel: Channel | None = None  # of its latest Fetch or JoinGroup
     nodes: int = 0  # that have this name now
     has_polled: bool = False
+    has_matched: bool = False  # its pattern against the topics
     has_asked: bool = False  # for offsets, which may be all that its program wants
     has_ended: bool = False
     is_shared: bool = False  # the trace cannot tell it from another client of this name
 
 
 class Clients:
-    """Reads a run to its end."""
+    """The attributes describe the `moment` that `ends` has reached."""
 
     def __init__(self, entries: Entries) -> None:
+        self.moment = 0
         self.by_name: dict[str, Client] = defaultdict(Client)
-        self.joins: dict[Channel, Any] = {}  # the JoinGroup requests that wait at a coordinator
-        self.members: dict[str, dict[str, str]] = defaultdict(dict)  # each group's ids and clients
-        self.group_states: dict[str, list[str]] = defaultdict(lambda: ["Empty"])
+        self.group_states: dict[str | None, list[str]] = defaultdict(lambda: ["Empty"])
         self.outages: dict[str, str] = {}  # the nodes that are "down" or "paused"
-        self._history = entries.history
-        starts = [call for call in entries.calls if "group_id" in call.what]
-        for moment, entry in in_order(entries.events, starts + entries.reports):
-            _, node, kind, _, what = entry
-            if isinstance(what, dict):
-                self._on_event(moment, node, kind, what)
-            elif kind == "closed":
-                self._on_closed(node, what.channel, what.reason)
-            elif kind == "sent" and isinstance(what, Response):
-                self._on_response(what.channel, what.body)
-            elif kind == "sent":
-                self._on_request(moment, self.by_name[node], what)
-            elif isinstance(what, Request) and _api_of(what.body) == "JoinGroup":
-                self.joins[what.channel] = what.body
+        self.cuts: set[tuple[str, str]] = set()
+        self._entries = entries
 
-    def _on_event(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
-        client = self.by_name[node]
-        match kind:
-            case "started" if client.has_ended:
-                self.by_name[node] = Client(began=moment, nodes=1)
-                self.outages.pop(node, None)
-            case "started":
-                client.nodes += 1
-            case "killed" | "crashed" | "stopped" if client.nodes > 1:
-                client.nodes -= 1
-                client.is_shared = True
-            case "killed" | "crashed" | "stopped":
+    def ends(self) -> Iterator[Client]:
+        """Read the run. Yields each client just before it stops reading, and the others last."""
+        entries = self._entries
+        starts = [call for call in entries.calls if "group_id" in call.what]
+        for moment, (_, node, kind, _, what) in in_order(entries.events, starts + entries.reports):
+            client = self.by_name[node]
+            if client.nodes == 1 and not client.has_ended and _is_end(client, kind, what):
                 client.has_ended = True
-                self.outages[node] = "down"
+                yield client
+            self.moment = moment
+            if isinstance(what, dict):
+                self._on_event(client, node, kind, what)
+            elif kind == "closed":
+                client.joins.discard(what.channel)
+                if what.channel is client.channel:
+                    client.channel = None  # a library also closes a connection that has broken
+            elif kind == "sent" and isinstance(what, Response):
+                _on_response(self.by_name[what.channel.client], what)
+            elif kind == "sent":
+                self._on_request(client, what)
+            elif isinstance(what, Request) and _api_of(what).endswith(("Heartbeat", "JoinGroup")):
+                member = self.by_name[what.channel.client]
+                member.coordinator = what.channel.server.partition(":")[0]
+                if _api_of(what) == "JoinGroup":
+                    member.joins.add(what.channel)
+        yield from [client for client in self.by_name.values() if not client.has_ended]
+
+    def _on_event(self, client: Client, node: str, kind: str, what: dict[str, Any]) -> None:
+        match kind:
+            case "started" if client.nodes:
+                client.nodes += 1
+            case "started":
+                self.by_name[node] = Client(node, what.get("process"), self.moment, nodes=1)
+                self.outages.pop(node, None)
+            case _ if kind in EXITS and client.nodes:
+                client.nodes -= 1
+                client.is_shared = client.nodes > 0
+                if not client.nodes:
+                    self.outages[node] = "down"
             case "paused":
                 self.outages[node] = "paused"
             case "resumed":
                 self.outages.pop(node, None)
+            case "cut":
+                self.cuts.add((node, what["to"]))
+            case "healed":
+                self.cuts.discard((node, what["to"]))
             case "configure":
                 client.is_shared = bool(client.settings)
                 client.settings = what
                 client.group = what["group_id"] or None
             case "subscribed":
                 client.topics = what["topics"]
+                client.has_matched = False
+                client.has_ended = False
+            case "matched":
+                client.topics = what["topics"]
+                client.has_matched = True
+            case "stops_reading":
+                client.topics = None
             case "reading":
                 client.assigned = what["partitions"]
+                client.paused.intersection_update(client.assigned)
+                if client.assigned:
+                    client.has_ended = False
+            case "pause_set" if what["is_paused"]:
+                client.paused.add(what["key"])
+            case "pause_set":
+                client.paused.discard(what["key"])
+            case "no_position":
+                client.unplaced.add(what["key"])
+            case "position":
+                client.unplaced.discard((what["topic"], what["partition"]))
             case "first_poll":
                 client.has_polled = True
             case "member_state":
                 client.phase = what["state"]
-            case "member_left":
-                self.members[what["group"]].pop(what["member"], None)
+                client.errors.clear()
             case "group_state":
                 self.group_states[what["group"]].append(what["state"])
 
-    def _on_request(self, moment: int, client: Client, request: Request) -> None:
+    def _on_request(self, client: Client, request: Request) -> None:
         body = request.body
-        api = _api_of(body)
-        if is_consumer_fetch(body):
-            client.channel = request.channel
-            for key, entry in entries_of(self._history, body):
-                client.starts.setdefault(key, (moment, entry.fetch_offset))
+        api = _api_of(request)
+        is_fetch = is_consumer_fetch(body)
+        if is_fetch:
+            for key, entry in entries_of(self._entries.history, body):
+                client.starts.setdefault(key, (self.moment, entry.fetch_offset))
                 client.offsets[key] = entry.fetch_offset
         elif api == "ListOffsets":
             entries = partitions_of(body)
@@ -115,35 +159,46 @@ class Clients:
             client.group = body.group_id
         if api in ("ListOffsets", "OffsetFetch", "OffsetCommit"):
             client.has_asked = True
-
-    def _on_response(self, channel: Channel, body: Any) -> None:
-        client = self.by_name[channel.client]
-        match _api_of(body):
-            case "Metadata":
-                code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-                client.unknown = [topic.name for topic in body.topics if topic.error_code == code]
-            case "ConsumerGroupHeartbeat" if body.assignment:
-                client.granted = len(partitions_of(body.assignment))
-            case "JoinGroup" if channel in self.joins:
-                members = self.members[self.joins.pop(channel).group_id]
-                if body.members:  # the group's leader gets the whole list
-                    for gone in members.keys() - {member.member_id for member in body.members}:
-                        del members[gone]
-                if not body.error_code:
-                    members[body.member_id] = channel.client
-
-    def _on_closed(self, node: str, channel: Channel, reason: str) -> None:
-        """A program may go on after it has closed another library's consumer."""
-        self.joins.pop(channel, None)
-        client = self.by_name[node]
-        if channel is client.channel and not client.settings:
-            client.channel = None  # it also closes a connection that has broken
-            if reason == "closed":
-                client.offsets.clear()
+        if (is_fetch or api == "JoinGroup") and request.channel is not client.channel:
+            client.channel = request.channel
+            if is_library(client.name):
+                client.has_ended = False
 
 
-def _api_of(body: object) -> str:
-    return getattr(body, "NAME", "")
+def _on_response(client: Client, response: Response) -> None:
+    body = response.body
+    match api := _api_of(response):
+        case "Metadata":
+            codes = (ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+            topics = [topic for topic in body.topics if topic.error_code in codes]
+            client.sizes = {topic.name: len(topic.partitions) for topic in topics}
+        case "ConsumerGroupHeartbeat" if body.assignment:
+            client.granted = len(partitions_of(body.assignment))
+        case "JoinGroup":
+            client.joins.discard(response.channel)
+        case "Heartbeat":
+            client.errors[api] = {body.error_code}
+        case "OffsetFetch":
+            results = partitions_of(body.groups[0] if body.groups else body)
+            client.errors[api] = {result.error_code for result in results.values()}
+
+
+def _is_end(client: Client, kind: str, what: Any) -> bool:
+    """A program may go on after it has closed its consumer."""
+    if kind == "closed" and is_library(client.name):
+        return what.channel is client.channel and what.reason == "closed"
+    if kind == "sent" and not client.phase:
+        return isinstance(what, Request) and _api_of(what) == "LeaveGroup"
+    return kind in EXITS or kind == "stops_reading"
+
+
+def _api_of(message: Any) -> str:
+    return getattr(message.body, "NAME", "")
+
+
+def is_library(node: str) -> bool:
+    """Whether this node holds a program's clients from other libraries."""
+    return node.endswith("-asyncio")
 
 
 def short_names(entries: Entries) -> dict[str, str]:

@@ -40,6 +40,7 @@ class Groups:
         self._members: dict[str, dict[str, Member]] = defaultdict(dict)  # by client and group
         self._by_id: dict[str, Member] = {}  # until the coordinator removes the id
         self._generations: dict[Group, list[str]] = {}  # the member ids in the latest one
+        self._awaited: dict[str, dict[str, str]] = defaultdict(dict)  # names, by group and id
         self._processes: dict[str, str] = {}  # by node
         self._faults: dict[tuple[str, str], int] = {}  # since when a link is cut, or a node paused
         for moment, (_, node, kind, _, what) in enumerate(entries.events):
@@ -49,6 +50,8 @@ class Groups:
                 self._on_response(moment, node, what)
             elif kind == "sent" and _is_about_members(what):
                 self._on_request(moment, what)
+            elif kind == "delivered" and isinstance(what, Request) and _is_about_members(what):
+                self._on_arrival(moment, what.body)
 
     def _member(self, client: str, group_id: str) -> Member:
         members = self._members[client]
@@ -75,6 +78,16 @@ class Groups:
         elif not leaving:
             self._requests[message.channel, message.correlation_id] = request
 
+    def _on_arrival(self, moment: int, request: Any) -> None:
+        member_ids = [request.member_id] if request.NAME == "JoinGroup" else _leaving_ids(request)
+        for member_id in member_ids:
+            self._stop_awaiting(moment, self.by_name[request.group_id], member_id)
+
+    def _stop_awaiting(self, moment: int, group: Group, member_id: str) -> None:
+        awaited = self._awaited[group.name]
+        awaited.pop(member_id, None)
+        group.awaited.set(moment, next(iter(awaited.values()), ""))
+
     def _on_join(self, moment: int, member: Member, reason: str | None) -> None:
         if not member.is_present:
             member.join(moment)
@@ -98,6 +111,8 @@ class Groups:
         if request.NAME in ("JoinGroup", HEARTBEAT):
             member.id = response.member_id
             self._by_id[member.id] = member
+            if not error:
+                self._awaited[request.group_id][member.id] = member.name
             self._on_generation(moment, coordinator, member.group, response)
         elif request.NAME == "SyncGroup" and not member.phase:
             old = set(member.partitions())
@@ -203,6 +218,7 @@ class Groups:
         member = self._by_id.pop(member_id, None)
         if member is None:
             return
+        self._stop_awaiting(moment, member.group, member_id)
         has_asked = self._outcomes.leavers.get(member_id) == member.name
         is_unaware = member.is_present and member.id == member_id
         if has_asked and not is_unaware and "timeout" not in why:

@@ -44,6 +44,7 @@ class Group:
         self.name = name
         self.assignor = ""  # of the classic protocol
         self.generation = Timeline(0)
+        self.awaited = Timeline("")  # a member of the last generation that has not joined again
         self.states: dict[str, Timeline[str]] = {}  # "joining", "member", or one of ENDS
         self.owners: dict[str, Timeline[Owner]] = {}
         self.changes: list[Change] = []  # of the kinds "revoke", "assign" and CAUSES
@@ -76,10 +77,6 @@ class Group:
                 readers[name] = who
         return readers
 
-    def has(self, who: str) -> bool:
-        """Whether this client is a member or wants to join, after the latest change."""
-        return who in self.states and self.states[who].last not in ENDS
-
 
 class Member:
     """A client in a group. groups.py calls these methods in the order of the run."""
@@ -95,7 +92,8 @@ class Member:
 
     @property
     def is_present(self) -> bool:
-        return self.group.has(self.name)
+        """Whether it is a member or wants to join."""
+        return self.state.last not in ("", *ENDS)
 
     def partitions(self, hold: str = "read") -> list[str]:
         return self.group.owned_by(self.name, NOT_YET, hold)

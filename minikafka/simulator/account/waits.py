@@ -1,33 +1,33 @@
 """Who still waits at the end of a run, and for what. It answers "why does my consumer get nothing?"
 
-      kind          who           why
-      run           a program     nobody has called `sim.run` since its start
-      record        a producer    its records have no outcome yet
-      rebalance     a consumer    its group has not given it partitions yet
-      spare                       the other members have all partitions
-      missing                     its topic or partition does not exist
-      broker                      a leader is down, paused or cut off
-      transaction                 it reads with read_committed, and a transaction is open
-      unused                      it has not subscribed, not polled, or not fetched
-      latest, commit, empty       it has got nothing, because it began where the log ended
-
-A consumer that has read everything does not count as waiting. Neither does one whose reason the
-trace does not show. A closed consumer counts only if nobody has got a record since its start.
+A consumer that has stopped is judged at that moment, so nothing later changes its answer. It counts
+only if it has got nothing, and no newer member of its group has read. A consumer that has read
+everything does not count. Neither does one whose reason the trace does not show.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.node import MS
-from minikafka.simulator.account import account_of
-from minikafka.simulator.account.clients import Client, Clients, short_names
+from minikafka.simulator.account.clients import Client, Clients, is_library, short_names
+from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.history import Key, Partition
+from minikafka.simulator.history import Key, Log
+from minikafka.wire.errors import ErrorCode
 
+if TYPE_CHECKING:
+    from minikafka.simulator.account import Account
+
+TENSES = re.compile(r"<(\w+)\|([\w ]+)>")
+WAITS = "<waits|was waiting> for"
+JUST_US = 100 * MS
+FOUND_NOTHING = ("empty", "commit", "latest", "aborted")
+"""The kinds of wait in which nothing is in a consumer's way."""
 OBSTACLES = {
     "metadata": "the topic’s metadata",
     "memory": "room in buffer.memory",
@@ -42,271 +42,344 @@ OBSTACLES = {
 
 
 class Wait(NamedTuple):
-    who: str
     kind: str
-    group: str | None
-    topic: str | None
     sentence: str
-
-
-class Reason(NamedTuple):
-    kind: str
-    words: str  # they follow the consumer's name
     topic: str | None = None
+    group: str | None = None
+    has_ended: bool = False
 
 
-def waits_of(sim: Any) -> list[Wait]:
-    """The waits of programs, then those of consumers, and then those of producers."""
-    ending = Ending(sim)
-    return [*ending.programs(), *ending.consumers(), *ending.producers()]
+class Waits:
+    """Reads a run once."""
 
+    def __init__(self, account: Account) -> None:
+        self.account = account
+        self.clients = Clients(account)
+        self.names = short_names(account)
+        self.last_reads = {read.consumer: read.moment for read in account.reads.all}
+        self._consumers = self._judge_consumers()
+        sends = account.writes.sends
+        self._sends = [send for send in sends if fate_of(send, account.last) == "waiting"]
 
-class Ending:
-    """The end of a run."""
+    def at_end(self, sim: Any) -> list[Wait]:
+        """The newest consumer comes before the others, because its user has just tried it."""
+        others = [*self._consumers[1:], *self._producers(sim.now)]
+        others.sort(key=lambda wait: wait.has_ended or wait.kind in ("unused", *FOUND_NOTHING))
+        return [*_programs(sim), *self._consumers[:1], *others]
 
-    def __init__(self, sim: Any) -> None:
-        self._sim = sim
-        self._account = account_of(sim.trace)
-        self._last = self._account.last
-        self._clients = Clients(self._account)
-        self._names = short_names(self._account)
-        self._last_reads = {read.consumer: read.moment for read in self._account.reads.all}
-        self._last_read = max(self._last_reads.values(), default=-1)
-        partitions = self._account.history.partitions
-        self._partitions = {key: each for key, each in partitions.items() if _exists(each)}
+    def name(self, client: str) -> str:
+        return self.names.get(client, client)
 
-    def _name(self, client: str) -> str:
-        return self._names.get(client, client)
+    def _judge_consumers(self) -> list[Wait]:
+        cases = {client.name: Case(self, client) for client in self.clients.ends()}
+        waits = []
+        reading_groups = set()
+        for case in sorted(cases.values(), key=lambda case: -case.client.began):
+            group = case.client.group
+            if case.has_read and group:
+                reading_groups.add(group)
+            if case.wait and not (case.wait.has_ended and group in reading_groups):
+                waits.append(case.wait)
+        return waits
 
-    def programs(self) -> Iterator[Wait]:
-        for name, process in self._sim.processes.items():
-            is_new = [strand.coroutine for strand in process._run._strands] == [None]
-            if is_new and process.state == "running":
-                sentence = f"The program {name} has not run yet. It waits for sim.run()."
-                yield Wait(name, "run", None, None, sentence)
-
-    # --- producers ---
-    def producers(self) -> Iterator[Wait]:
-        starts = (call for call in self._account.calls if "linger_ms" in call.what)
-        lingers_ms = {call.node: call.what["linger_ms"] for call in starts}
-        counts: Counter[tuple[str, str, str]] = Counter()
-        for send in self._account.writes.sends:
-            if words := self._state_of(send, lingers_ms.get(send.producer, 0)):
-                counts[send.producer, send.topic, words] += 1
+    def _producers(self, now: int) -> Iterator[Wait]:
+        counts = Counter((send.producer, send.topic, _state_of(send, now)) for send in self._sends)
         for (who, topic, words), count in counts.items():
             records = "1 record" if count == 1 else f"{count:,} records"
-            sentence = f"{self._name(who)} {words.format(records)}."
-            yield Wait(who, "record", None, topic, sentence)
+            if words:
+                yield Wait("record", f"{self.name(who)} {words.format(records)}.", topic)
 
-    def _state_of(self, send: Send, linger_ms: float) -> str:
-        """The words for a record that waits, with a place for the number of such records."""
-        write = send.write
-        if write is None:
-            if send.returned_us is not None:
-                return ""
-            obstacle = send.blocked_by
-        elif write.outcome != "waiting":
-            return ""
-        elif write.attempts:
-            return "still waits for the acknowledgement of {}"
-        else:
-            obstacle = write.waited_for or ""
-            due_us = (write.sends[0].returned_us or 0) + linger_ms * MS
-            if write.closed is None and self._sim.now < due_us:
-                return "still holds {}, and waits for linger.ms or flush()"
-        if obstacle in OBSTACLES:
-            return "still holds {}, and waits for " + OBSTACLES[obstacle]
-        return "still holds {}"
 
-    # --- consumers ---
-    def consumers(self) -> Iterator[Wait]:
-        for who, client in self._clients.by_name.items():
-            is_consumer = client.settings or client.group or client.starts
-            if is_consumer and (reason := next(self._reasons(who, client), None)):
-                name = self._name(who)
-                if self._last_reads.get(who, client.began) < client.began:
-                    name = f"The new {name}"  # an earlier one has read
-                sentence = f"{name} {reason.words}."
-                yield Wait(who, reason.kind, client.group, reason.topic, sentence)
+def _programs(sim: Any) -> Iterator[Wait]:
+    for name, process in sim.processes.items():
+        is_new = [strand.coroutine for strand in process._run._strands] == [None]
+        if is_new and process.state == "running":
+            yield Wait("run", f"The program {name} has not run yet. It waits for sim.run().")
 
-    def _reasons(self, who: str, client: Client) -> Iterator[Reason]:
+
+def _state_of(send: Send, now: int) -> str:
+    """The words for a record that waits, with a place for the number of such records."""
+    write = send.write
+    if write is None:
+        obstacle = send.blocked_by
+    elif write.outcome != "waiting":
+        return "" if write.appends else "has sent {} that no broker has written yet"
+    elif write.attempts:
+        return "still waits for the acknowledgement of {}"
+    else:
+        obstacle = write.waited_for or ""
+        linger_ms = (send.settings or {}).get("linger_ms", 0)
+        due_us = (write.sends[0].returned_us or 0) + linger_ms * MS
+        if write.closed is None and now < due_us:
+            return "still holds {}, and waits for linger.ms or flush()"
+    if obstacle in OBSTACLES:
+        return "still holds {}, and waits for " + OBSTACLES[obstacle]
+    return "still holds {}"
+
+
+class Case:
+    """Judges one client at the moment that `Clients` has reached."""
+
+    def __init__(self, waits: Waits, client: Client) -> None:
+        self.client = client
+        self._waits = waits
+        self._clients = waits.clients
+        self._history = waits.account.history
+        self._now = waits.clients.moment
+        who = client.name
+        self._group = waits.account.groups.by_name.get(client.group or "") or Group("")
+        states = self._group.states
+        self._state = states[who].at(self._now) if who in states else ""
+        last_read = waits.last_reads.get(who, -1)
+        began = 0 if who in waits.names else client.began  # a restarted program is the same reader
+        self.has_read = last_read >= began
+        self._name = waits.name(who)
+        if 0 <= last_read < client.began:
+            self._name = f"The new {self._name}"
+        self.wait = next(self._reasons(), None)
+
+    def _say(self, kind: str, words: str, topic: str | None = None) -> Wait:
+        """The words follow the name. A verb is given in both tenses, as in "<is|was>"."""
+        client = self.client
+        words = TENSES.sub(r"\2" if client.has_ended else r"\1", words)
+        if kind in FOUND_NOTHING:
+            words = f"got nothing, because {words}"
+        elif client.has_ended:
+            words = f"stopped without a record. It {words}"
+        return Wait(kind, f"{self._name} {words}.", topic, client.group, client.has_ended)
+
+    def _reasons(self) -> Iterator[Wait]:
         """The first one is the answer, so each may assume that those before it do not apply."""
-        began = 0 if who in self._names else client.began  # a restarted program is the same reader
-        has_read = self._last_reads.get(who, -1) >= began
-        is_active = who not in self._clients.outages
-        if client.has_ended and self._last_read >= client.began:
+        client = self.client
+        if self.has_read and (client.has_ended or client.name in self._clients.outages):
+            return
+        if not (client.settings or client.group or client.starts):
+            yield from self._unknown_client()
             return
         if client.is_shared:  # only the member ids tell the two apart
-            yield from self._held_up(who)
+            yield from self._held_up()
             return
-        if not has_read:
-            yield from self._missing(client)
-        if is_active:
-            yield from self._unused(client)
-            yield from self._held_up(who)
-            yield from self._without_partition(who, client)
-            for key in self._keys_of(who, client):
-                yield from self._blocked(who, client, key)
-        if has_read:
-            if is_active:
-                yield from self._missing(client)
-        elif client.starts:
-            yield from self._began_at_end(client)
-        elif client.has_polled or (client.group and not client.settings):
-            yield from self._before_first_fetch(client)
+        if not self.has_read:
+            yield from self._missing()
+            yield from self._unused()
+        yield from self._held_up()
+        yield from self._without_partition()
+        keys = self._keys()
+        for key in keys:
+            yield from self._blocked(key)
+        if self.has_read:
+            yield from self._missing()
+        elif keys and all(key in client.starts for key in keys):
+            yield from self._found_nothing(keys)
+        else:
+            yield from self._before_first_fetch()
 
-    def _unused(self, client: Client) -> Iterator[Reason]:
+    def _unknown_client(self) -> Iterator[Wait]:
+        """Another library's client may be a consumer or a producer."""
+        for topic in self.client.sizes:
+            if is_library(self.client.name) and self._is_missing(topic, 0):
+                sentence = f"{self._name} asked for topic {topic}, which did not exist."
+                yield Wait("unknown", sentence, topic)
+
+    def _unused(self) -> Iterator[Wait]:
+        client = self.client
+        if self._state == "slow":
+            why = "because it did not poll within max.poll.interval.ms"
+            yield self._say("slow", f"<has|had> left group {client.group}, {why}")
         reports_polls = "group_protocol" in client.settings
-        if not reports_polls or client.has_polled:
+        if not reports_polls or client.has_polled or (client.has_ended and client.has_asked):
             return
         if client.topics is not None or client.assigned:
-            yield Reason("unused", "has not called poll() yet")
-        elif not client.has_asked:
-            yield Reason("unused", "has no topic. It needs subscribe() or assign()")
+            yield self._say("unused", "<has|had> not called poll() yet")
+        elif not (client.has_asked or client.has_ended):
+            yield self._say("unused", "has no topic. It needs subscribe() or assign()")
 
-    def _missing(self, client: Client) -> Iterator[Reason]:
-        """A tiny broker reports no new topic, so the consumer must have been told so too."""
-        verb = "waited" if client.has_ended else "waits"
-        for topic in client.unknown:
-            is_wanted = topic in _topics_of(client) or not (client.settings or client.starts)
-            if is_wanted and (topic, 0) not in self._partitions:
-                yield Reason("missing", f"{verb} for topic {topic}, which does not exist", topic)
-        for topic, index in client.assigned or ():
-            is_reported = topic in self._account.history.topics.values()
-            if is_reported and (topic, index) not in self._partitions:
-                yield Reason("missing", f"{verb} for {topic}-{index}, which does not exist", topic)
+    def _exists(self, key: Key) -> bool:
+        found = self._history.partitions.get(key)
+        return bool(found and (found.leader.at(self._now) or found.elected.at(self._now)))
 
-    def _held_up(self, who: str) -> Iterator[Reason]:
+    def _is_missing(self, topic: str, index: int) -> bool:
+        """A tiny broker reports no new topic, so the client must have been told so too."""
+        is_told = index >= self.client.sizes.get(topic, index + 1)
+        is_reported = bool(self._history.topics) and self._exists((topic, 0))
+        return (is_told or is_reported) and not self._exists((topic, index))
+
+    def _missing(self) -> Iterator[Wait]:
+        client = self.client
+        if client.has_matched and client.topics == []:
+            yield self._say("missing", "<has|had> a pattern that <matches|matched> no topic")
+        topics = client.topics if client.settings or client.starts else client.sizes
+        firsts = [(topic, 0) for topic in topics or ()]
+        for topic, index in firsts + (client.assigned or []):
+            if self._is_missing(topic, index):
+                name = f"{topic}-{index}" if index else f"topic {topic}"
+                yield self._say("missing", f"{WAITS} {name}, which <does|did> not exist", topic)
+
+    def _held_up(self) -> Iterator[Wait]:
         """A rebalance waits for each member of the last generation."""
-        joins = self._clients.joins
-        for channel, request in joins.items():
-            if channel.client != who:
-                continue
-            group = request.group_id
-            coordinator = channel.server.partition(":")[0]
-            yield from self._unreachable(who, coordinator)
-            joined = {each.member_id for each in joins.values()}
-            for member_id, other in self._clients.members[group].items():
-                if member_id not in joined:
-                    until = self._awaited(who, other, coordinator)
-                    yield Reason("rebalance", f"waits for a rebalance of group {group}, {until}")
-            if self._clients.group_states[group][-2:] == ["Empty", "PreparingRebalance"]:
-                why = "because a new group waits for group.initial.rebalance.delay.ms"
-                yield Reason("rebalance", f"has not joined group {group} yet, {why}")
-
-    def _awaited(self, who: str, other: str, coordinator: str) -> str:
-        if other == who:
-            return "which an earlier consumer of that name holds up"
-        if self._clients.outages.get(other) == "down":
-            return f"until the session of {self._name(other)} expires"
-        is_healthy = other not in self._clients.outages and not self._is_cut(other, coordinator)
-        if is_healthy and self._clients.by_name[other].phase == "STABLE":
-            return f"until {self._name(other)} calls poll() and joins again"
-        return f"until {self._name(other)} joins again"
-
-    def _group_of(self, who: str, client: Client) -> Group | None:
-        group = self._account.groups.by_name.get(client.group or "")
-        return group if group and group.has(who) else None
-
-    def _without_partition(self, who: str, client: Client) -> Iterator[Reason]:
-        group = self._group_of(who, client)
-        is_settled = client.phase in ("", "STABLE")
-        if group is None or not is_settled or group.owned_by(who, self._last):
+        if not self.client.joins:
             return
-        owners = [owner.last for owner in group.owners.values()]
+        yield from self._unreachable(self.client.coordinator)
+        group = self._group.name
+        rebalance = f"{WAITS} a rebalance of group {group}"
+        other = self._group.awaited.at(self._now)
+        if other == self.client.name:
+            why = "which an earlier consumer of that name <holds|held> up"
+            yield self._say("rebalance", f"{rebalance}, {why}")
+        elif other:
+            yield self._say(
+                "rebalance", f"{rebalance}, {self._until(other, '<joins|joined> again')}"
+            )
+        elif self._clients.group_states[group][-2:] == ["Empty", "PreparingRebalance"]:
+            why = "because a new group waits for group.initial.rebalance.delay.ms"
+            yield self._say("rebalance", f"<has|had> not joined group {group} yet, {why}")
+
+    def _until(self, who: str, deed: str) -> str:
+        """A program that is in `poll` acts as soon as it hears of a rebalance."""
+        other = self._clients.by_name[who]
+        name = self._waits.name(who)
+        outage = self._clients.outages.get(who)
+        if outage == "down":
+            return f"until the session of {name} <expires|expired>"
+        is_back = self._group.states[who].at(self._now) in ("joining", "member")
+        if is_back and self._group.owned_by(who, self._now, "dead"):
+            return f"until the session of the old {name} <expires|expired>"
+        is_healthy = not outage and not self._is_cut(other, self.client.coordinator)
+        has_heard = ErrorCode.REBALANCE_IN_PROGRESS in other.errors.get("Heartbeat", ())
+        if is_healthy and other.phase == "STABLE" and (has_heard or not other.process):
+            return f"until {name} <calls|called> poll() and {deed}"
+        return f"until {name} {deed}"
+
+    def _without_partition(self) -> Iterator[Wait]:
+        client = self.client
+        group = self._group
+        is_settled = self._state == "member" or (self._state == "joining" and client.phase)
+        if not is_settled or client.phase not in ("", "STABLE"):
+            return
+        if group.owned_by(client.name, self._now):
+            return
+        lacks = f"<has|had> no partition in group {group.name}"
+        owners = [owner.at(self._now) for owner in group.owners.values()]
         shares = Counter(owner.name for owner in owners if owner.hold)
         for other, count in shares.items():
             granted = self._clients.by_name[other].granted
-            is_dead = (other, "dead") in owners
-            if is_dead or (granted is not None and granted < count):
-                words = f"has no partition, while group {group.name} waits for {self._name(other)}"
-                yield Reason("rebalance", words)
-        members = sum(group.has(name) for name in group.states)
-        if members > len(owners) == shares.total() > 0:
-            why = f"because group {group.name} has more members than partitions"
-            yield Reason("spare", f"has no partition, {why}")
-        elif client.phase and group.states[who].last == "joining":
-            words = f"has joined group {group.name}, but takes partitions only in poll()"
-            yield Reason("rebalance", words)
-        else:
-            yield Reason("rebalance", f"has no partition in group {group.name}")
+            if (other, "dead") in owners or (granted is not None and granted < count):
+                yield self._say(
+                    "rebalance", f"{lacks}, {self._until(other, '<gives|gave> one up')}"
+                )
+        firsts = {f"{topic}-0" for topic in client.topics or ()}
+        wants_them = client.topics is None or firsts & group.owners.keys()
+        if wants_them and len(shares) == len(owners) > 0:
+            why = f"because group {group.name} <has|had> more members than partitions"
+            yield self._say("spare", f"<has|had> no partition, {why}")
+        if self._state == "joining":
+            words = f"<has|had> joined group {group.name}, but takes partitions only in poll()"
+            yield self._say("rebalance", words)
+        yield from self._unreachable(client.coordinator)
+        if self._clients.group_states[group.name][-1] in ("Assigning", "Reconciling"):
+            why = "because partitions move only with the members’ heartbeats"
+            yield self._say("rebalance", f"{lacks} yet, {why}")
+        yield self._say("rebalance", lacks)
 
-    def _keys_of(self, who: str, client: Client) -> list[Key]:
+    def _keys(self) -> list[Key]:
         """The partitions that it reads, or wants to read before it has ever had any."""
-        if client.assigned is not None:
-            return [key for key in client.assigned if key in self._partitions]
+        client = self.client
+        partitions = self._history.partitions
+        keys = list(client.offsets) if client.assigned is None else client.assigned
         if client.topics:
-            return [key for key in self._partitions if key[0] in client.topics]
-        keys = [key for key in client.offsets if key in self._partitions]
-        if client.group is None:
-            return keys
-        group = self._group_of(who, client)
-        owned = group.owned_by(who, self._last) if group else []
-        return [key for key in keys if self._partitions[key].name in owned]
+            known = partitions if client.assigned is None else keys
+            keys = [key for key in known if key[0] in client.topics]
+        keys = [key for key in keys if key in partitions]
+        if client.group and client.assigned is None and not client.topics:
+            owned = self._group.owned_by(client.name, self._now)
+            return [key for key in keys if partitions[key].name in owned]
+        return keys
 
-    def _blocked(self, who: str, client: Client, key: Key) -> Iterator[Reason]:
-        partition = self._partitions[key]
-        yield from self._unreachable(who, partition.leader.last, partition.topic)
-        if who in self._account.reads.read_committed and key in client.offsets:
-            log = partition.log_at(self._last)
-            stable = log.stable_at(self._last)
-            if stable <= client.offsets[key] < log.high_watermark.last:
-                words = f"waits for the transaction at offset {stable} of {partition.name} to end"
-                yield Reason("transaction", words, partition.topic)
+    def _blocked(self, key: Key) -> Iterator[Wait]:
+        client = self.client
+        partition = self._history.partitions[key]
+        topic = partition.topic
+        if key in client.paused:
+            yield self._say("paused", f"<has|had> paused {partition.name}", topic)
+        if key in client.unplaced:
+            words = f"<has|had> no position in {partition.name} (auto.offset.reset = none)"
+            yield self._say("position", words, topic)
+        yield from self._unreachable(partition.leader.at(self._now), topic)
+        if ErrorCode.UNSTABLE_OFFSET_COMMIT in client.errors.get("OffsetFetch", ()):
+            words = f"{WAITS} an open transaction with offsets of group {client.group} to end"
+            yield self._say("transaction", words, topic)
+        if key not in client.offsets:
+            return
+        log = partition.log_at(self._now)
+        stable = log.stable_at(self._now)
+        watermark = log.high_watermark.at(self._now)
+        if self._is_read_committed and stable <= client.offsets[key] < watermark:
+            words = f"{WAITS} the transaction at offset {stable} of {partition.name} to end"
+            yield self._say("transaction", words, topic)
+        if not self.has_read and watermark <= client.starts[key][1] < log.end.at(self._now):
+            words = f"{WAITS} the high watermark of {partition.name} to pass offset {watermark}"
+            yield self._say("watermark", words, topic)
 
-    def _unreachable(self, who: str, broker: str, topic: str | None = None) -> Iterator[Reason]:
+    @property
+    def _is_read_committed(self) -> bool:
+        return self.client.name in self._waits.account.reads.read_committed
+
+    def _unreachable(self, broker: str, topic: str | None = None) -> Iterator[Wait]:
         if state := self._clients.outages.get(broker):
-            yield Reason("broker", f"waits for {broker}, which is {state}", topic)
-        elif self._is_cut(who, broker):
-            yield Reason("broker", f"waits for {broker}, from which it is cut off", topic)
+            yield self._say("broker", f"{WAITS} {broker}, which <is|was> {state}", topic)
+        elif self._is_cut(self.client, broker):
+            yield self._say("broker", f"{WAITS} {broker}, from which it <is|was> cut off", topic)
 
-    def _is_cut(self, who: str, broker: str) -> bool:
-        network = self._sim.network
-        place = network.place(who)
-        return (place, broker) in network.held or (broker, place) in network.held
+    def _is_cut(self, client: Client, broker: str) -> bool:
+        place = client.process or client.name
+        return bool(self._clients.cuts & {(place, broker), (broker, place)})
 
-    def _before_first_fetch(self, client: Client) -> Iterator[Reason]:
-        if client.has_ended:
-            yield Reason("unused", "ended before its first fetch")
-        elif client.phase in ("JOINING", "SYNCING"):
-            yield Reason("rebalance", f"is still joining group {client.group}")
-        else:
-            yield Reason("unused", "has not sent its first fetch yet")
+    def _before_first_fetch(self) -> Iterator[Wait]:
+        client = self.client
+        yield from self._unreachable(client.coordinator)
+        if client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
+            yield self._say("rebalance", f"<is|was> still joining group {client.group}")
+        age_us = self._history.time_of(self._now) - self._history.time_of(client.began)
+        reports_polls = "group_protocol" in client.settings
+        if age_us < JUST_US and not client.starts and (client.has_polled or not reports_polls):
+            yield self._say("unused", "<has|had> not had the time to fetch yet")
 
-    def _began_at_end(self, client: Client) -> Iterator[Reason]:
+    def _found_nothing(self, keys: list[Key]) -> Iterator[Wait]:
         """It applies only if no partition has a record that the consumer could have got."""
-        reasons = []
-        for key, (moment, offset) in client.starts.items():
-            partition = self._partitions.get(key)
-            if partition is None or self._has_record_from(partition, offset):
+        client = self.client
+        waits = []
+        for key in keys:
+            moment, offset = client.starts[key]
+            partition = self._history.partitions[key]
+            found = self._records_from(partition.log_at(self._now), offset)
+            if found == "readable" or client.offsets[key] < offset:
                 return
-            if client.offsets.get(key, offset) < offset:  # it has moved back
-                return
-            if offset == 0:
-                continue
-            if partition.commits[client.group or ""].at(moment) == offset:
-                words = f"got nothing, because no record follows the commit of group {client.group}"
-                reasons.append(Reason("commit", words, partition.topic))
-            elif key in client.asked_ends and partition.log_at(moment).start.at(moment) < offset:
-                words = "got nothing, because it began at the end of the log"
+            if found == "aborted":
+                words = f"read_committed skips the aborted records in {partition.name}"
+                waits.append(self._say("aborted", words, partition.topic))
+            elif offset and partition.commits[client.group or ""].at(moment) == offset:
+                words = f"no record <follows|followed> the commit of group {client.group}"
+                waits.append(self._say("commit", words, partition.topic))
+            elif (
+                key in client.asked_ends and 0 <= partition.log_at(moment).start.at(moment) < offset
+            ):
+                words = "it began at the end of the log"
                 if client.settings.get("auto_offset_reset") == "latest":
                     words += " (auto.offset.reset = latest)"
-                reasons.append(Reason("latest", words, partition.topic))
-        yield from reasons
-        if not any(offset for _, offset in client.starts.values()):
-            (topic, index), *others = client.starts
-            subject = "its partitions are" if others else f"{topic}-{index} is"
-            yield Reason("empty", f"got nothing, because {subject} empty", topic)
+                waits.append(self._say("latest", words, partition.topic))
+        yield from waits
+        if not any(client.starts[key][1] for key in keys):
+            (topic, index), *others = keys
+            subject = "its partitions <are|were>" if others else f"{topic}-{index} <is|was>"
+            yield self._say("empty", f"{subject} empty", topic)
 
-    def _has_record_from(self, partition: Partition, offset: int) -> bool:
-        log = partition.log_at(self._last)
-        batches = log.batches_at(self._last)
-        return any(batch.end > offset and not batch.marker for batch in batches)
-
-
-def _exists(partition: Partition) -> bool:
-    return bool(partition.leader.last or partition.elected.last)
-
-
-def _topics_of(client: Client) -> list[str]:
-    return client.topics or [topic for topic, _ in client.assigned or ()]
+    def _records_from(self, log: Log, offset: int) -> str:
+        """Returns "readable" if the consumer may read one, or else "aborted", or "" for none."""
+        found = ""
+        while batch := log.batch_with(offset, self._now):
+            if not batch.marker:
+                if not self._is_read_committed or log.marker_of(batch, self._now) != "abort":
+                    return "readable"
+                found = "aborted"
+            offset = batch.end
+        return "readable" if offset < log.end.at(self._now) else found

@@ -48,6 +48,7 @@ class Run:
         self.partitions = self._choose(topic, partition)
         """The partitions that the view may draw, by name. Internal topics need `topic=`."""
         self.has_span = since_ms is not None or until_ms is not None
+        self.is_part = self.has_span or topic is not None or partition is not None
         self.since = 0 if since_ms is None else _time("since_ms", since_ms, sim.now + 1)
         self.until = sim.now if until_ms is None else _time("until_ms", until_ms, sim.now)
         if self.since > self.until:

@@ -29,7 +29,7 @@ from minikafka.viz.views.replica_notes import SmallPrint
 from minikafka.viz.views.replicas import Replicas, cluster_of
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.view import FirstView
-from minikafka.viz.views.waiting import no_record
+from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000
@@ -111,9 +111,7 @@ class ThreeLogs(FirstView, instrument=Theatre):
         partitions = [Replicas(run, partition) for partition in run.partitions]
         written = [each for each in partitions if each.writes]
         if not written:
-            raise no_record(
-                run, "No record has left a producer yet.", "Send one, and call flush()."
-            )
+            raise Missing(empty_text(run, "sends", "No record has left a producer yet."))
         led = [each for each in written if each.partition.leader.at(each.run.last)]
         if not led:
             raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")

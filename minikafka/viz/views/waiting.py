@@ -1,28 +1,81 @@
-"""The sentences with which a view says who still waits."""
+"""The sentences with which a view says who still waits, and why it has nothing to draw."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from typing import Literal
 
 from minikafka.escaping import escaped
-from minikafka.simulator.account.waits import Wait, waits_of
-from minikafka.viz.views.run import Missing, Run
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.clients import is_library
+from minikafka.simulator.account.waits import Wait
+from minikafka.viz.views.run import Run, counted
 
 MOST_WAITS = 2
+Subject = Literal["logs", "sends", "fetches", "groups"]
+ADVICE = {
+    "logs": "Send a record, and call the producer’s flush().",
+    "sends": "Send one, and call flush().",
+    "fetches": "Give one a topic, and call poll(5_000).",
+    "groups": "Give a consumer a group_id, subscribe, and poll for a few seconds.",
+}
 
 
-def waits_text(run: Run, matters: Callable[[Wait], bool] | None = None) -> str:
-    """The first waits that matter to a view. A span that ends before the run does has none."""
+def waits_in(run: Run, subject: Subject) -> list[Wait]:
+    """The waits that matter to a view. A span that ends before the run does has none."""
     if run.until < run.sim.now:
-        return ""
+        return []
+    left_out = _topics_left_out(run)
+    waits = run.account.waits.at_end(run.sim)
+    return [wait for wait in waits if wait.topic not in left_out and _matters(wait, subject)]
+
+
+def waits_text(run: Run, subject: Subject) -> str:
+    waits = waits_in(run, subject)
+    sentences = [wait.sentence for wait in waits[:MOST_WAITS]]
+    if others := waits[MOST_WAITS:]:
+        sentences.append(f"Not listed: {counted(len(others), 'other wait')}.")
+    return escaped(" ".join(sentences))
+
+
+def empty_text(run: Run, subject: Subject, fact: str) -> str:
+    """The fact that a view has nothing to draw, with its reason if that is known."""
+    sentences = [fact, _failure(run, subject), waits_text(run, subject)]
+    if not any(sentences[1:]):
+        sentences.append(_advice(run, subject))
+    return " ".join(filter(None, sentences))
+
+
+def _matters(wait: Wait, subject: Subject) -> bool:
+    if subject == "logs" or wait.kind in ("run", "unknown"):
+        return True
+    if wait.kind == "record":
+        return subject == "sends"
+    return subject == "fetches" or (subject == "groups" and wait.group is not None)
+
+
+def _topics_left_out(run: Run) -> set[str]:
     topics = {partition.topic for partition in run.history.partitions.values() if partition.logs}
-    left_out = topics - {partition.topic for partition in run.partitions}
-    waits = filter(matters, waits_of(run.sim))
-    sentences = [wait.sentence for wait in waits if wait.topic not in left_out]
-    return escaped(" ".join(sentences[:MOST_WAITS]))
+    return topics - {partition.topic for partition in run.partitions}
 
 
-def no_record(run: Run, fact: str, advice: str) -> Missing:
-    """If a record or a program still waits, that explains more than general advice does."""
-    waits = waits_text(run, lambda wait: wait.kind in ("run", "record"))
-    return Missing(f"{fact} {waits or advice}")
+def _failure(run: Run, subject: Subject) -> str:
+    left_out = _topics_left_out(run)
+    for send in run.account.writes.sends if subject in ("logs", "sends") else ():
+        if send.topic in left_out:
+            continue
+        if error := send.write.error if send.write else send.error:
+            return escaped(f"A send to {send.topic} has failed with {error}.")
+        if send.write and send.write.outcome == "dropped":
+            return f"A producer ended while it still held a record for {send.topic}."
+    return ""
+
+
+def _advice(run: Run, subject: Subject) -> str:
+    """Only the whole run proves that a step is missing, and only if it records all calls."""
+    whole = account_of(run.trace)
+    groups = [call.what["group_id"] for call in whole.calls if "group_id" in call.what]
+    tries = {"fetches": groups, "groups": any(groups)}
+    has_tried = tries.get(subject, whole.writes.sends)
+    if has_tried or any(map(is_library, run.sim.starts)):
+        return "Choose another part." if run.is_part else ""
+    return ADVICE[subject]

@@ -326,7 +326,8 @@ def test_a_handover_that_is_under_way_is_not_said_to_be_over():
     Cook(sim, "Bob", "KIP-848")
     sim.run(2_000)
     assert Groups(sim).text() == (
-        "Bob joined. No partition has changed hands so far. Bob has no partition in group kitchen."
+        "Bob joined. No partition has changed hands so far. Bob has no partition in group kitchen "
+        "yet, because partitions move only with the members’ heartbeats."
     )
 
 

@@ -7,7 +7,7 @@ from typing import TypedDict
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.timing import starts_of
-from minikafka.viz.views.waiting import no_record
+from minikafka.viz.views.waiting import empty_text
 
 
 class Block(TypedDict):
@@ -83,4 +83,4 @@ def senders_of(run: Run, topic: str | None) -> list[Sender]:
         raise Missing("No record was sent in this part of the run. Choose another part.")
     if run.account.writes.sends:
         raise Missing("This run's producer does not record its sends. Use sim.producer().")
-    raise no_record(run, "No record was sent in this run.", "Call a producer's send() first.")
+    raise Missing(empty_text(run, "sends", "No record has left a producer yet."))

@@ -9,11 +9,10 @@ from typing import NotRequired, TypedDict
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
-from minikafka.simulator.account.waits import Wait
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
 from minikafka.viz.views.run import Missing, Run, left_out
 from minikafka.viz.views.timing import Outage, outages, record_text, settings_text
-from minikafka.viz.views.waiting import waits_text
+from minikafka.viz.views.waiting import empty_text, waits_text
 from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
 MOST_FETCHES = 20
@@ -110,7 +109,7 @@ class Story:
             fetches=fetches,
             outages=outages(self.run, {self.broker}),
             total=_total(self.fetches),
-            waits="" if self.is_built_in else waits_text(self.run, _is_about_reading),
+            waits="" if self.is_built_in else waits_text(self.run, "fetches"),
         )
 
     def settings(self) -> str:
@@ -229,17 +228,8 @@ def _links(run: Run) -> dict[tuple[object, str], list[Fetch]]:
             fetches.pop()
     if links:
         return links
-    waits = waits_text(run, _is_about_reading)
-    if every or run.has_span:
-        why = waits or "Choose another part."
-        raise Missing(f"No consumer has fetched in this part of the run. {why}")
-    has_consumer = any("group_id" in call.what for call in run.account.calls)
-    advice = "" if has_consumer else "Give one a topic, and call poll(5_000)."
-    raise Missing(f"No consumer has fetched in this run. {waits or advice}".strip())
-
-
-def _is_about_reading(wait: Wait) -> bool:
-    return wait.kind != "record"
+    where = "this part of the run" if every or run.has_span else "this run"
+    raise Missing(empty_text(run, "fetches", f"No consumer has fetched in {where}."))
 
 
 def _has_reset(fetches: list[Fetch]) -> bool:

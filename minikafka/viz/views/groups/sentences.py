@@ -207,9 +207,8 @@ class Sentences:
     def waiting(self, waits: list[Wait]) -> str:
         """Who still waits. In a group that reads, it is normal that a member finds nothing new."""
         normal = ("empty", "commit", "latest") if self.plot.reads else ("empty",)
-        ended = clients_of(self.group.details, ["exit"])
-        for wait in sorted(waits, key=lambda wait: wait.kind != "rebalance"):
-            if wait.kind == "unused" and wait.who in ended:
+        for wait in sorted(waits, key=lambda wait: (wait.has_ended, wait.kind != "rebalance")):
+            if wait.kind == "slow":  # the summary has told it
                 continue
             if wait.group == self.group.name and wait.kind not in normal:
                 return wait.sentence

@@ -16,10 +16,10 @@ from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.offsets.logs import MOST_STEPS, Lane, Row, chosen_steps
 from minikafka.viz.views.run import Missing, Run, left_out
 from minikafka.viz.views.timing import starts_of
+from minikafka.viz.views.waiting import empty_text
 
 MOST_PARTITIONS = 6
 MOST_MEMBERS = 5
-ADVICE = "Give a consumer a group_id, subscribe, and poll for a few seconds."
 
 
 class OwnedRow(Row):
@@ -59,9 +59,7 @@ class Story:
         known = sorted(run.account.groups.by_name.items())
         groups = [group for _, group in known if names.intersection(group.owners)]
         if not groups:
-            reasons = [wait.sentence for wait in waits if wait.group or wait.kind == "run"]
-            advice = " ".join(reasons[:2]) or ADVICE
-            raise Missing(f"No group member has a partition yet. {advice}")
+            raise Missing(empty_text(run, "groups", "No group member has a partition yet."))
         self.group = max(groups, key=self._count_changes)
         starts_of(run, "group_id", self.group.states)  # it refuses members that share a name
         self.plot = Plot(run, self.group)

@@ -9,13 +9,13 @@ import traitlets
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
-from minikafka.simulator.account.waits import waits_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.group_view.group_run import NAMES, WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, of_instrument, refuse
+from minikafka.viz.views.waiting import waits_in
 
 MOST_MEMBERS = 4
 ACT_MS = 2_500
@@ -102,8 +102,7 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
     def _read(self, run: Run) -> dict[str, Any]:
         if self.is_built_in:
             return {"film": Story(run, waits=[]).film}
-        waits = waits_of(run.sim) if run.until == run.sim.now else []
-        story = Story(run, waits)
+        story = Story(run, waits_in(run, "groups"))
         return {"film": story.film, "note": story.note, "settings": story.say.settings()}
 
     def _make_instrument(self) -> GroupView:

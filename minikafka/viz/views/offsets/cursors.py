@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.viz.views.run import Run
 
@@ -62,6 +63,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         history = self._account.history
         reports = self._account.reports
         reached = {report.after for report in reports if report.kind == "position_reached"}
+        switches = set(self._switches())
         polled = {}
         for read in reads:
             time = history.time_of(read.moment)
@@ -71,7 +73,19 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                 partition = history.partition_of(what)
                 is_polled = polled.get((time, who, partition, what["offset"]), -1) >= moment
                 how = "reached" if moment in reached or is_polled else "seek"
+                if (time, who, partition.topic, partition.index) in switches:
+                    how = "switch"
                 yield Deed(moment, how, who, partition, end=what["offset"])
+
+    def _switches(self) -> Iterator[tuple[int, str, str, int]]:
+        """A script's consumers share a name, so a fetch on another connection proves no seek."""
+        channels: dict[object, object] = {}
+        for time, who, kind, _, what in self._account.events:
+            if who in self._unrecorded and kind == "sent" and is_consumer_fetch(what.body):
+                for key, _ in entries_of(self._account.history, what.body):
+                    if channels.get((who, key), what.channel) is not what.channel:
+                        yield time, who, *key
+                    channels[who, key] = what.channel
 
     def _endings(self) -> Iterator[Deed]:
         """When a program ends, the simulator kills its open clients, but they have only stopped."""
@@ -126,7 +140,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             return Cursor(deed.end if has_moved else old.next)
         if deed.kind in (KILLED, STOPPED):
             return old if old.ended or old.next == ABSENT else Cursor(old.next, deed.kind)
-        if not old.ended and _is_gap(deed, old.next, deed.end):
+        if not old.ended and (deed.kind == "switch" or _is_gap(deed, old.next, deed.end)):
             return Cursor(deed.end)
         if deed.kind == "reached":
             return old

@@ -10,8 +10,6 @@ from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, listed, record_of
-from minikafka.viz.views.run import Run
-from minikafka.viz.views.waiting import waits_text
 
 MOST_READERS = 3
 MOST_WORDS = 32
@@ -175,14 +173,3 @@ def _records(deeds: list[Deed]) -> str:
     if value is None and key is not None:
         return f"a tombstone for “{key}”"
     return f"“{value}”" if value else records_text(1)
-
-
-def why_empty(run: Run, advice: str) -> str:
-    """What keeps records out of the logs. The advice is only for a run without any send."""
-    if waits := waits_text(run):
-        return waits
-    sends = run.account.writes.sends
-    for send in sends:
-        if error := send.write.error if send.write else send.error:
-            return f"A send to {send.topic} has failed with {error}."
-    return "" if sends or run.has_span else advice

@@ -11,9 +11,9 @@ from minikafka.simulator.history import Partition
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.deeds import birth_of, deeds_of
 from minikafka.viz.views.offsets.logs import Lane, Logs, Row, chosen_steps
-from minikafka.viz.views.offsets.sentences import MOST_READERS, Sentences, why_empty
+from minikafka.viz.views.offsets.sentences import MOST_READERS, Sentences
 from minikafka.viz.views.run import Missing, Run, left_out
-from minikafka.viz.views.waiting import waits_text
+from minikafka.viz.views.waiting import empty_text, waits_text
 
 MOST_GROUPS = 2
 MOST_LOSSES = 2
@@ -52,8 +52,7 @@ class Story:
         self.run = run
         self.partitions = [each for each in run.partitions if birth_of(each) <= run.last]
         if not self.partitions:
-            why = why_empty(run, "Send a record, and call the producer’s flush().")
-            raise Missing(f"This run has no log yet. {why}".strip())
+            raise Missing(empty_text(run, "logs", "This run has no log yet."))
         self.logs = Logs(run)
         self.say = Sentences(self.logs, self.partitions)
         self.deeds: list[Deed] = []
@@ -113,9 +112,8 @@ class Story:
     def _ending(self, said: str) -> str:
         if said or self.run.has_span:
             said = said or "Nothing was written or read in this time."
-            return f"{said} {waits_text(self.run)}".strip()
-        why = why_empty(self.run, "Send one, and call flush().")
-        return f"No record has reached the log. {why}".strip()
+            return f"{said} {waits_text(self.run, 'logs')}".strip()
+        return empty_text(self.run, "logs", "No record has reached the log.")
 
     def _note(self, skipped: int) -> str:
         readers = [self._readers(partition) for partition in self.lanes]

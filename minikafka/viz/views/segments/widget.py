@@ -27,7 +27,7 @@ from minikafka.viz.views.segments.files import (
     walk,
 )
 from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
-from minikafka.viz.views.waiting import no_record
+from minikafka.viz.views.waiting import empty_text
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.topics import partitions_of, with_partitions
@@ -296,4 +296,4 @@ def _most_eventful(run: Run) -> Partition:
     for partition in run.partitions:
         if any(log.end.at(run.last) > 0 for log in partition.logs.values()):
             raise Missing("The current leader has no record. Failover(sim) shows the other logs.")
-    raise no_record(run, "No log has a record.", "Send one, and call the producer’s flush().")
+    raise Missing(empty_text(run, "sends", "No log has a record."))
