@@ -15,10 +15,14 @@ has heard of it and serves. It stays so until the next one serves, because its l
 
 An append names only offsets. Its records are in the produce request that has caused it, and they
 are decoded when somebody asks for them.
+
+If two clusters have a topic of one name, `partitions` has that of the cluster that started first,
+and `namesakes` has the others. Give `partition_at` a broker to get the one in its cluster.
 """
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -45,7 +49,7 @@ from minikafka.wire.types import uuid_text
 
 __all__ = [
     "ABSENT", "NOT_YET", "Batch", "Copy", "History", "Key", "Log", "Partition", "Segment",
-    "Timeline", "in_order", "records_of",
+    "Timeline", "cluster_of", "in_order", "records_of",
 ]  # fmt: skip
 
 T = TypeVar("T")
@@ -73,11 +77,13 @@ class ByName(dict[str, T]):
 class Partition:
     """A partition's replicas, and those who read it."""
 
-    def __init__(self, topic: str, index: int) -> None:
+    def __init__(self, topic: str, index: int, replicas: Iterable[str] = ()) -> None:
         self.topic = topic
         self.index = index
         self.name = f"{topic}-{index}"
         self.logs = ByName(Log)  # by broker
+        self.replicas = sorted(replicas)  # empty on a stand-alone broker
+        self.logs.update((broker, Log()) for broker in self.replicas)
         self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
         self.has_restarted = Timeline(False)  # that broker, since it became the leader
@@ -129,11 +135,12 @@ class History:
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
         self.partitions: dict[Key, Partition] = {}
+        self.namesakes: dict[tuple[str, Key], Partition] = {}  # by cluster
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
         self._deleted: set[str] = set()  # topic ids
-        self._batches: dict[tuple[Key, int, int, int], Batch] = {}  # by base, end and epoch
+        self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
@@ -142,12 +149,22 @@ class History:
         self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # in each of them
         self._applied: dict[str, int] = {}  # how many commits each tiny broker has applied
         self._most_applied = 0
-        self.replicas = _find_replicas(trace)
+        self._servers: dict[str, str] = {}  # the address that each client has used last
+        self._clashes = _find_clashes(trace)
+        self._replicas: dict[tuple[str | None, Key], set[str]] = defaultdict(set)
+        for _, node, _, _, what in trace.of("leads", "isr_changed", "follows"):
+            key = what["topic"], what["partition"]
+            self._replicas[self._other_cluster(key, node), key].update([node, *_isr_of(node, what)])
+        self.replicas = {
+            key: sorted(brokers)
+            for (cluster, key), brokers in self._replicas.items()
+            if cluster is None
+        }
         """The brokers of each partition. A stand-alone broker's partitions are not among them."""
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
         for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
             if kind in LOG_EVENTS:
-                self.partition_of(what).logs.add(node).apply(moment, kind, what)
+                self.partition_of(what, node).logs.add(node).apply(moment, kind, what)
             if kind in handlers:
                 handlers[kind](moment, node, what)
 
@@ -159,13 +176,13 @@ class History:
         """The last moment that is not after this time in µs."""
         return bisect_right(self.trace.events, time, key=lambda event: event.time) - 1
 
-    def partition_of(self, what: dict[str, Any]) -> Partition:
+    def partition_of(self, what: dict[str, Any], broker: str = "") -> Partition:
         """The partition that an event's fields name."""
-        return self.partition_at((what["topic"], what["partition"]))
+        return self.partition_at((what["topic"], what["partition"]), broker)
 
     def log_of(self, event: Event) -> Log:
         """The log that a broker's event is about."""
-        return self.partition_of(event.what).logs[event.node]
+        return self.partition_of(event.what, event.node).logs[event.node]
 
     def produced(self, request: ProduceRequest) -> dict[Key, Any]:
         """The bytes for each partition in a request."""
@@ -178,29 +195,46 @@ class History:
             for part in topic.partition_data
         }
 
-    def partition_at(self, key: Key) -> Partition:
+    def partition_at(self, key: Key, broker: str = "") -> Partition:
         """The partition with this key. It has no logs if only clients have named it."""
-        if key not in self.partitions:
-            self.partitions[key] = Partition(*key)
-            self.partitions[key].logs.update((each, Log()) for each in self.replicas.get(key, ()))
-        return self.partitions[key]
+        if known := self.find(key, broker):
+            return known
+        cluster = self._other_cluster(key, broker)
+        partition = Partition(*key, self._replicas.get((cluster, key), ()))
+        if cluster is None:
+            return self.partitions.setdefault(key, partition)
+        return self.namesakes.setdefault((cluster, key), partition)
+
+    def find(self, key: Key, broker: str) -> Partition | None:
+        cluster = self._other_cluster(key, broker)
+        return self.partitions.get(key) if cluster is None else self.namesakes.get((cluster, key))
+
+    def all_partitions(self) -> list[Partition]:
+        return [*self.partitions.values(), *self.namesakes.values()]
+
+    def _other_cluster(self, key: Key, broker: str) -> str | None:
+        """A broker's cluster, if its partition with this key is among the namesakes."""
+        if self._clashes and broker and (cluster_of(broker), key[0]) in self._clashes:
+            return cluster_of(broker)
+        return None
 
     def _on_topic_created(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.topics[str(what.get("topic_id"))] = what["topic"]
         for index in range(what["partitions"]):
-            key = what["topic"], index
-            partition = self.partition_at(key)
-            if key not in self.replicas:
+            partition = self.partition_at((what["topic"], index), node)
+            if not partition.replicas:
                 partition.leader.set(moment, node)
-            if node in self.replicas.get(key, [node]):
+            if node in (partition.replicas or [node]):
                 partition.logs.add(node).open(moment, 0)
 
     _on_partitions_created = _on_topic_created
 
     def _on_topic_deleted(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Each broker reports it. A new topic may have taken the name before the last one does."""
-        for partition in self.partitions.values():
+        for partition in self.all_partitions():
             if partition.topic != what["topic"]:
+                continue
+            if any(cluster_of(broker) != cluster_of(node) for broker in partition.logs):
                 continue
             if node in partition.logs:
                 partition.logs.add(node).apply(moment, "topic_deleted", what)
@@ -216,7 +250,7 @@ class History:
 
     def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """The controller is the first to apply a committed decision. The others repeat it later."""
-        partition = self.partition_of(what)
+        partition = self.partition_of(what, node)
         election = (what["leader_epoch"], what["leader"])
         is_new = election > self._elections.get(partition, ())
         if is_new and what.get("topic_id") not in self._deleted:
@@ -230,7 +264,7 @@ class History:
 
     def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self._on_follows(moment, node, what)
-        partition = self.partition_of(what)
+        partition = self.partition_of(what, node)
         if what["leader_epoch"] >= partition.epoch.last:
             partition.epoch.set(moment, what["leader_epoch"])
             partition.leader.set(moment, node)
@@ -240,19 +274,19 @@ class History:
 
     def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """A leader that never heard of its successor emits no event when it is elected again."""
-        is_replicated = (what["topic"], what["partition"]) in self.replicas
-        if is_replicated and self.partition_of(what).leader.last not in (node, ""):
+        partition = self.partition_of(what, node)
+        if partition.replicas and partition.leader.last not in (node, ""):
             self._imply(moment, node, "leads", what)
         self._on_leads(moment, node, what)
 
     def _on_started(self, moment: int, node: str, what: object) -> None:
         self._applied[node] = 0
-        for partition in self.partitions.values():
+        for partition in self.all_partitions():
             if node == partition.leader.last:
                 partition.has_restarted.set(moment, True)
 
     def _on_recovered(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        partition = self.partition_of(what)
+        partition = self.partition_of(what, node)
         if node == partition.leader.last and len(partition.logs) == 1:
             partition.takeovers.append(moment)
 
@@ -260,7 +294,7 @@ class History:
         """A tiny broker without replication reports no recovery, but commits all that it has."""
         if self.topics or self.replicas:
             return
-        partition = self.partition_of(what)
+        partition = self.partition_of(what, node)
         if partition.has_restarted.last:
             partition.logs[node].apply(moment, "recovered", what)
             partition.has_restarted.set(moment, False)
@@ -279,28 +313,53 @@ class History:
         self.implied.setdefault(moment, []).append(event)
 
     def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        partition = self.partition_of(what)
+        partition = self.partition_of(what, node)
         if node == partition.leader.last:
             partition.isr.set(moment, _isr_of(node, what))
 
     def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
         key = what["topic"], what["partition"]
-        partition = self.partition_at(key)
+        partition = self.partition_at(key, node)
         if not partition.leader.last:  # a stand-alone broker emits no "leads" event
             partition.elected.set(moment, node)
             partition.leader.set(moment, node)
-        place = key, what["base_offset"], what["last_offset"] + 1, what.get("leader_epoch", 0)
-        delivery = self._delivery_of(moment, key)
-        batch = self._batches.get(place)
-        if batch is None or delivery or node == partition.leader.last:
+        base = what["base_offset"]
+        place = partition, base, what["last_offset"] + 1, what.get("leader_epoch", 0)
+        batch = None if node == partition.leader.last else self._batches.get(place)
+        cause = self.trace.events[self.trace.events[moment].cause]
+        is_fetched = batch is not None and _carries(cause, FetchResponse)
+        delivery = None if is_fetched else self._delivery_of(moment, key)
+        log = partition.logs.add(node)
+        if batch is None or delivery:
             batch = Batch(*place[1:], what["size_bytes"], moment)
             batch.transaction = what.get("transaction")
             self._batches[place] = batch
+        else:
+            source = self._source_of(moment, partition)
+            log.inherit(moment, base, *source)
+            log.inherit_cleaning(moment, batch, *source)
         if delivery:
             batch.sent = delivery.cause
             batch.data = self.produced(delivery.what.body).get(key)
         self.appended[moment] = batch
-        partition.logs.add(node).append(moment, batch)
+        log.append(moment, batch)
+
+    def _on_truncate(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what, node)
+        log = partition.logs[node]
+        if log.start.last == log.end.last and node != partition.leader.last:
+            log.inherit(moment, log.end.last, *self._source_of(moment, partition))
+
+    _on_log_start_offset = _on_truncate
+
+    def _source_of(self, moment: int, partition: Partition) -> tuple[Log, int]:
+        """The log whose broker's response a follower is handling, and when that response left."""
+        events = self.trace.events
+        arrival = events[events[moment].cause]
+        sender = events[arrival.cause].node
+        if arrival.kind == "delivered" and sender in partition.logs:
+            return partition.logs[sender], arrival.cause
+        return partition.log_at(moment), moment
 
     def _delivery_of(self, append: int, key: Key) -> Event | None:
         """The arrival of the produce request that an append belongs to, if there is one.
@@ -310,7 +369,7 @@ class History:
         """
         events = self.trace.events
         _, node, _, cause, what = events[append]
-        if "transaction" in what and not _carries(events[cause], FetchResponse):
+        if "transaction" in what:
             number = (what["transaction"], what["producer_epoch"], what["sequence"])
             cause = self._deliveries.get((node, key, number), NO_CAUSE)
         if cause != NO_CAUSE and _carries(events[cause], ProduceRequest):
@@ -318,27 +377,29 @@ class History:
         return None
 
     def _on_marker(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).logs.add(node).mark(what["result"])
+        self.partition_of(what, node).logs.add(node).mark(what["result"])
 
     def _on_position(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        self.partition_of(what).positions.add(node).set(moment, what["offset"])
+        partition = self.partition_of(what, self._servers.get(node, ""))
+        partition.positions.add(node).set(moment, what["offset"])
 
     def _on_committed(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Only the report counts, because the event comes before the commit is replicated."""
-        if "shard" in what and what["epoch"] >= self._shard_epochs.get(what["shard"], 0):
+        shard = cluster_of(node), what.get("shard")
+        if "shard" in what and what["epoch"] >= self._shard_epochs.get(shard, 0):
             key = what["topic"], what["partition"]
-            self._stored[what["shard"]].add((what["group"], key))
-            self._commit(moment, what["group"], key, what["offset"])
+            self._stored[shard].add((what["group"], key))
+            self._commit(moment, node, what["group"], key, what["offset"])
 
     def _on_offsets_loaded(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """The commits that a new coordinator lacks are lost."""
         self._coordinators.add(node)
-        shard = what["shard"]
+        shard = cluster_of(node), what["shard"]
         if what["epoch"] >= self._shard_epochs.get(shard, 0):
             self._shard_epochs[shard] = what["epoch"]
             self._stored[shard].update(what["offsets"])
             for group, key in sorted(self._stored[shard]):
-                self._commit(moment, group, key, what["offsets"].get((group, key), ABSENT))
+                self._commit(moment, node, group, key, what["offsets"].get((group, key), ABSENT))
 
     def _on_offset_applied(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Every tiny replica applies the same commits in order, and again after a restart."""
@@ -346,10 +407,10 @@ class History:
         self._applied[node] = self._applied.get(node, 0) + 1
         if self._applied[node] > self._most_applied:
             self._most_applied += 1
-            self._commit(moment, **what)
+            self._commit(moment, node, **what)
 
-    def _commit(self, moment: int, group: str, key: Key, offset: int) -> None:
-        self.partition_at(key).commits.add(group).set(moment, offset)
+    def _commit(self, moment: int, node: str, group: str, key: Key, offset: int) -> None:
+        self.partition_at(key, node).commits.add(group).set(moment, offset)
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
         body = getattr(message, "body", None)
@@ -363,6 +424,7 @@ class History:
 
     def _on_sent(self, moment: int, node: str, message: Any) -> None:
         """A learner's tiny Kafka may report no commit, so its response stands for one."""
+        self._servers[node] = message.channel.server
         if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):
             return
         request = self._committing.pop((message.channel, message.correlation_id))
@@ -371,7 +433,7 @@ class History:
             for each in asked.partitions:
                 if each.partition_index in stored:
                     key = asked.name, each.partition_index
-                    self._commit(moment, request.group_id, key, each.committed_offset)
+                    self._commit(moment, node, request.group_id, key, each.committed_offset)
 
 
 def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:
@@ -389,6 +451,13 @@ def _carries(event: Event, message: type) -> bool:
     return isinstance(getattr(event.what, "body", None), message)
 
 
+@lru_cache
+def cluster_of(server: str) -> str:
+    """The cluster in a server's name or address: "west" for west-broker-1, and "" for broker-1."""
+    match = re.match(r"(\w+)-(broker|controller)-\d", server)
+    return match[1] if match else ""
+
+
 def _broker_name(node: str, node_id: int) -> str:
     """A broker in this node's cluster, such as "west-broker-1". The id -1 names nobody."""
     cluster = node.split("-")[:-2]
@@ -399,8 +468,14 @@ def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
     return [_broker_name(node, node_id) for node_id in sorted(what.get("isr", ()))]
 
 
-def _find_replicas(trace: Trace) -> dict[Key, list[str]]:
-    found: dict[Key, set[str]] = defaultdict(set)
-    for _, node, _, _, what in trace.of("leads", "isr_changed", "follows"):
-        found[what["topic"], what["partition"]].update([node, *_isr_of(node, what)])
-    return {key: sorted(brokers) for key, brokers in found.items()}
+def _find_clashes(trace: Trace) -> set[tuple[str, str]]:
+    """Each cluster and topic whose name an older cluster uses too."""
+    events = trace.of("topic_created", "leads", "append")
+    found = {(event.node, event.what["topic"]) for event in events}
+    if len({cluster_of(node) for node, _ in found}) < 2:
+        return set()
+    by_age = list(dict.fromkeys(event.node for event in trace))
+    oldest: dict[str, str] = {}
+    for node, topic in sorted(found, key=lambda pair: by_age.index(pair[0])):
+        oldest.setdefault(topic, cluster_of(node))
+    return {(cluster_of(node), topic) for node, topic in found if cluster_of(node) != oldest[topic]}

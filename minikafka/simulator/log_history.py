@@ -150,7 +150,7 @@ class Log:
 
     def mark(self, result: str) -> None:
         """The last batch is a marker."""
-        copy = self.copies[-1]
+        copy = self._kept[-1]
         copy.batch.marker = result
         self._markers[copy.batch.transaction].last.append(copy)
         self._open[-1] = dict(self._open[-1])
@@ -167,8 +167,46 @@ class Log:
         self._remove_batches(moment, batch.base)  # a tiny broker does not report its recovery
         self.open(moment, batch.base)
         self.copies.append(Copy(batch, moment))
-        self._kept.append(self.copies[-1])
+        self._keep(self.copies[-1])
         self.end.set(moment, batch.end)
+
+    def inherit(self, moment: int, offset: int, leader: Log, answered: int) -> None:
+        """A follower goes on at this offset, and never gets what its leader has deleted before it.
+
+        Those batches count as deleted here too. Below the leader's start, they replace a diverged
+        tail, which the leader can no longer detect.
+        """
+        floor = 0 if offset <= leader.start.at(answered) else self.end.last
+        skipped = []
+        while offset > floor:
+            batch = leader.batch_with(offset - 1, answered)
+            if batch is None or batch is self.batch_with(offset - 1, moment):
+                break
+            skipped.append(batch)
+            offset = batch.base
+        for batch in reversed(skipped):
+            self._remove_batches(moment, batch.base)
+            self._keep(Copy(batch, moment, removed=moment))
+            self.inherit_cleaning(moment, batch, leader, answered)
+            if batch.marker:
+                self.mark(batch.marker)
+
+    def inherit_cleaning(self, moment: int, batch: Batch, leader: Log, answered: int) -> None:
+        """A fetched batch has only the records that the leader's cleaner has left in it."""
+        if not (leader.compacted or self.compacted):
+            return
+        for offset in range(batch.base, batch.end):
+            if leader.is_compacted(batch, offset, answered):
+                self.compacted[offset] = moment
+            elif self.is_compacted(batch, offset, moment):
+                del self.compacted[offset]
+
+    def is_compacted(self, batch: Batch, offset: int, moment: int) -> bool:
+        return batch.written < self.compacted.get(offset, NOT_YET) <= moment
+
+    def _keep(self, copy: Copy) -> None:
+        self._kept.append(copy)
+        batch = copy.batch
         firsts = self._open[-1]
         if batch.transaction is not None and batch.transaction not in firsts:
             firsts = firsts | {batch.transaction: batch.base}

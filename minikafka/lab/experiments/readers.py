@@ -29,7 +29,7 @@ from typing import Any
 from minikafka.engine.consumer.member import State
 from minikafka.simulator.account import Account
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.history import History, Key, Timeline
+from minikafka.simulator.history import History, Key, Partition, Timeline, cluster_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import NO_CAUSE, Event
 
@@ -41,7 +41,8 @@ WORLD_CHANGES = {"cut", "healed", "topic_created", "partitions_created", "topic_
 class Group:
     """What a group should read, and what it has read. Times are in µs."""
 
-    def __init__(self, created: int) -> None:
+    def __init__(self, created: int, server: str) -> None:
+        self.server = server  # an address in its cluster
         self.created = created
         self.hosts: list[Any] = []  # of its members, including the former ones
         self.wishes: dict[str, set[Key]] = {}  # what each member, even a former one, asked for
@@ -68,7 +69,10 @@ class Group:
         for record in records:
             write = record.write
             if write and write.outcome == "acknowledged" and record not in self.polled:
-                count += (write.partition.topic, write.partition.index) in self.wanted.last
+                key = write.partition.topic, write.partition.index
+                broker = next(iter(write.partition.logs), self.server)
+                is_here = cluster_of(broker) == cluster_of(self.server)
+                count += is_here and key in self.wanted.last
         return count
 
     def longest_gap(self, first_send: int, now: int, last_lag: int) -> int:
@@ -84,16 +88,18 @@ class Group:
     def lags(self, history: History) -> list[int]:
         """The sum of the lags of its partitions, after each change."""
         changes = Counter[int]()
-        for key in {key for _, keys in self.wanted for key in keys} & history.partitions.keys():
+        for key in {key for _, keys in self.wanted for key in keys}:
+            partition = history.find(key, self.server)
+            if partition is None:
+                continue
             before = 0
-            for moment, lag in self._lags(history, key):
+            for moment, lag in self._lags(partition, key):
                 changes[history.time_of(moment)] += lag - before
                 before = lag
         return [0, *accumulate(changes[time] for time in sorted(changes))]
 
-    def _lags(self, history: History, key: Key) -> Iterator[tuple[int, int]]:
+    def _lags(self, partition: Partition, key: Key) -> Iterator[tuple[int, int]]:
         """A partition's high watermark minus the group's position, whenever either changes."""
-        partition = history.partitions[key]
         positions = dict(each for host in self.hosts for each in partition.positions[host.name])
         moments = {moment for log in partition.logs.values() for moment, _ in log.high_watermark}
         position = positions[min(positions)] if positions else 0  # where the group will begin
@@ -109,13 +115,16 @@ class Readers:
     def __init__(self, sim: Simulator) -> None:
         assert sim.trace is not None
         self._sim, self._trace = sim, sim.trace
-        self._groups: dict[object, Group] = defaultdict(lambda: Group(sim.now))
+        self._groups: dict[object, Group] = {}
         self._by_member: dict[str, Group] = {}
-        self._partition_counts: dict[str, int] = {}
+        self._partition_counts: dict[str, dict[str, int]] = defaultdict(dict)  # by cluster
         sim.trace.listeners.append(self._on_event)
 
     def add(self, host: Any) -> None:
-        group = self._groups[host.node.config.group_id or (host.name,)]
+        config = host.node.config
+        server = config.bootstrap_servers[0]
+        name = cluster_of(server), config.group_id or (host.name,)
+        group = self._groups.setdefault(name, Group(self._sim.now, server))
         group.hosts.append(host)
         self._by_member[host.name] = group
         assign = host.node.assign
@@ -146,9 +155,10 @@ class Readers:
 
     def _on_event(self, _: int, event: Event) -> None:
         if event.kind in ("topic_created", "partitions_created"):
-            self._partition_counts[event.what["topic"]] = event.what["partitions"]
+            counts = self._partition_counts[cluster_of(event.node)]
+            counts[event.what["topic"]] = event.what["partitions"]
         elif event.kind == "topic_deleted":
-            self._partition_counts.pop(event.what["topic"], None)
+            self._partition_counts[cluster_of(event.node)].pop(event.what["topic"], None)
         if event.kind in MEMBER_CHANGES and event.node in self._by_member:
             self._look_soon(self._by_member[event.node])
         elif event.kind in WORLD_CHANGES:
@@ -169,7 +179,7 @@ class Readers:
 
     def _wishes_of(self, node: Any) -> set[Key]:
         """The partitions that a consumer has asked for, even if it has not discovered them yet."""
-        counts = self._partition_counts
+        counts = self._partition_counts[cluster_of(node.config.bootstrap_servers[0])]
         topics = [*node.group.topics] if node.group else []
         if node.group and isinstance(pattern := node.group.pattern, re.Pattern):
             topics += [name for name in counts if name[:2] != "__" and pattern.fullmatch(name)]
@@ -178,6 +188,7 @@ class Readers:
 
     def _can_read(self, host: Any) -> bool:
         cuts = self._sim.network.held
-        is_isolated = all((host.place, each.name) in cuts for each in self._sim.broker_hosts())
+        brokers = self._sim.broker_hosts(cluster_of(host.node.config.bootstrap_servers[0]))
+        is_isolated = all((host.place, each.name) in cuts for each in brokers)
         is_removed = host.node.group is not None and host.node.group.state is State.LOST
         return host.alive and not (host.is_paused or is_isolated or is_removed)

@@ -26,8 +26,8 @@ from typing import NamedTuple
 from minikafka.node import Channel
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import NOT_YET, Batch, Log, Partition
-from minikafka.trace import NO_CAUSE, Event
+from minikafka.simulator.history import NOT_YET, Batch, Log, Partition, cluster_of
+from minikafka.trace import Event
 
 RESULTS = {"commit": "committed", "abort": "aborted", "": "open"}
 
@@ -71,7 +71,7 @@ def offsets_of(send: Send, last: int) -> list[int]:
     offsets = []
     for batch in send.write.kept:
         offset = batch.base + send.index
-        is_compacted = batch.written < log.compacted.get(offset, NOT_YET) <= last
+        is_compacted = log.is_compacted(batch, offset, last)
         has_topic = _end_of_topic(partition, batch.written, last) == last
         if has_topic and offset >= log.start.at(last) and not is_compacted:
             offsets.append(offset)
@@ -85,15 +85,19 @@ class Fates:
         self.losses: list[Loss] = []
         self._entries = entries
         self._broken: dict[Channel, int] = {}
-        self._endings: dict[int, list[tuple[int, str]]] = defaultdict(list)  # by producer id
+        self._endings: dict[tuple[str, int], list[tuple[int, str]]] = defaultdict(list)
+        """By cluster and producer id."""
         self._markers: dict[tuple[Partition, int], list[tuple[int, str]]] = defaultdict(list)
 
-    def end_transaction(self, moment: int, producer_id: int, *, is_commit: bool) -> None:
+    def end_transaction(
+        self, moment: int, broker: str, producer_id: int, *, is_commit: bool
+    ) -> None:
         """The coordinator confirms its decision before it writes the markers."""
-        insort(self._endings[producer_id], (moment, "commit" if is_commit else "abort"))
+        endings = self._endings[cluster_of(broker), producer_id]
+        insort(endings, (moment, "commit" if is_commit else "abort"))
 
     def on_marker(self, moment: int, event: Event) -> None:
-        partition = self._entries.history.partition_of(event.what)
+        partition = self._entries.history.partition_of(event.what, event.node)
         if event.node == partition.leader.at(moment):
             markers = self._markers[partition, event.what["producer_id"]]
             markers.append((moment, event.what["result"]))
@@ -134,10 +138,14 @@ class Fates:
             return ""
         if write.kept and (marker := write.partition.log_at(end).marker_of(batch, end)):
             return RESULTS[marker]
+        since = batch.written
+        if batch.epoch < write.partition.epoch.at(since):  # a newer leader may have ended it
+            since = max(batch.sent, write.partition.epoch.since(since))
         later = [(NOT_YET, "")]
         markers = self._markers[write.partition, batch.transaction]
-        for endings in markers, self._endings[batch.transaction]:
-            place = bisect_right(endings, batch.written, key=itemgetter(0))
+        cluster = cluster_of(write.attempts[0].broker)
+        for endings in markers, self._endings[cluster, batch.transaction]:
+            place = bisect_right(endings, since, key=itemgetter(0))
             later += endings[place : place + 1]
         return RESULTS[min(later)[1]]
 
@@ -233,8 +241,4 @@ def _copies_in(log: Log, batches: list[Batch], moment: int) -> list[Batch]:
 
 def _has(log: Log, batch: Batch, moment: int) -> bool:
     """Whether a log has this batch, or lacks it only because it was deleted on purpose."""
-    stored = log.batch_with(batch.base, moment)
-    if stored is None:  # a follower never gets what retention or the cleaner has removed
-        return batch.base < log.end.at(moment)
-    is_cleaned_copy = stored.sent == NO_CAUSE and not stored.marker and stored.epoch == batch.epoch
-    return stored is batch or is_cleaned_copy
+    return log.batch_with(batch.base, moment) is batch

@@ -7,7 +7,7 @@ unless it is the only replica.
 
 from __future__ import annotations
 
-from minikafka.simulator.history import History, Partition
+from minikafka.simulator.history import History, Partition, cluster_of
 from minikafka.trace import Event
 
 STATES = ("started", "paused", "killed", "crashed", "stopped")
@@ -24,7 +24,7 @@ class Outages:
         self.intervals: list[list[int]] = []
         self._states: dict[str, str] = {}
         self._cuts: set[tuple[str, str]] = set()
-        partitions = [each for each in history.partitions.values() if each.name[:2] != "__"]
+        partitions = [each for each in history.all_partitions() if each.name[:2] != "__"]
         takeovers = {moment for each in partitions for moment in each.takeovers}
         was_out = False
         for moment, event in enumerate(trace):
@@ -58,8 +58,10 @@ class Outages:
         return partition.has_restarted.at(moment) or self._is_isolated(leader)
 
     def _is_isolated(self, leader: str) -> bool:
-        """Whether its links to all other servers are cut, in either direction."""
-        others = self.servers - {leader}
+        """Whether its links to the rest of its cluster are cut, in either direction."""
+        others = [
+            each for each in self.servers - {leader} if cluster_of(each) == cluster_of(leader)
+        ]
         return all(self._cuts & {(leader, other), (other, leader)} for other in others)
 
 

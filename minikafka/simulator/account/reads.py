@@ -118,7 +118,8 @@ class Reads:
     def _reads(
         self, call: Call, key: Key, offsets: list[int], group: str | None, fetched: int | None
     ) -> list[Read]:
-        partition = self._history.partitions.get(key)
+        broker = self._events[self._events[fetched].cause].node if fetched else ""
+        partition = self._history.find(key, broker)
         if partition is None:
             return []
         time, consumer, kind, moment, _ = call

@@ -90,7 +90,9 @@ class Writes:
             self._endings[exchange] = moment, message.body
         elif kind is EndTxnResponse and exchange in self._endings and not message.body.error_code:
             asked, request = self._endings[exchange]
-            self._fates.end_transaction(asked, request.producer_id, is_commit=request.committed)
+            self._fates.end_transaction(
+                asked, event.node, request.producer_id, is_commit=request.committed
+            )
 
     def _read_request(self, moment: int, event: Event) -> Carried:
         request = event.what
@@ -101,6 +103,7 @@ class Writes:
             if write is None:
                 write = self._foreign_write(moment, event.node, key, data)
             if write is not None:
+                write.partition = self._history.partition_at(key, broker)
                 write.data = data
                 write.acks = request.body.acks
                 write.attempts.append(Attempt(broker, len(data), moment))
