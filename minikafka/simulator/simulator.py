@@ -93,6 +93,18 @@ YOUNG_OBJECTS = 300_000
 
 
 @contextmanager
+def without_collections() -> Iterator[None]:
+    """Reading a trace leaves little garbage, but each collection would scan the whole trace."""
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_collecting:
+            gc.enable()
+
+
+@contextmanager
 def collecting_rarely() -> Iterator[None]:
     """Keep Python's garbage collector from scanning a simulation that is still in use.
 
@@ -663,7 +675,7 @@ class Simulator(Transport):
         self.all_arrivals.append(Arrivals(self, per_ms, call, random))
         return self.all_arrivals[-1].stop
 
-    @collecting_rarely()
+    @without_collections()
     def records(self) -> list[dict[str, Any]]:
         """One row for each record that was sent: its times, its place, and its `fate`.
 
@@ -673,7 +685,7 @@ class Simulator(Transport):
 
         return records_table(self._recorded_trace())
 
-    @collecting_rarely()
+    @without_collections()
     def reads(self) -> list[dict[str, Any]]:
         """One row for each time that a consumer got a record. `record` is its row in `records`."""
         from minikafka.simulator.account.tables import reads_table

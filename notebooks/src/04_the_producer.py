@@ -141,7 +141,7 @@ Batching(sim, title="Two partitions on one broker")
 # ## Can waiting be faster?
 #
 # So far, the broker was very near. In `rush`, a message needs `distance_ms` to reach it, and an
-# order arrives every millisecond. We look at each order's [latency](glossary.ipynb#latency): the time
+# order arrives every millisecond. We want each order's [latency](glossary.ipynb#latency): the time
 # from `send` to its acknowledgement. `sim.records()` has a row for each record, with that time and
 # much more.
 

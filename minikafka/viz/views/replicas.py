@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Any
 
 from minikafka.simulator.account.sends import Write
-from minikafka.simulator.history import NOT_YET, Partition, Timeline
+from minikafka.simulator.history import NOT_YET, Partition, Timeline, cluster_of
 from minikafka.viz.views.replica_scene import Excerpt, Milestone, Milestones, Scene
 from minikafka.viz.views.run import Run
 
@@ -95,11 +95,6 @@ class Replicas:
     def around(self, focus: Write, offset: int) -> Scene:
         """What is drawn: the logs near this offset, and the writes near this one."""
         return Excerpt(self, focus, offset).scene()
-
-
-def cluster_of(node: str) -> str:
-    """The name of a node's cluster: "west" for west-broker-1."""
-    return "-".join(node.split("-")[:-2])
 
 
 def departure_of(write: Write) -> int:

@@ -13,7 +13,7 @@ from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.account import account_of
 from minikafka.simulator.history import Partition
-from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.simulator import Simulator, without_collections
 from minikafka.trace import Event
 
 MOST_CHARACTERS = 20
@@ -30,6 +30,7 @@ class Run:
     Raises TypeError or ValueError for a choice that the run does not have.
     """
 
+    @without_collections()
     def __init__(
         self,
         sim: Simulator,
@@ -64,6 +65,15 @@ class Run:
         for moment in range(self.before + 1, self.last + 1):
             if (event := self.trace.events[moment]).kind in kinds:
                 yield moment, event
+
+    def notes(self) -> Iterator[str]:
+        """What every view of this run leaves out."""
+        if self.has_span:
+            span = f"from {self.since / MS:,.0f} to {self.until / MS:,.0f} ms"
+            yield f"Only the time {span} is shown."
+        shared = {each.topic for each in self.history.namesakes.values()}
+        if any(each.topic in shared for each in self.partitions):
+            yield "Two clusters share a topic’s name. Only the first cluster’s logs are counted."
 
     def _choose(self, topic: str | None, index: int | None) -> list[Partition]:
         known = [each for _, each in sorted(self.history.partitions.items()) if each.logs]

@@ -17,7 +17,7 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.history import History
+from minikafka.simulator.history import History, cluster_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import Story
 from minikafka.viz.instruments.theatre import stage
@@ -26,7 +26,7 @@ from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.labels import records_text
 from minikafka.viz.timeouts import shortened
 from minikafka.viz.views.replica_notes import SmallPrint
-from minikafka.viz.views.replicas import Replicas, cluster_of
+from minikafka.viz.views.replicas import Replicas
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.view import FirstView
 from minikafka.viz.views.waiting import empty_text

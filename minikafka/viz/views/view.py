@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import traitlets
 
-from minikafka.node import MS
+from minikafka.simulator.simulator import without_collections
 from minikafka.viz import engine
 from minikafka.viz.static import still_svg
 from minikafka.viz.views.run import Missing, Run
@@ -83,6 +83,7 @@ class FirstView(Widget):
     def _shown(self) -> dict[str, Any]:
         return {name: getattr(self, name) for name in (*self.shown, *FRAME)}
 
+    @without_collections()
     def _draw(self, run: Run) -> None:
         """Read a run, and show it."""
         self._drawn = run
@@ -90,9 +91,8 @@ class FirstView(Widget):
             traits = {"missing": "", **self._read(run)}
         except Missing as why:
             traits = {"missing": str(why)}
-        if run.has_span and not self.is_built_in:
-            span = f"Only the time from {run.since / MS:,.0f} to {run.until / MS:,.0f} ms is shown."
-            traits["note"] = f"{span} {traits.get('note', '')}".rstrip()
+        if not self.is_built_in:
+            traits["note"] = " ".join([*run.notes(), traits.get("note", "")]).strip()
         with self.hold_sync():
             for name, value in traits.items():
                 setattr(self, name, value)

@@ -158,3 +158,14 @@ def test_a_host_that_reads_each_new_widget_hears_only_of_the_view(view, monkeypa
         widget = view(*arguments)
         widget.more = True
         assert "files" in widget.behind and heard == [widget, widget.layout]
+
+
+def test_a_view_says_that_it_counts_one_of_two_clusters():
+    sim = mk.Simulator()
+    for cluster, count in ("east", 2), ("west", 3):
+        sim.cluster(brokers=1, name=cluster)
+        with sim.producer(cluster=cluster) as producer:
+            for _ in range(count):
+                producer.send("orders", b"tea")
+    text = viz.Offsets(sim).text()
+    assert "wrote 2 records" in text and "Only the first cluster’s logs" in text

@@ -19,10 +19,9 @@ from typing import Any, NotRequired, TypedDict, TypeVar
 
 from minikafka.engine.log.config import LogConfig
 from minikafka.record.batch import read_header
-from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment
+from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment, cluster_of
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
 from minikafka.viz.views.replica_scene import Texts, texts_of
-from minikafka.viz.views.replicas import cluster_of
 from minikafka.viz.views.run import Missing, Run
 
 T = TypeVar("T")
