@@ -99,7 +99,11 @@ def check_reading_views(story, views, texts):
         name = re.match(r"\w+", views["Fetching"].settings)[0]
         got = count_in("got # with", texts["Fetching"])
         unreturned = count_in("not returned #", texts["Fetching"])
-        assert got - unreturned == sum(read[0] == name for read in story.reads)
+        returned = sum(read[0] == name for read in story.reads)
+        if story.is_foreign:  # the fetches also count what it has dropped in a rebalance
+            assert got >= returned
+        else:
+            assert got - unreturned == returned
 
 
 @pytest.mark.slow
@@ -125,3 +129,9 @@ def test_a_random_story(seed):
     check_reading_views(story, views, texts)
     for view in views.values():
         view.close()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [175, 389], ids=["a lost commit", "a refusal and a loss"])
+def test_a_rare_story(seed):
+    test_a_random_story(seed)

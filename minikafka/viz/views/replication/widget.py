@@ -85,7 +85,7 @@ def _size_of(replicas: Replicas) -> tuple[int, int]:
 
 def _most_telling(partitions: list[Replicas]) -> tuple[Replicas, Write]:
     """A write that went wrong, or one at which the ISR changed, or the last. Raises Missing."""
-    for milestone in "refused", "lost":
+    for milestone in "lost", "refused":
         for replicas in partitions:
             for write in replicas.having(milestone):
                 return replicas, write
