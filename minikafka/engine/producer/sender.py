@@ -269,6 +269,9 @@ class SenderNode(ClientNode):
 
     def _obstacle(self, now: int, queue: PartitionQueue) -> str:
         """Unlike `leader_of` and `ready`, this only looks, and asks for nothing."""
+        needs_id = self.producer is None and self.config.enable_idempotence
+        if not (needs_id or queue.refused) and now < queue.due_at() < NEVER:
+            return "linger"
         topic, index = queue.key
         info = self.metadata.topics.get(topic)
         partition = info.partitions.get(index) if info else None
@@ -278,7 +281,7 @@ class SenderNode(ClientNode):
         connection = connections.get((self.metadata.brokers[partition.leader], ""))
         if connection is not None and connection.versions is None and connection.attempts:
             return "broker"
-        if self.producer is None and self.config.enable_idempotence:
+        if needs_id:
             return "producer id"
         if connection is None or connection.versions is None:
             return "connection"

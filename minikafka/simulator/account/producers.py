@@ -36,7 +36,7 @@ class Obstacles:
         if until <= since:
             return ""
         durations = self._totals_at(until) - self._totals_at(since)
-        del durations[""]
+        del durations[""], durations["linger"]  # the batch was ready at `since`
         return max(durations, key=lambda obstacle: durations[obstacle], default="")
 
     def _totals_at(self, time: int) -> Counter[str]:

@@ -42,7 +42,8 @@ class Write:
     reason: str | None = None  # why it was ready to leave; see engine/producer/accumulator.py
     waited_for: str | None = None  # what has held it back after that; "" if nothing has
     """One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
-    "producer id", "quota", "requests in flight" and "earlier batch". None if it is not said."""
+    "producer id", "quota", "requests in flight" and "earlier batch". A batch that is not ready
+    yet has "linger". None if its producer does not say it."""
     acks: int | None = None
     data: Any = None  # its bytes in the latest request
     attempts: list[Attempt] = field(default_factory=list)

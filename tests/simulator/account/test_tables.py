@@ -30,6 +30,7 @@ def test_the_table_follows_the_run_and_is_read_once(sim):
     long_value = b"tea" * 1_000
     producer.send("t", long_value, partition=0)
     assert columns(sim, "fate", "value", "left_ms")[1] == ("waiting", long_value, None)
+    assert sim.records()[1]["waited_for"] == "linger"
     assert account_of(sim.trace).writes is account_of(sim.trace).writes
     sim.records()[1]["fate"] = "changed"
     producer.send("t", b"jam", partition=0)  # this causes no event
