@@ -88,8 +88,9 @@ class SmallPrint:
     def _of_topic(self, name: str) -> Any:
         """A topic's own value comes first, then the cluster's, and then the broker's."""
         values = {}
-        for time, _, _, _, what in self.run.trace.of("config_changed"):
-            if what["config"] == name and time <= self.run.until:
+        for event in self.run.trace.of("config_changed"):
+            what = event.what
+            if what["config"] == name and event.time <= self.run.until:
                 values[what["resource"]] = what["value"]
         return values.get(self.partition.topic) or values.get("") or self._of_broker(name)
 

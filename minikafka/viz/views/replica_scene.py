@@ -8,15 +8,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import chain, groupby
+from itertools import groupby
 from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
 
-from minikafka.record.records import Record
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.history import Batch, Copy, Log, Timeline
-from minikafka.trace import Event
 from minikafka.viz.index import LIFE
-from minikafka.viz.views.run import text_of
+from minikafka.viz.views.run import Texts, first_few, texts_of
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.types import uuid_text
 
@@ -31,7 +29,6 @@ CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermar
 
 T = TypeVar("T")
 Rows = list[tuple[int, T]]
-Texts = list[str | None]  # a key and a value
 Fault = tuple[int, str, str] | tuple[int, str, str, str]  # when, what, and a node or a link's two
 Fetch = tuple[int, int, str, str, int]  # left, arrived, follower, leader, offset
 Milestone = Literal["refused", "abandoned", "redirected", "recognised", "twice", "lost", "regained"]
@@ -137,8 +134,7 @@ class Excerpt:
         self.life = range(replicas.created, self.run.last + 1)  # of the topic
         self.times: dict[int, int] = {}
 
-        ends = chain.from_iterable(log.end for log in self.partition.logs.values())
-        self.reach = max((end for moment, end in ends if moment in self.life), default=0)
+        self.reach = self.run.reach(self.partition, since=replicas.created)
         first = self._first_shown(offset, self.reach)
         self.offsets = range(first, first + MOST_OFFSETS + 1)  # the last one is drawn as "…"
         self.listed = self._listed()
@@ -149,12 +145,15 @@ class Excerpt:
         self.numbers = {write: number for number, write in enumerate(dict.fromkeys(writes))}
 
     def scene(self) -> Scene:
-        leaders = self._rows(row for row in self.partition.leader if row[0] in self.life)
+        leaders = self._rows(self.partition.leader, since=self.life.start)
         brokers = [name for _, name in leaders]
         brokers += self.partition.logs
-        brokers = list(dict.fromkeys(brokers))[:MOST_REPLICAS]
+        brokers = first_few(brokers, MOST_REPLICAS)
         logs = {name: self.partition.logs[name] for name in sorted(brokers)}
         nodes = {host.name for host in self.replicas.hosts}
+        deletions: list[Deletion] = []
+        for log in logs.values():
+            deletions += self._deletions(log)
         return Scene(
             name=self.partition.name,
             producer=self.focus.producer,
@@ -169,11 +168,11 @@ class Excerpt:
             writes=list(map(self._write, self.numbers)),
             listed=[(self.numbers[write], texts_of(send)) for write, send in self.listed],
             totals=self._totals(),
-            losses=self._losses(),
+            losses=list(self._losses()),
             states={name: self._states(name) for name in logs},
-            logs={name: self._cells(logs[name]) for name in logs},
+            logs={name: list(self._cells(logs[name])) for name in logs},
             high={name: self._high_watermarks(logs[name]) for name in logs},
-            deletions=[group for log in logs.values() for group in self._deletions(log)],
+            deletions=deletions,
             leaders=leaders,
             vacant=self.partition.vacant_since(self.run.last),
             unclean=[moment for moment, _ in leaders if self._is_unclean(moment)],
@@ -195,15 +194,12 @@ class Excerpt:
         self.times[moment] = self.history.time_of(moment)
         return moment
 
-    def _rows(self, changes: Iterable[tuple[int, T]]) -> Rows[T]:
-        last = self.run.last
-        return [(self._timed(moment), value) for moment, value in changes if moment <= last]
-
-    def _events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
-        """The events before the span count too, because they have led to its first state."""
-        for moment, event in enumerate(self.events[: self.life.stop]):
-            if event.kind in kinds:
-                yield moment, event
+    def _rows(self, changes: Iterable[tuple[int, T]], since: int = -1) -> Rows[T]:
+        return [
+            (self._timed(moment), value)
+            for moment, value in changes
+            if since <= moment <= self.run.last
+        ]
 
     # --- the writes ---
     def _listed(self) -> list[tuple[Write, Send]]:
@@ -245,17 +241,15 @@ class Excerpt:
         writes["waiting"] = [write for write in replicas.writes if write.outcome not in answered]
         return {name: _group_of(writes[name]) for name in writes}
 
-    def _losses(self) -> Rows[Group]:
+    def _losses(self) -> Iterator[tuple[int, Group]]:
         """The loss of each drawn write, together with all that were lost at the same time."""
         lost = defaultdict(list)
         for write in self.replicas.writes:
             if write.lost:
                 lost[self._settled(write.lost)].append(write)
-        return [
-            (moment, _group_of(writes))
-            for moment, writes in lost.items()
-            if self.numbers.keys() & writes
-        ]
+        for moment, writes in lost.items():
+            if self.numbers.keys() & writes:
+                yield moment, _group_of(writes)
 
     def _settled(self, moment: int) -> int:
         """The last moment of the same time. A loss is told after all that has happened with it."""
@@ -267,13 +261,11 @@ class Excerpt:
         end = min(batch.end, self.offsets.stop)
         return range(first, end)
 
-    def _cells(self, log: Log) -> list[Cell]:
-        return [
-            self._cell(log, copy, offset)
-            for copy in log.copies
-            if copy.appended <= self.run.last
-            for offset in self._offsets_in(copy.batch)
-        ]
+    def _cells(self, log: Log) -> Iterator[Cell]:
+        for copy in log.copies:
+            if copy.appended <= self.run.last:
+                for offset in self._offsets_in(copy.batch):
+                    yield self._cell(log, copy, offset)
 
     def _cell(self, log: Log, copy: Copy, offset: int) -> Cell:
         batch = copy.batch
@@ -298,7 +290,7 @@ class Excerpt:
     def _states(self, broker: str) -> Rows[str]:
         """A log is "there", "removed", or "unknown": after a power failure, until it is read."""
         state = Timeline("")
-        for moment, event in self._events(*CUTTING, "crashed", "replica_removed"):
+        for moment, event in self.run.events_so_far(*CUTTING, "crashed", "replica_removed"):
             if event.node != broker:
                 continue
             if event.kind == "crashed":
@@ -362,30 +354,33 @@ class Excerpt:
     def _faults(self, nodes: set[str]) -> Iterator[Fault]:
         """The faults and the repairs. A node's first start is neither."""
         lives: dict[str, int] = {}
-        for moment, (_, node, kind, _, what) in self._events("cut", "healed", *LIFE):
+        for moment, event in self.run.events_so_far("cut", "healed", *LIFE):
+            node = event.node
+            kind = event.kind
             if kind not in LIFE:
-                yield self._timed(moment), kind, node, what["to"]
+                yield self._timed(moment), kind, node, event.what["to"]
             elif node in nodes:
                 if node in lives and lives[node] != LIFE[kind]:
                     yield self._timed(moment), kind, node
                 lives[node] = LIFE[kind]
 
     def _voters(self) -> Iterator[str]:
-        for _, event in self._events("quorum_role"):
+        for _, event in self.run.events_so_far("quorum_role"):
             if event.what["role"] != "Observer":
                 yield event.node
 
     def _fetches(self, nodes: set[str]) -> list[Fetch]:
         """Each follower's first fetch from each offset in the picture."""
         fetches = {}
-        for moment, (_, node, _, sent, message) in self._events("delivered"):
+        for moment, event in self.run.events_so_far("delivered"):
+            message = event.what
             follower = message.channel.client
             if follower not in nodes or moment not in self.life:
                 continue
             offset = self._fetch_offset(message.body)
-            key = (follower, node, offset)
+            key = (follower, event.node, offset)
             if offset in self.offsets and key not in fetches:
-                fetches[key] = (self._timed(sent), self._timed(moment), *key)
+                fetches[key] = (self._timed(event.cause), self._timed(moment), *key)
         return list(fetches.values())
 
     def _fetch_offset(self, body: object) -> int:
@@ -399,11 +394,9 @@ class Excerpt:
         return -1
 
 
-def texts_of(record: Send | Record) -> Texts:
-    return [text_of(record.key), text_of(record.value)]
-
-
 def _group_of(writes: list[Write]) -> Group:
-    sends = [send for write in writes for send in write.sends]
+    sends = []
+    for write in writes:
+        sends += write.sends
     named = [texts_of(send) for send in sends[:MOST_NAMED]]
     return Group(count=len(sends), records=named)

@@ -11,8 +11,8 @@ from typing import Any
 
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.history import NOT_YET, Partition, Timeline, cluster_of
-from minikafka.viz.views.replica_scene import Excerpt, Milestone, Milestones, Scene
-from minikafka.viz.views.run import Run
+from minikafka.viz.views.replica_scene import Milestone, Milestones
+from minikafka.viz.views.run import Run, first_moment
 
 DEATHS = ("killed", "crashed")
 HARMS = (*DEATHS, "stopped", "paused", "cut")
@@ -28,7 +28,7 @@ class Replicas:
         self.run = copy(run)
         self.partition = partition
         self.notes: set[str] = set()
-        self.created = next((moment for moment, _ in partition.leader), 0)
+        self.created = first_moment(partition.leader, default=0)
         writes = run.account.writes.by_partition.get(partition, [])
         self.unsent = sum(write.count for write in writes if not write.attempts)
         self.writes = [write for write in writes if write.attempts]
@@ -72,10 +72,7 @@ class Replicas:
     def changes(self, timeline: Timeline[Any]) -> list[int]:
         """The moments in the span at which a value has changed. Its first value does not count."""
         moments = [moment for moment, _ in timeline]
-        return [moment for moment in moments[1:] if self.is_in_span(moment)]
-
-    def is_in_span(self, moment: int) -> bool:
-        return self.run.before < moment <= self.run.last
+        return [moment for moment in moments[1:] if moment in self.run.span]
 
     def unanswered_at(self, moment: int) -> Write:
         """The first write that has no outcome yet at this moment, or else the last."""
@@ -91,10 +88,6 @@ class Replicas:
         left = departure_of(write)
         ends = [log.end.at(left) for log in self.partition.logs.values()]
         return max(0, *ends)
-
-    def around(self, focus: Write, offset: int) -> Scene:
-        """What is drawn: the logs near this offset, and the writes near this one."""
-        return Excerpt(self, focus, offset).scene()
 
 
 def departure_of(write: Write) -> int:

@@ -3,21 +3,29 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from decimal import Decimal
 from numbers import Real
+from operator import attrgetter
+from typing import TypeVar
 from unicodedata import category, normalize
 
 from minikafka.engine.client.arguments import whole_number
 from minikafka.escaping import escaped
 from minikafka.node import MS
+from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
-from minikafka.simulator.history import Partition
+from minikafka.simulator.account.sends import Send
+from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.simulator.simulator import Simulator, without_collections
 from minikafka.trace import Event
 
 MOST_CHARACTERS = 20
 """A longer key or value is shortened in the middle, because its end often tells it from others."""
+
+T = TypeVar("T")
+Texts = list[str | None]  # a key and a value
+moment_of = attrgetter("moment")  # sorts deeds, changes and reads
 
 
 class Missing(Exception):
@@ -60,11 +68,30 @@ class Run:
         self.last = self.history.moment_at(self.until)
         self.account = account_of(sim.trace, self.until if self.until < sim.now else None)
 
+    @property
+    def span(self) -> range:
+        return range(self.before + 1, self.last + 1)
+
     def events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
         """The events of these kinds in the span, with their moments."""
-        for moment in range(self.before + 1, self.last + 1):
-            if (event := self.trace.events[moment]).kind in kinds:
+        for moment, event in self.events_so_far(*kinds):
+            if moment > self.before:
                 yield moment, event
+
+    def events_so_far(self, *kinds: str) -> Iterator[tuple[int, Event]]:
+        """The events before the span count too, because they have led to its first state."""
+        for moment, event in enumerate(self.trace.events[: self.last + 1]):
+            if event.kind in kinds:
+                yield moment, event
+
+    def reach(self, partition: Partition, since: int = 0) -> int:
+        """The largest end that any of a partition's logs has had."""
+        reach = 0
+        for log in partition.logs.values():
+            for moment, end in log.end:
+                if since <= moment <= self.last:
+                    reach = max(reach, end)
+        return reach
 
     def notes(self) -> Iterator[str]:
         """What every view of this run leaves out."""
@@ -95,18 +122,50 @@ def _time(name: str, ms: object, latest: int) -> int:
     return round(min(float(ms) * MS, latest))
 
 
+def first_moment(changes: Iterable[tuple[int, object]], default: int = NOT_YET) -> int:
+    """When a timeline has got its first value."""
+    for moment, _ in changes:
+        return moment
+    return default
+
+
+def first_few(wanted: Iterable[T], most: int) -> list[T]:
+    """As many different things as fit into a picture. The most wanted ones come first."""
+    different = list(dict.fromkeys(wanted))
+    return different[:most]
+
+
+def paragraph(*sentences: str) -> str:
+    """Join the sentences that are not empty."""
+    return " ".join(filter(None, sentences))
+
+
 def left_out(steps: int = 0, **counts: int) -> str:
     """A view's note. `left_out(producer=2)` is "Left out: 2 other producers." """
     parts = [counted(count, f"other {noun}") for noun, count in counts.items() if count > 0]
-    notes = [f"Left out: {', '.join(parts)}."] if parts else []
-    if steps:
-        notes.append(f"The replay skips {counted(steps, 'step')}.")
-    return " ".join(notes)
+    others = f"Left out: {', '.join(parts)}." if parts else ""
+    skipped = f"The replay skips {counted(steps, 'step')}." if steps else ""
+    return paragraph(others, skipped)
 
 
 def counted(count: int, noun: str) -> str:
-    ending = "es" if noun.endswith("ch") else "s"
-    return f"{count:,} {noun}{ending * (count != 1)}"
+    if count != 1:
+        noun += "es" if noun.endswith("ch") else "s"
+    return f"{count:,} {noun}"
+
+
+def listed(names: Iterable[str], noun: str = "") -> str:
+    """`A`, `A and B`, `A, B and C`. With a noun, more than three are only counted."""
+    *others, last = dict.fromkeys(names)
+    if not others:
+        return last
+    if noun and len(others) > 2:
+        return f"{len(others) + 1} {noun}"
+    return f"{', '.join(others)} and {last}"
+
+
+def texts_of(record: Send | Record) -> Texts:
+    return [text_of(record.key), text_of(record.value)]
 
 
 def text_of(data: bytes | None) -> str | None:
@@ -120,7 +179,7 @@ def text_of(data: bytes | None) -> str | None:
     ends = text[:MOST_CHARACTERS] + text[-MOST_CHARACTERS:]
     if any(category(each) == "Cc" and each not in "\t\r\n" for each in ends):
         text = f"0x{data.hex()}"
-    if len(text) > MOST_CHARACTERS:
+    if len(text) > MOST_CHARACTERS and text.startswith("{"):
         text = _without_names(text)
     if len(text) > MOST_CHARACTERS:
         text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
@@ -133,7 +192,8 @@ def _without_names(text: str) -> str:
     An object without any text keeps its names, because they may be its data: `{"tea": 2}`.
     """
     try:
-        values = [*_values_in(json.loads(text, parse_float=Decimal))] if text[0] == "{" else []
+        fields = json.loads(text, parse_float=Decimal)
+        values = list(_values_in(fields))
     except (ValueError, ArithmeticError, RecursionError):
         return text
     if not any(isinstance(each, str) for each in values):
@@ -143,8 +203,10 @@ def _without_names(text: str) -> str:
 
 
 def _values_in(value: object) -> Iterator[object]:
-    if isinstance(value, dict | list):
-        for each in value.values() if isinstance(value, dict) else value:
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list):
+        for each in value:
             yield from _values_in(each)
     else:
         yield value

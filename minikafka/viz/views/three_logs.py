@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 import traitlets
 
@@ -26,14 +26,17 @@ from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.labels import records_text
 from minikafka.viz.timeouts import shortened
 from minikafka.viz.views.replica_notes import SmallPrint
+from minikafka.viz.views.replica_scene import Excerpt
 from minikafka.viz.views.replicas import Replicas
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.views.view import FirstView
 from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000
 """The shop waits this long for a response, and the controller for a heartbeat."""
+
+Choice = tuple[Replicas, Write]
 
 
 def shop(
@@ -97,14 +100,15 @@ class ThreeLogs(FirstView, instrument=Theatre):
 
     runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """For each choice, what is drawn and the traits of its theatre. Your own run is under ""."""
+    _which_append: ClassVar[int]  # is drawn, if a write has several
 
     @property
     def sim(self) -> Simulator:
         """The simulator of the run in the picture."""
         return self._made.sim if self.is_built_in else self._drawn.sim
 
-    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
-        """The partition, the write and the offset that are most worth seeing. Raises Missing."""
+    def _choose(self, partitions: list[Replicas]) -> Choice:
+        """The partition and the write that are most worth seeing. Raises Missing."""
         raise NotImplementedError
 
     def _read(self, run: Run) -> dict[str, Any]:
@@ -115,18 +119,22 @@ class ThreeLogs(FirstView, instrument=Theatre):
         led = [each for each in written if each.partition.leader.at(each.run.last)]
         if not led:
             raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")
-        chosen, focus, offset = self._choose(led)
+        chosen, focus = self._choose(led)
         clusters = set(map(cluster_of, chosen.partition.logs))
         if len(clusters) > 1:
             raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
-        scene = chosen.around(focus, offset)
+        offset = chosen.offset_of(focus, self._which_append)
+        scene = Excerpt(chosen, focus, offset).scene()
         small_print = SmallPrint(chosen, focus, scene)
-        notes = [note for note in small_print.notes() if note]
+        notes = list(small_print.notes())
         written.remove(chosen)
-        lost = sum(write.count for other in written for write in other.having("lost"))
+        lost = 0
+        for other in written:
+            for write in other.having("lost"):
+                lost += write.count
         if lost:
             notes.append(f"The other partitions have lost {records_text(lost)}.")
-        return {"runs": {"": scene}, "settings": small_print.settings(), "note": " ".join(notes)}
+        return {"runs": {"": scene}, "settings": small_print.settings(), "note": paragraph(*notes)}
 
     def _play(self, plans: Mapping[str, Plan]) -> None:
         """Play and store the built-in story's runs."""
@@ -137,7 +145,7 @@ class ThreeLogs(FirstView, instrument=Theatre):
         runs = {}
         for choice, plan in plans.items():
             theatre.stage(*plan)
-            traits = {name: getattr(theatre, name) for name in ("scenes", "forks", "fork")}
+            traits = {"scenes": theatre.scenes, "forks": theatre.forks, "fork": theatre.fork}
             scene = self._read(Run(theatre.sim))["runs"][""]
             runs[choice] = scene | {"theatre": traits}
         self.runs = runs
@@ -150,7 +158,8 @@ class ThreeLogs(FirstView, instrument=Theatre):
 
     def _make_instrument(self) -> Theatre:
         if self.is_built_in:
-            return _Repertory(next(iter(self._plans.values())).story)
+            first, *_ = self._plans.values()
+            return _Repertory(first.story)
         if self.missing or self.runs[""]["name"].startswith("__"):
             return Auditorium(self.sim)
         scene = self.runs[""]

@@ -15,12 +15,14 @@ import traitlets
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
+from minikafka.record.records import Record
+from minikafka.simulator.account.sends import Send
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Call
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.microscope import Arrivals
-from minikafka.viz.views.run import Missing, Run, text_of
+from minikafka.viz.views.run import Missing, Run, Texts, texts_of
 from minikafka.viz.views.view import FirstView, of_instrument
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
@@ -64,8 +66,9 @@ class TimedView(FirstView, instrument=Microscope):
             traits = self._read(Run(sim, since_ms=begun / MS))
         except Missing as why:
             return {"missing": str(why)}
-        until = max(traits["scene"]["until"], begun + self._axis_ms * MS)
-        scene = traits["scene"] | {"origin": begun, "since": begun, "until": until}
+        scene = traits["scene"]
+        until = max(scene["until"], begun + self._axis_ms * MS)
+        scene.update(origin=begun, since=begun, until=until)
         return {"scene": scene, "note": traits["note"], "missing": ""}
 
     def _show_story(self, _: object = None) -> None:
@@ -114,9 +117,9 @@ def settings_text(client: str, settings: dict[str, Any]) -> str:
     return escaped(f"{client}: {', '.join(parts)}")
 
 
-def record_text(key: bytes | None, value: bytes | None) -> list[str | None]:
+def unpadded_texts(record: Send | Record) -> Texts:
     """A key and a value as short texts, without the padding of a long one."""
-    return [text and PADDING.sub("…", text) for text in (text_of(key), text_of(value))]
+    return [text and PADDING.sub("…", text) for text in texts_of(record)]
 
 
 class Outage(TypedDict):
@@ -130,13 +133,13 @@ def outages(run: Run, brokers: set[str]) -> list[Outage]:
     """When these brokers were down or paused. The last "until" may be None."""
     found = []
     current: dict[str, Outage] = {}
-    for time, node, kind, _, _ in run.trace.of(*DEATHS, "paused", "started", "resumed"):
-        if node not in brokers or time > run.until:
-            continue
-        if node in current:
-            current.pop(node)["until"] = time
-        if kind not in ("started", "resumed"):
-            state = "paused" if kind == "paused" else "down"
-            current[node] = Outage(broker=node, state=state, since=time, until=None)
-            found.append(current[node])
+    for _, event in run.events_so_far(*DEATHS, "paused", "started", "resumed"):
+        broker = event.node
+        if broker in current:
+            current.pop(broker)["until"] = event.time
+        if broker in brokers and event.kind not in ("started", "resumed"):
+            state = "paused" if event.kind == "paused" else "down"
+            outage = Outage(broker=broker, state=state, since=event.time, until=None)
+            current[broker] = outage
+            found.append(outage)
     return found

@@ -20,7 +20,7 @@ import traitlets
 from minikafka.simulator.simulator import without_collections
 from minikafka.viz import engine
 from minikafka.viz.static import still_svg
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.widgets.base import Widget, unopened
 from minikafka.viz.widgets.sharing import share
 
@@ -55,8 +55,9 @@ class FirstView(Widget):
         def __getattr__(self, name: str) -> Any: ...
 
     def __init_subclass__(cls, *, instrument: type[Widget] = Widget, **more: Any) -> None:
-        for name in {*dir(instrument)} - {*dir(cls)}:
-            if not name.startswith("_"):
+        own = dir(cls)
+        for name in dir(instrument):
+            if name not in own and not name.startswith("_"):
                 setattr(cls, name, of_instrument(name, getattr(instrument, name)))
         super().__init_subclass__(**more)
 
@@ -71,7 +72,8 @@ class FirstView(Widget):
     def text(self) -> str:
         if self.missing:
             return self.missing
-        return f"{engine.run(self.files, 'sentenceOf', **self._shown)} {self.note}".rstrip()
+        sentence = engine.run(self.files, "sentenceOf", **self._shown)
+        return paragraph(sentence, self.note)
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
         """A built-in story is saved with its instrument, so that **more** needs no kernel."""
@@ -92,7 +94,7 @@ class FirstView(Widget):
         except Missing as why:
             traits = {"missing": str(why)}
         if not self.is_built_in:
-            traits["note"] = " ".join([*run.notes(), traits.get("note", "")]).strip()
+            traits["note"] = paragraph(*run.notes(), traits.get("note", ""))
         with self.hold_sync():
             for name, value in traits.items():
                 setattr(self, name, value)
@@ -162,7 +164,9 @@ def of_instrument(name: str, member: object = None) -> Any:
     def call(view: FirstView, /, *arguments: object, **named: object) -> Any:
         return read(view)(*arguments, **named)
 
-    return wraps(member)(call) if isfunction(member) else property(read, write)
+    if isfunction(member):
+        return wraps(member)(call)
+    return property(read, write)
 
 
 def refuse(why: str, **given: object) -> None:
@@ -172,5 +176,10 @@ def refuse(why: str, **given: object) -> None:
             raise TypeError(f"{name}= {why}")
 
 
+def refuse_part(topic: object, partition: object, since_ms: object, until_ms: object) -> None:
+    """A built-in story is always drawn whole."""
+    why = "chooses a part of your own run, so pass its simulator first"
+    refuse(why, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+
+
 ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"
-ONLY_OWN = "chooses a part of your own run, so pass its simulator first"

@@ -8,7 +8,7 @@ from minikafka.escaping import escaped
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.waits import Wait
-from minikafka.viz.views.run import Run, counted
+from minikafka.viz.views.run import Run, counted, paragraph
 
 MOST_WAITS = 2
 Subject = Literal["logs", "sends", "fetches", "groups"]
@@ -39,10 +39,8 @@ def waits_text(run: Run, subject: Subject) -> str:
 
 def empty_text(run: Run, subject: Subject, fact: str) -> str:
     """The fact that a view has nothing to draw, with its reason if that is known."""
-    sentences = [fact, _failure(run, subject), waits_text(run, subject)]
-    if not any(sentences[1:]):
-        sentences.append(_advice(run, subject))
-    return " ".join(filter(None, sentences))
+    reason = paragraph(_failure(run, subject), waits_text(run, subject))
+    return paragraph(fact, reason or _advice(run, subject))
 
 
 def _matters(wait: Wait, subject: Subject) -> bool:
@@ -50,7 +48,9 @@ def _matters(wait: Wait, subject: Subject) -> bool:
         return True
     if wait.kind == "record":
         return subject == "sends"
-    return subject == "fetches" or (subject == "groups" and wait.group is not None)
+    if subject == "groups":
+        return wait.group is not None
+    return subject == "fetches"
 
 
 def _topics_left_out(run: Run) -> set[str]:
@@ -59,11 +59,14 @@ def _topics_left_out(run: Run) -> set[str]:
 
 
 def _failure(run: Run, subject: Subject) -> str:
+    if subject not in ("logs", "sends"):
+        return ""
     left_out = _topics_left_out(run)
-    for send in run.account.writes.sends if subject in ("logs", "sends") else ():
+    for send in run.account.writes.sends:
         if send.topic in left_out:
             continue
-        if error := send.write.error if send.write else send.error:
+        error = send.write.error if send.write else send.error
+        if error:
             return escaped(f"A send to {send.topic} has failed with {error}.")
         if send.write and send.write.outcome == "dropped":
             return f"A producer ended while it still held a record for {send.topic}."

@@ -9,8 +9,8 @@ from minikafka.node import MS
 from minikafka.simulator.account.sends import Attempt, Write
 from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.viz.views.batching.senders import Block, Sender
-from minikafka.viz.views.run import Run
-from minikafka.viz.views.timing import Outage, outages, record_text
+from minikafka.viz.views.run import Run, Texts
+from minikafka.viz.views.timing import Outage, outages, unpadded_texts
 
 MOST_BATCHES = 12
 MOST_LANES = 4
@@ -36,7 +36,7 @@ class Batch(TypedDict):
     count: int
     size: int
     times: list[int | None]
-    records: list[list[str | None]]
+    records: list[Texts]
     tries: list[Try]
 
 
@@ -127,7 +127,7 @@ def _batch(run: Run, write: Write, lanes: list[Partition], *, is_named: bool) ->
         count=write.count,
         size=attempts[-1].size_bytes if attempts else 0,
         times=[send.returned_us for send in sends],
-        records=[record_text(send.key, send.value) for send in sends if is_named],
+        records=[unpadded_texts(send) for send in sends if is_named],
         tries=[_try(run, write, attempt) for attempt in attempts],
     )
 

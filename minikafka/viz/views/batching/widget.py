@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -23,14 +24,14 @@ from minikafka.viz.views.batching.scene import (
     scene_of,
 )
 from minikafka.viz.views.batching.senders import Sender, is_in_trouble, senders_of
-from minikafka.viz.views.run import Run, counted, left_out
+from minikafka.viz.views.run import Run, counted, first_few, left_out, paragraph
 from minikafka.viz.views.timing import (
     TIMES_MS,
     ChosenArrivals,
     TimedView,
     settings_text,
 )
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 VALUE_BYTES = 91
 RECORD_BYTES = 100
@@ -79,7 +80,7 @@ class Batching(TimedView, files="batching"):
             self.sim = sim
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         if producer is not None and kafka is not None:
             raise TypeError("pass either producer= or kafka=, not both")
         sizes = {count: HEADER_BYTES + count * RECORD_BYTES for count in (2, 3, 4, 5, 8)}
@@ -113,18 +114,16 @@ class Batching(TimedView, files="batching"):
         sender = max(senders, key=Sender.interest)
         drawn = _worth_drawing(sender)
         scene = scene_of(run, sender, drawn, is_built_in=self.is_built_in)
-        notes = _notes(sender, drawn, scene)
-        if scene["since"] < run.since:
-            notes.append("A batch that began before that time is drawn whole.")
-        notes.append(left_out(producer=len(senders) - 1))
-        return {"scene": scene, "settings": _settings(sender), "note": " ".join(notes).strip()}
+        others = left_out(producer=len(senders) - 1)
+        note = paragraph(*_notes(run, sender, drawn, scene), others)
+        return {"scene": scene, "settings": _settings(sender), "note": note}
 
 
 def _worth_drawing(sender: Sender) -> list[Write]:
     """The batches around the first trouble, or else the first ones, in a few partitions."""
     troubled = [write for write in sender.writes if is_in_trouble(write)]
     partitions = [write.partition for write in troubled] + lanes_of(sender.writes)
-    lanes = list(dict.fromkeys(partitions))[:MOST_LANES]
+    lanes = first_few(partitions, MOST_LANES)
     writes = [write for write in sender.writes if write.partition in lanes]
     first = 0
     if sender.troubles:
@@ -148,21 +147,21 @@ def _settings(sender: Sender) -> str:
     return settings_text(sender.name, shown)
 
 
-def _notes(sender: Sender, drawn: list[Write], scene: Scene) -> list[str]:
-    notes = []
+def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterator[str]:
     if sender.first_wait_us is not None:
-        notes.append(f"First, send() waited {sender.first_wait_us / MS:,.1f} ms to find the topic.")
+        yield f"First, send() waited {sender.first_wait_us / MS:,.1f} ms to find the topic."
     if len(drawn) < len(sender.writes):
         some = len(scene["lanes"])
         every = len(lanes_of(sender.writes))
         lanes = f", in {some} of {every} partitions" if some < every else ""
-        notes.append(f"Drawn: {len(drawn)} of {len(sender.writes):,} batches{lanes}.")
+        yield f"Drawn: {len(drawn)} of {len(sender.writes):,} batches{lanes}."
     if any(write.count > MOST_RECORDS for write in drawn):
-        notes.append(f"A batch shows at most {MOST_RECORDS} of its records.")
+        yield f"A batch shows at most {MOST_RECORDS} of its records."
     if any(len(write.attempts) > MOST_BATCHES + 1 for write in drawn):
-        notes.append("Some retries are left out.")
+        yield "Some retries are left out."
     if sender.is_compressed:
-        notes.append("Sizes are after compression.")
+        yield "Sizes are after compression."
     if len(scene["blocks"]) < len(sender.troubles):
-        notes.append(f"Drawn: {len(scene['blocks'])} of {len(sender.troubles):,} sends in trouble.")
-    return notes
+        yield f"Drawn: {len(scene['blocks'])} of {len(sender.troubles):,} sends in trouble."
+    if scene["since"] < run.since:
+        yield "A batch that began before that time is drawn whole."

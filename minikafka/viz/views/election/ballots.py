@@ -52,6 +52,13 @@ class Details(TypedDict):
     is_fast: bool
 
 
+class Turn(NamedTuple):
+    """A voter has taken a role."""
+
+    time: int
+    voter: str
+
+
 class Span(NamedTuple):
     since: int  # the start of the election
     until: int  # the voters' last change
@@ -125,7 +132,7 @@ class Quorum:
         """
         run = self.run
         all_wins = self._becoming("Leader")
-        wins = [(time, name) for time, name in all_wins if time <= run.until]
+        wins = [win for win in all_wins if win.time <= run.until]
         won, winner = wins[-1] if wins else (-1, self.voters[0])
         asks = [time for time, _ in self._becoming("Prospective") if run.since <= time <= run.until]
         last_ask = max(asks, default=0)
@@ -135,7 +142,7 @@ class Quorum:
         is_open = has_ended or is_challenged or won < run.since
 
         earlier = wins if is_open else wins[:-1]
-        after = earlier[-1][0] if earlier else -1
+        after = earlier[-1].time if earlier else -1
         until = run.until if is_open else won
         starts = [time for time in faults + asks if after < time <= until]
         has_begun = starts and (has_ended or asks)
@@ -145,25 +152,27 @@ class Quorum:
             if event.node in self.voters:
                 until = max(until, event.time)
         since = min(starts, default=run.since)
-        others = sum(is_open or time != won for time, _ in all_wins[1:])
+        others = sum(is_open or win.time != won for win in all_wins[1:])
         return Span(since, until, others)
 
     def _has_ended(self, winner: str, won: int) -> bool:
         """Whether the winner of that time no longer runs, or has got another role."""
         until = self.run.until
-        lives = [life for time, life in self.whole.life[winner] if time <= until]
-        if not lives or lives[-1] != UP:
+        is_up = False
+        for time, life in self.whole.life[winner]:
+            if time <= until:
+                is_up = life == UP
+        if not is_up:
             return True
         return any(won < time <= until for time, *_ in self.whole.quorum[winner])
 
-    def _becoming(self, wanted: str) -> list[tuple[int, str]]:
-        """Each time that a voter has taken this role, with its name."""
-        return sorted(
-            (time, name)
-            for name in self.voters
-            for time, role, *_ in self.whole.quorum[name]
-            if role == wanted
-        )
+    def _becoming(self, wanted: str) -> list[Turn]:
+        turns = []
+        for voter in self.voters:
+            for time, role, *_ in self.whole.quorum[voter]:
+                if role == wanted:
+                    turns.append(Turn(time, voter))
+        return sorted(turns)
 
     def _fault_times(self) -> Iterator[int]:
         """A cut counts only between two voters."""
@@ -201,10 +210,11 @@ class _Ballots:
         key = exchange_of(message)
         is_request = isinstance(message, Request)
         if event.kind == "delivered":
+            ballot = self.by_exchange[key]
             if is_request:
-                self.by_exchange[key].setdefault("arrived", event.time)
+                ballot.setdefault("arrived", event.time)
             else:
-                self.by_exchange[key].setdefault("known", event.time)
+                ballot.setdefault("known", event.time)
         elif is_request:
             self._questions[key] = _entry(event)
             is_pre_vote = getattr(self._questions[key], "pre_vote", None)
@@ -254,4 +264,5 @@ def _scene_of_quorum(trace: Trace, now: int) -> Scene:
 
 def _entry(event: Event) -> Any:
     """A message's entry for the metadata log. A response with a general error has none."""
-    return next((topic.partitions[0] for topic in event.what.body.topics), None)
+    topics = event.what.body.topics
+    return topics[0].partitions[0] if topics else None

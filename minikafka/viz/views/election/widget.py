@@ -14,7 +14,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, FirstView, refuse, refuse_part
 
 OPENING_MS = 2_900
 CRASH_MS = 3_000
@@ -66,7 +66,7 @@ class Election(FirstView, instrument=Theatre, files="election"):
             refuse(ONLY_BUILT_IN, at_ms=at_ms, acts=acts, seed=seed, kafka=kafka)
             self._draw(Run(sim, since_ms=since_ms, until_ms=until_ms))
             return
-        refuse(ONLY_OWN, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         tiny_election.__qualname__ = "tiny_election"  # the token shows this name
         self._theatre = partial(
             Theatre,

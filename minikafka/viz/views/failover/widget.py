@@ -7,12 +7,11 @@ from typing import Any
 
 import traitlets
 
-from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replicas import HARMS, Replicas
 from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.three_logs import Choice, Plan, ThreeLogs, shop
+from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
@@ -44,6 +43,7 @@ class Failover(ThreeLogs, files="failover"):
     acks = traitlets.Enum((1, "all"), 1).tag(sync=True)
     fault = traitlets.Enum(("", *FAULTS), "").tag(sync=True)
     fault_ms = traitlets.Int(FAULT_MS, read_only=True).tag(sync=True)
+    _which_append = 0
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class Failover(ThreeLogs, files="failover"):
             refuse(ONLY_BUILT_IN, kafka=kafka, acks=acks, fault=fault)
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         self.acks = 1 if acks is None else acks
         self.fault = fault or ""
         self._play(_plans(kafka))
@@ -77,14 +77,13 @@ class Failover(ThreeLogs, files="failover"):
             return f"Failover({self.settings})"
         return f"Failover(acks={self.acks!r}, fault={self.fault!r})"
 
-    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
+    def _choose(self, partitions: list[Replicas]) -> Choice:
         for milestone in "lost", "regained", "twice", "recognised":
             for replicas in partitions:
                 for write in replicas.having(milestone):
-                    return replicas, write, replicas.offset_of(write, 0)
+                    return replicas, write
         chosen, moment = self._failure(partitions)
-        focus = chosen.unanswered_at(moment)
-        return chosen, focus, chosen.offset_of(focus, 0)
+        return chosen, chosen.unanswered_at(moment)
 
     def _failure(self, partitions: list[Replicas]) -> tuple[Replicas, int]:
         """A partition whose leader has changed, or else has had a fault, and the moment of that."""
@@ -92,14 +91,16 @@ class Failover(ThreeLogs, files="failover"):
             changes = replicas.changes(replicas.partition.leader)
             if changes:
                 return replicas, changes[-1]  # the picture ends with the last leader
-        trace = partitions[0].run.trace
-        faults = [(moment, event.node) for moment, event in enumerate(trace) if event.kind in HARMS]
+        first = partitions[0]
+        trace = first.run.trace
+        faults = [(moment, event) for moment, event in enumerate(trace) if event.kind in HARMS]
         for replicas in partitions:
-            for moment, node in faults:
-                if replicas.is_in_span(moment) and replicas.partition.leader.at(moment) == node:
+            leader = replicas.partition.leader
+            for moment, fault in faults:
+                if moment in replicas.run.span and leader.at(moment) == fault.node:
                     return replicas, moment
         if self.is_built_in:
-            return partitions[0], partitions[0].run.last
+            return first, first.run.last
         raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
 
     @traitlets.observe("acks", "fault")

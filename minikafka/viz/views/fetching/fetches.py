@@ -29,6 +29,8 @@ from minikafka.viz.views.timing import DEATHS, starts_of
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 
+Exchange = tuple[Channel, int]  # with a correlation id
+Entries = dict[Key, Any]  # what a fetch asks of each partition
 Jump = TypedDict("Jump", {"time": int, "from": int, "to": int})
 
 
@@ -46,7 +48,7 @@ class Fetch:
     consumer: str
     request: FetchRequest
     sent: int
-    asked: dict[Key, Any]  # each partition's entry, which a session remembers between requests
+    asked: Entries  # a session remembers them between requests
     settings: dict[str, Any]  # of its consumer, if that records its calls
     broker: str = ""
     since: int = 0
@@ -66,6 +68,11 @@ class Fetch:
     def records(self) -> int:
         return sum(len(piece.offsets) for piece in self.pieces)
 
+    @property
+    def sender(self) -> str:
+        """The settings tell its consumer from another one that takes the same name later."""
+        return f"{self.consumer} {self.settings}"
+
     def replace(self, time: int) -> None:
         if self.replaced is None:
             self.replaced = time
@@ -78,8 +85,8 @@ class Fetches:
         self.found: list[Fetch] = []
         self._history = run.history
         self._starts = starts_of(run, "max_poll_records")
-        self._open: dict[tuple[Channel, int], Fetch] = {}  # by channel and correlation id
-        self._sessions: dict[tuple[str, str], dict[Key, Any]] = defaultdict(dict)
+        self._open: dict[Exchange, Fetch] = {}
+        self._sessions: dict[tuple[str, str], Entries] = defaultdict(dict)
         self._latest: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # by consumer
         self._held: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # the latest with records
         self._arrived: dict[int | None, Fetch] = {}  # by the moment of each response
@@ -133,7 +140,7 @@ class Fetches:
         for fetch in self._held[node].values():
             fetch.replace(self._history.time_of(moment))
 
-    def _give_up(self, exchange: tuple[Channel, int], moment: int, reason: str) -> None:
+    def _give_up(self, exchange: Exchange, moment: int, reason: str) -> None:
         fetch = self._open.pop(exchange)
         self._add_waiting_records(fetch, moment)
         fetch.until = fetch.until or self._history.time_of(moment)
@@ -157,18 +164,19 @@ class Fetches:
         settings = starts[count - 1].what if count else {}
         fetch = Fetch(consumer, body, time, self._asked_by(request), settings)
         self._open[request.channel, request.correlation_id] = fetch
+        latest = self._latest[consumer]
         for key, entry in fetch.asked.items():
             held = self._held[consumer].get(key)
             if held and held.ends.keys() <= fetch.asked.keys():
                 held.replace(time)
-            before = self._latest[consumer].get(key)
+            before = latest.get(key)
+            latest[key] = fetch
             if before and before.back:
                 end = before.ends.get(key, before.asked[key].fetch_offset)
                 if end != entry.fetch_offset and before.refused in (None, end):
                     before.jump = {"time": time, "from": end, "to": entry.fetch_offset}
-            self._latest[consumer][key] = fetch
 
-    def _asked_by(self, request: Request) -> dict[Key, Any]:
+    def _asked_by(self, request: Request) -> Entries:
         """In a session, a request names only the partitions that have changed (KIP-227)."""
         body = request.body
         session = self._sessions[request.channel.client, request.channel.server]

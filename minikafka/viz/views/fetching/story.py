@@ -10,8 +10,8 @@ from typing import NotRequired, TypedDict
 from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
-from minikafka.viz.views.run import Missing, Run, left_out
-from minikafka.viz.views.timing import Outage, outages, record_text, settings_text
+from minikafka.viz.views.run import Missing, Run, Texts, left_out
+from minikafka.viz.views.timing import Outage, outages, settings_text, unpadded_texts
 from minikafka.viz.views.waiting import empty_text, waits_text
 from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
@@ -26,7 +26,7 @@ class Bar(TypedDict):
     time: int
     size: int
     count: int
-    records: NotRequired[list[list[str | None]]]
+    records: NotRequired[list[Texts]]
 
 
 class Poll(TypedDict):
@@ -85,15 +85,16 @@ class Story:
         self.run = run
         self.is_built_in = is_built_in
         links = _links(run)
-        consumer, self.broker = max(links, key=lambda link: _interest(links[link]))
-        self.fetches = links[consumer, self.broker]
+        self.fetches = max(links, key=_interest)
         self.drawn = _worth_drawing(self.fetches)
-        self.first = self.fetches[0]
+        first = self.fetches[0]
+        self.first = first
+        self.broker = first.broker
         self.request = self.drawn[0].request
-        self.client = self.first.settings.get("client_id") or self.first.consumer
+        self.client = first.settings.get("client_id") or first.consumer
         self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
-        self.own_links = [links[link] for link in links if link[0] == consumer]
-        self.consumer_count = len({name for name, _ in links})
+        self.own_links = [link for link in links if link[0].sender == first.sender]
+        self.consumer_count = len({link[0].sender for link in links})
 
     def scene(self) -> Scene:
         fetches = [self._draw(fetch) for fetch in self.drawn]
@@ -127,8 +128,8 @@ class Story:
             "max_poll_records": most_records > given.get("max_poll_records", 0),
             "isolation_level": self.request.isolation_level,
         }
-        for name in matters:
-            if matters[name] and name in given:
+        for name, has_effect in matters.items():
+            if has_effect and name in given:
                 shown[name] = given[name]
         names = [f"{topic}-{index}" for topic, index in self.keys]
         if len(names) > 3:
@@ -149,8 +150,7 @@ class Story:
             yield "Bytes count only after open transactions end."
         if not self.first.settings and not self.is_built_in:
             yield "This consumer does not record its polls."
-        if others := left_out(consumer=self.consumer_count - 1, broker=len(self.own_links) - 1):
-            yield others
+        yield left_out(consumer=self.consumer_count - 1, broker=len(self.own_links) - 1)
 
     def _start(self) -> int:
         """The offset at which reading began, or 0 if these fetches do not show it."""
@@ -206,28 +206,27 @@ class Story:
         bar = Bar(time=time, size=size_bytes, count=count)
         if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_built_in:
             records = [record for record in batch.records if record.offset in offsets]
-            bar["records"] = [record_text(record.key, record.value) for record in records]
+            bar["records"] = list(map(unpadded_texts, records))
         return bar
 
 
-def _links(run: Run) -> dict[tuple[object, str], list[Fetch]]:
-    """The fetches in the chosen part, by consumer and broker. Raises Missing."""
+def _links(run: Run) -> list[list[Fetch]]:
+    """The fetches in the chosen part, in a list for each consumer and broker. Raises Missing."""
     every = Fetches(run).found
     keys = {(partition.topic, partition.index) for partition in run.partitions}
     if not keys:  # the tiny Kafka's only copy of a log has no event until it gets a record
         keys = {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
-    links: dict[tuple[object, str], list[Fetch]] = defaultdict(list)
+    links = defaultdict(list)
     for fetch in every:
         last = max(fetch.polls, default=fetch.until or run.until)
         if last >= run.since and keys.intersection(fetch.asked):
-            consumer = f"{fetch.consumer} {fetch.settings}"  # another one may take its name later
-            links[consumer, fetch.broker].append(fetch)
+            links[fetch.sender, fetch.broker].append(fetch)
     for fetches in links.values():  # a consumer has nearly always just sent its next fetch
         newest = fetches[-1]
         if len(fetches) > 1 and newest.reason in ("waiting", "closed") and not newest.pieces:
             fetches.pop()
     if links:
-        return links
+        return list(links.values())
     where = "this part of the run" if every or run.has_span else "this run"
     raise Missing(empty_text(run, "fetches", f"No consumer has fetched in {where}."))
 

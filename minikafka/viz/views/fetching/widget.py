@@ -8,9 +8,9 @@ from typing import Any
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.timeouts import SHORTENED
 from minikafka.viz.views.fetching.story import Story
-from minikafka.viz.views.run import Run, counted
+from minikafka.viz.views.run import Run, counted, paragraph
 from minikafka.viz.views.timing import ChosenArrivals, TimedView
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 VALUE_BYTES = 130
 """Each record travels in a batch of its own, which then has 200 bytes."""
@@ -55,7 +55,7 @@ class Fetching(TimedView, files="fetching"):
             self.sim = sim
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
         knobs = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
         self.settings = f"{SHORTENED} fetch.max.wait.ms (Kafka: 500 ms)."
@@ -69,5 +69,5 @@ class Fetching(TimedView, files="fetching"):
 
     def _read(self, run: Run) -> dict[str, Any]:
         story = Story(run, is_built_in=self.is_built_in)
-        note = " ".join(story.notes())
+        note = paragraph(*story.notes())
         return {"scene": story.scene(), "settings": story.settings(), "note": note}

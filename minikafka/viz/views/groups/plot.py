@@ -10,7 +10,7 @@ from minikafka.simulator.account.members import Change, Group
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import Batch, Partition
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.run import Run
+from minikafka.viz.views.run import Run, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
 WORTH_TELLING = ("assign", "killed", "slow", "removed", "drop")
@@ -72,7 +72,7 @@ class Plot:
         for *earlier, last in self.reads.values():
             if earlier and last.moment > self.run.before:
                 repeats.append(last)
-        return sorted(repeats, key=lambda read: read.moment)
+        return sorted(repeats, key=moment_of)
 
     def committed(self, partition: Partition, moment: int) -> int:
         return partition.commits[self.group.name].at(moment)

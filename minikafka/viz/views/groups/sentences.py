@@ -13,7 +13,7 @@ from minikafka.simulator.account.waits import Wait
 from minikafka.viz.labels import records_text
 from minikafka.viz.timeouts import setting_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
-from minikafka.viz.views.offsets.logs import listed
+from minikafka.viz.views.run import listed, paragraph
 
 MOST_WORDS = 23
 """A longer summary does not count the pauses."""
@@ -135,7 +135,7 @@ class Sentences:
             said.append(self.sharing(plot.run.last))
         if plot.repeats:
             said.append(self._repeats())
-        text = " ".join(filter(None, said))
+        text = paragraph(*said)
         pauses = [plot.longest_pause(name, plot.run.last) for name in plot.partitions]
         count = sum(pause.length_us > 0 for pause in pauses)
         if count and len(pauses) > 1 and len(text.split()) <= MOST_WORDS:
@@ -245,17 +245,19 @@ class Sentences:
         assignor = self.group.assignor
         if assignor in ("range", "roundrobin", "sticky"):
             said = [f"{assignor} assignor (eager)"]
+        elif assignor:
+            said = [f"{assignor} assignor"]
         else:
-            said = [f"{assignor} assignor" if assignor else "group.protocol = consumer"]
+            said = ["group.protocol = consumer"]
         for episode in self.plot.told:
-            for _, kind, who, _, why in episode:
-                if kind == "slow":
+            for change in episode:
+                if change.kind == "slow":
                     name = POLL_LIMIT
-                elif assignor and (kind in SILENCES or why == "session timeout"):
+                elif assignor and (change.kind in SILENCES or change.why == "session timeout"):
                     name = "session_timeout_ms"  # with KIP-848, the broker sets it
                 else:
                     continue
-                value = self.plot.logs.setting(who, name)
+                value = self.plot.logs.setting(change.who, name)
                 if value:
                     said.append(setting_text(name.replace("_", "."), value))
         return ", ".join(dict.fromkeys(said))

@@ -5,6 +5,7 @@ plot.py chooses what to tell, and sentences.py has the words. groups.js draws th
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import groupby
 from typing import TypedDict
 
@@ -14,12 +15,15 @@ from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.offsets.logs import MOST_STEPS, Lane, Row, chosen_steps
-from minikafka.viz.views.run import Missing, Run, left_out
+from minikafka.viz.views.run import Missing, Run, first_few, left_out, moment_of, paragraph
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text
 
 MOST_PARTITIONS = 6
 MOST_MEMBERS = 5
+
+Series = list[Change]  # the changes that one step tells
+Member = list[str | int]  # a name, a state and a number of partitions
 
 
 class OwnedRow(Row):
@@ -39,7 +43,7 @@ class Step(TypedDict):
     sentence: str
     why: str
     rows: list[OwnedRow]
-    members: list[list[str | int]]  # the name, the state and the number of partitions of each
+    members: list[Member]
 
 
 class Film(TypedDict):
@@ -73,7 +77,7 @@ class Story:
             group=self.group.name,
             topic=self.say.topic,
             lanes=list(self.lanes.values()),
-            steps=self._steps(chosen),
+            steps=list(self._steps(chosen)),
         )
         note = left_out(
             partition=len(self.plot.partitions) - len(self.lanes),
@@ -81,7 +85,7 @@ class Story:
             group=len(groups) - 1,
             steps=len(every) - len(chosen),
         )
-        self.note = f"{note} {self.logs.note_on(self.group.states)}".strip()
+        self.note = paragraph(note, self.logs.note_on(self.group.states))
 
     # --- what fits into the picture ---
     def _count_changes(self, group: Group) -> int:
@@ -117,11 +121,10 @@ class Story:
         states = self.group.states
         involved = [change.who for change in self.plot.focus if change.who in states]
         owners = [self.group.owners[partition.name].last.name for partition in self.lanes]
-        ranked = dict.fromkeys([*involved[:1], *owners, *states])
-        chosen = list(ranked)[:MOST_MEMBERS]
-        return sorted(chosen, key=lambda who: self.logs.order.get(who, 0))
+        chosen = first_few([*involved[:1], *owners, *states], MOST_MEMBERS)
+        return sorted(chosen, key=self.logs.order_of)
 
-    def _merge_changes(self) -> list[list[Change]]:
+    def _merge_changes(self) -> list[Series]:
         """The changes in the span, in a list for each step."""
         latest = {read.consumer: read.moment for read in self.plot.repeats}
         changes = [Change(moment, "again", who) for who, moment in latest.items()]
@@ -129,38 +132,36 @@ class Story:
             is_empty = change.kind == "assign" and not change.partitions
             if change.moment > self.run.before and not is_empty:
                 changes.append(change)
-        changes.sort(key=lambda change: change.moment)
+        changes.sort(key=moment_of)
         return [list(alike) for _, alike in groupby(changes, _subject_of)]
 
-    def _choose_changes(self, steps: list[list[Change]]) -> list[list[Change]]:
+    def _choose_changes(self, steps: list[Series]) -> list[Series]:
         if len(steps) > MOST_STEPS:
             steps = [changes for changes in steps if changes[-1].moment >= self.plot.since]
         kinds = [changes[0].kind for changes in steps]
         return [steps[number] for number in chosen_steps(kinds)]
 
     # --- steps ---
-    def _steps(self, chosen: list[list[Change]]) -> list[Step]:
-        steps = []
+    def _steps(self, chosen: list[Series]) -> Iterator[Step]:
         if chosen:
             before = chosen[0][0].moment - 1
             sentence = self.say.sharing(before)
             if sentence:
-                steps.append(self._step(before, sentence))
+                yield self._step(before, sentence)
         for changes in chosen:
             sentence = self.say.step(changes)
-            steps.append(self._step(changes[-1].moment, sentence))
-        summary = f"{self.say.summary()} {self.say.waiting(self.waits)}".rstrip()
-        steps.append(self._step(self.run.last, summary, self.say.reason()))
-        return steps
+            yield self._step(changes[-1].moment, sentence)
+        summary = paragraph(self.say.summary(), self.say.waiting(self.waits))
+        yield self._step(self.run.last, summary, self.say.reason())
 
     def _step(self, moment: int, sentence: str, why: str = "") -> Step:
         rows = [self._row(partition, moment) for partition in self.lanes]
-        step = Step(moment=moment, sentence=sentence, why=why, rows=rows, members=[])
+        members: list[Member] = []
         for who in self.members:
             state = self.group.states[who].at(moment)
             owned = self.group.owned_by(who, moment)
-            step["members"].append([self.logs.name(who), state, len(owned)])
-        return step
+            members.append([self.logs.name(who), state, len(owned)])
+        return Step(moment=moment, sentence=sentence, why=why, rows=rows, members=members)
 
     def _row(self, partition: Partition, moment: int) -> OwnedRow:
         plot = self.plot

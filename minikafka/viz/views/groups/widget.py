@@ -10,19 +10,24 @@ import traitlets
 from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.group_view.group_run import NAMES, WARM_UP_MS, WORK_MS, GroupRun
+from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, FirstView, of_instrument, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, FirstView, of_instrument, refuse, refuse_part
 from minikafka.viz.views.waiting import waits_in
 
-MOST_MEMBERS = 4
 ACT_MS = 2_500
 SCENES = {
-    **{f"join {NAMES[count]}": count for count in range(1, MOST_MEMBERS)},
-    **{f"leave {NAMES[count - 1]}": count for count in range(2, MOST_MEMBERS + 1)},
-    **{f"kill {NAMES[count - 1]}": count for count in range(2, MOST_MEMBERS + 1)},
+    "join B": 1,
+    "join C": 2,
+    "join D": 3,
+    "leave B": 2,
+    "leave C": 3,
+    "leave D": 4,
+    "kill B": 2,
+    "kill C": 3,
+    "kill D": 4,
 }
 """What a button can do, and how many members the group has before that."""
 
@@ -67,7 +72,7 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
             self.sim = sim
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
         self.settings = self._scripts[self.scene].timeouts(["eager"])
         scenes = {}
@@ -107,9 +112,8 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
 
     def _make_instrument(self) -> GroupView:
         if self.is_built_in:
-            return GroupView(
-                [], protocols=["eager"], seconds=1, kafka=self._scripts[self.scene].kafka
-            )
+            kafka = self._scripts[self.scene].kafka
+            return GroupView([], protocols=["eager"], seconds=1, kafka=kafka)
         at_ms = self._drawn.until // MS if self._drawn.has_span else None
         return GroupView(self.sim, group=self.film.get("group"), at_ms=at_ms)
 
@@ -120,7 +124,8 @@ def _script(scene: str, kafka: Any) -> GroupRun:
     run = GroupRun((), SCENES[scene], partitions=3, seconds=10, records_per_s=1, kafka=kafka)
     at_ms = ACT_MS
     if what == "kill":
-        rehearsal = replace(run, seconds=ACT_MS // 1_000 + 1).play("eager").trace or ()
-        done = [each.time for each in rehearsal if each.kind == "processed" and each.node == member]
-        at_ms = done[-1] // MS - WARM_UP_MS - WORK_MS // 2 if done else ACT_MS
+        rehearsal = replace(run, seconds=ACT_MS // 1_000 + 1)
+        for event in rehearsal.play("eager").trace or ():
+            if event.kind == "processed" and event.node == member:
+                at_ms = event.time // MS - WARM_UP_MS - WORK_MS // 2
     return replace(run, acts=((at_ms, what, member),))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
-from minikafka.viz.views.run import Run
+from minikafka.viz.views.run import Run, moment_of
 
 KILLED = "was killed"
 STOPPED = "stopped"
@@ -35,6 +35,10 @@ class Cursor(NamedTuple):
     next: int = ABSENT
     ended: str = ""  # why its program no longer reads this partition
 
+    @property
+    def is_reading(self) -> bool:
+        return self.next != ABSENT and not self.ended
+
 
 class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
     """The cursors of a run, by partition and consumer."""
@@ -43,24 +47,33 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         for partition in run.partitions:
             self[partition] = defaultdict(lambda: Timeline(Cursor()))
         self.deeds: list[Deed] = []  # of the kinds "read", "begin", "seek" and "reset"
+        self._run = run
         self._account = run.account
         self._unrecorded = unrecorded
         self._named = {partition.name: partition for partition in run.partitions}
         reads = list(self._reads())
         moves = [*self._positions(reads), *self._endings(), *self._rebalances(), *reads]
-        for deed in sorted(moves, key=lambda deed: deed.moment):
+        for deed in sorted(moves, key=moment_of):
             if deed.partition in self:
                 self._follow(deed)
 
     def _reads(self) -> Iterator[Deed]:
         for reads in self._account.reads.polls:
             read = reads[0]
-            place = (read.partition, read.offset, reads[-1].offset + 1)
-            yield Deed(read.moment, "read", read.consumer, *place, len(reads), read.batch)
+            yield Deed(
+                read.moment,
+                "read",
+                read.consumer,
+                read.partition,
+                first=read.offset,
+                end=reads[-1].offset + 1,
+                records=len(reads),
+                batch=read.batch,
+            )
 
     def _positions(self, reads: list[Deed]) -> Iterator[Deed]:
         """Our consumer reports which ones it has reached by reading. A tiny one's poll shows it."""
-        history = self._account.history
+        history = self._run.history
         reports = self._account.reports
         reached = {report.after for report in reports if report.kind == "position_reached"}
         switches = set(self._switches())
@@ -68,28 +81,35 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         for read in reads:
             time = history.time_of(read.moment)
             polled[time, read.who, read.partition, read.end] = read.moment
-        for moment, (time, who, kind, _, what) in enumerate(self._account.events):
-            if kind == "position":
-                partition = history.partition_of(what)
-                is_polled = polled.get((time, who, partition, what["offset"]), -1) >= moment
-                how = "reached" if moment in reached or is_polled else "seek"
-                if (time, who, partition.topic, partition.index) in switches:
-                    how = "switch"
-                yield Deed(moment, how, who, partition, end=what["offset"])
+        for moment, event in self._run.events_so_far("position"):
+            who = event.node
+            partition = history.partition_of(event.what)
+            offset = event.what["offset"]
+            poll = polled.get((event.time, who, partition, offset), -1)
+            if (event.time, who, partition.topic, partition.index) in switches:
+                kind = "switch"
+            elif moment in reached or moment <= poll:
+                kind = "reached"
+            else:
+                kind = "seek"
+            yield Deed(moment, kind, who, partition, end=offset)
 
     def _switches(self) -> Iterator[tuple[int, str, str, int]]:
         """A script's consumers share a name, so a fetch on another connection proves no seek."""
         channels: dict[object, object] = {}
-        for time, who, kind, _, what in self._account.events:
-            if who in self._unrecorded and kind == "sent" and is_consumer_fetch(what.body):
-                for key, _ in entries_of(self._account.history, what.body):
-                    if channels.get((who, key), what.channel) is not what.channel:
-                        yield time, who, *key
-                    channels[who, key] = what.channel
+        for _, event in self._run.events_so_far("sent"):
+            who = event.node
+            if who not in self._unrecorded or not is_consumer_fetch(event.what.body):
+                continue
+            channel = event.what.channel
+            for key, _ in entries_of(self._run.history, event.what.body):
+                if channels.get((who, key), channel) is not channel:
+                    yield event.time, who, *key
+                channels[who, key] = channel
 
     def _endings(self) -> Iterator[Deed]:
         """When a program ends, the simulator kills its open clients, but they have only stopped."""
-        ends = self._account.history.trace.of("process_ended", "process_failed")
+        ends = self._run.trace.of("process_ended", "process_failed")
         exits = {(event.node, event.time) for event in ends}
         processes = {}
         for moment, (time, who, kind, _, what) in enumerate(self._account.events):
@@ -134,12 +154,14 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "read":
             self.deeds.append(deed)
             position = deed.partition.positions[deed.who].at(deed.moment)
-            return Cursor(position if _is_gap(deed, deed.end, position) else deed.end)
+            if _is_gap(deed, deed.end, position):
+                return Cursor(position)
+            return Cursor(deed.end)
         if deed.kind == "resume":
             has_moved = old.ended and deed.end != ABSENT
             return Cursor(deed.end if has_moved else old.next)
         if deed.kind in (KILLED, STOPPED):
-            return old if old.ended or old.next == ABSENT else Cursor(old.next, deed.kind)
+            return Cursor(old.next, deed.kind) if old.is_reading else old
         if not old.ended and (deed.kind == "switch" or _is_gap(deed, old.next, deed.end)):
             return Cursor(deed.end)
         if deed.kind == "reached":
@@ -151,7 +173,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
 
 
 def _kind_of_jump(deed: Deed, old: Cursor) -> str:
-    if old.ended or old.next == ABSENT:
+    if not old.is_reading:
         return "begin"
     log = deed.partition.log_at(deed.moment)
     start = log.start.at(deed.moment)

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from minikafka.simulator.account.sends import Write
-from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Partition
+from minikafka.simulator.history import ABSENT, Batch, Partition
 from minikafka.viz.views.offsets.cursors import Deed, has_record
-from minikafka.viz.views.run import Run, text_of
+from minikafka.viz.views.run import Run, first_moment, moment_of, text_of
 
 
 def deeds_of(run: Run, partitions: list[Partition]) -> Iterator[Deed]:
     writes = [*_writes(run), *_writes_of_brokers(run)]
-    writes.sort(key=lambda deed: deed.moment)
+    writes.sort(key=moment_of)
     yield from writes
     yield from _moved_keys(run, writes)
     yield from _growth(run)
@@ -22,10 +21,6 @@ def deeds_of(run: Run, partitions: list[Partition]) -> Iterator[Deed]:
         yield from _drops(partition)
         yield from _losses(run, partition)
         yield from _removals(run, partition)
-
-
-def birth_of(partition: Partition) -> int:
-    return next((moment for moment, _ in partition.leader), NOT_YET)
 
 
 def _append(kind: str, who: str, partition: Partition, batch: Batch) -> Deed:
@@ -40,10 +35,11 @@ def _writes(run: Run) -> Iterator[Deed]:
         partition = write.partition
         if write.kept:
             yield _append("write", who, partition, write.kept[0])
-        elif write.lost is not None and write.appends:
+        elif write.lost and write.appends:
             yield _append("write", who, partition, write.appends[-1])
-        elif write.lost is not None:  # with acks=0
-            yield Deed(write.attempts[-1].left, "write", who, partition, records=write.count)
+        elif write.lost:  # with acks=0
+            left = write.attempts[-1].left
+            yield Deed(left, "write", who, partition, records=write.count)
             yield Deed(write.lost, "miss", who, partition, records=write.count)
         if write.is_written_twice:
             yield _append("repeat", who, partition, write.kept[1])
@@ -62,9 +58,9 @@ def _writes_of_brokers(run: Run) -> Iterator[Deed]:
 
 
 def _losses(run: Run, partition: Partition) -> Iterator[Deed]:
-    by_moment: dict[int, list[Write]] = defaultdict(list)
+    by_moment = defaultdict(list)
     for write in run.account.writes.by_partition.get(partition, ()):
-        if write.lost is not None and write.appends:
+        if write.lost and write.appends:
             by_moment[write.lost].append(write)
     for moment, writes in by_moment.items():
         first = min(write.appends[-1].base for write in writes)
@@ -105,7 +101,7 @@ def _growth(run: Run) -> Iterator[Deed]:
         if event.kind == "partitions_created":
             for index in range(counts[topic], count):
                 partition = run.history.partitions[topic, index]
-                yield Deed(birth_of(partition), "grow", "", partition, end=count)
+                yield Deed(first_moment(partition.leader), "grow", "", partition, end=count)
         counts[topic] = max(counts[topic], count)
 
 
@@ -137,9 +133,11 @@ def _removals(run: Run, partition: Partition) -> Iterator[Deed]:
     """What retention, an administrator or the cleaner has removed."""
     moments = {moment for moment, _ in partition.leader}
     for log in partition.logs.values():
-        moments.update(moment for moment, _ in log.start)
+        for moment, _ in log.start:
+            moments.add(moment)
     for moment in moments:
-        old = partition.log_at(moment - 1).start.at(moment - 1)
+        before = moment - 1
+        old = partition.log_at(before).start.at(before)
         new = partition.log_at(moment).start.at(moment)
         if ABSENT < old < new:
             what = run.trace.events[moment].what
@@ -149,4 +147,4 @@ def _removals(run: Run, partition: Partition) -> Iterator[Deed]:
     log = partition.log_at(run.last)
     for offset, moment in log.compacted.items():
         batch = log.batch_with(offset, moment)
-        yield Deed(moment, "compact", "", partition, offset, offset + 1, 1, batch)
+        yield Deed(moment, "compact", "", partition, offset, offset + 1, records=1, batch=batch)

@@ -15,14 +15,14 @@ from typing import Any, NotRequired, TypedDict
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.history import Batch, Log, Partition
 from minikafka.viz.views.offsets.cursors import Cursors, is_compacted
-from minikafka.viz.views.run import Run, text_of
+from minikafka.viz.views.run import Run, Texts, first_few, listed, texts_of
 
 MOST_CELLS = 20
 MOST_STEPS = 8
 
 
 class Cell(TypedDict, total=False):
-    record: str | list[str | None]  # a marker's result, or a key and a value
+    record: str | Texts  # a marker's result, or a key and a value
     mark: str
     of: int  # the offset of a copy's original
     just: str  # what this step has done with it
@@ -56,7 +56,8 @@ class Logs:
         self.run = run
         starts = [call for call in run.trace.calls if call.kind == "configure"]
         self.settings = {call.node: call.what for call in starts}
-        self.order = {name: place for place, name in enumerate(self.settings)}  # of their creation
+        self._order = {name: place for place, name in enumerate(self.settings)}
+        self._consumers = [call for call in run.account.calls if "group_id" in call.what]
         readers = {name for partition in run.partitions for name in partition.positions}
         self.unrecorded = readers - self.settings.keys()  # the consumers of other libraries
         self.cursors = Cursors(run, self.unrecorded)
@@ -66,6 +67,21 @@ class Logs:
 
     def name(self, client: str) -> str:
         return self._names.get(client, client)
+
+    def order_of(self, client: str) -> int:
+        """Sorts clients by their creation."""
+        return self._order.get(client, 0)
+
+    def group_of(self, client: str, moment: int) -> str | None:
+        """A later consumer with the same name may be in another group."""
+        for call in reversed(self._consumers):
+            if call.node == client and call.after <= moment:
+                return call.what["group_id"] or None
+        groups = self.run.account.groups.by_name.values()
+        joined = [group.name for group in groups if client in group.states]
+        if len(joined) == 1 and client in self.unrecorded:
+            return joined[0]
+        return None
 
     def setting(self, client: str, name: str) -> Any:
         """A client's setting, or None if the trace does not have it."""
@@ -81,15 +97,16 @@ class Logs:
     def lane(self, partition: Partition, anchors: Iterable[int]) -> Lane:
         """Choose the offsets that are nearest to these anchors, and to both ends of the log."""
         last = self.run.last
-        ends = (change for log in partition.logs.values() for change in log.end)
-        end = max((offset for moment, offset in ends if moment <= last), default=0)
+        end = self.run.reach(partition)
         log = partition.log_at(last)
         anchors = [*anchors, log.end.at(last) - 1, log.start.at(last)]
-        near = []
+        offsets = []
         for distance in range(MOST_CELLS):
             for anchor in anchors:
-                near += [anchor - distance, anchor + distance]
-        offsets = [offset for offset in dict.fromkeys(near) if 0 <= offset < end][:MOST_CELLS]
+                for offset in anchor - distance, anchor + distance:
+                    if 0 <= offset < end:
+                        offsets.append(offset)
+        offsets = first_few(offsets, MOST_CELLS)
         return Lane(topic=partition.topic, index=partition.index, end=end, offsets=offsets)
 
     def row(self, partition: Partition, moment: int, offsets: list[int]) -> Row:
@@ -125,11 +142,11 @@ class Logs:
         return cell
 
 
-def record_of(batch: Batch, offset: int) -> list[str | None]:
+def record_of(batch: Batch, offset: int) -> Texts:
     if not batch.records:
         return [None, "?"]
     record = batch.records[offset - batch.base]
-    return [text_of(record.key), text_of(record.value)]
+    return texts_of(record)
 
 
 def chosen_steps(kinds: Sequence[object]) -> list[int]:
@@ -138,13 +155,5 @@ def chosen_steps(kinds: Sequence[object]) -> list[int]:
     for number, kind in enumerate(kinds):
         firsts.setdefault(kind, number)
     backwards = reversed(range(len(kinds)))
-    wanted = dict.fromkeys([*firsts.values(), *backwards])
-    return sorted(list(wanted)[:MOST_STEPS])
-
-
-def listed(names: Iterable[object], noun: str = "") -> str:
-    """`A`, `A and B`, `A, B and C`. With a noun, more than three are only counted."""
-    *others, last = dict.fromkeys(map(str, names))
-    if noun and len(others) > 2:
-        return f"{len(others) + 1} {noun}"
-    return f"{', '.join(others)} and {last}" if others else last
+    wanted = [*firsts.values(), *backwards]
+    return sorted(first_few(wanted, MOST_STEPS))

@@ -9,7 +9,8 @@ from itertools import groupby
 from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
-from minikafka.viz.views.offsets.logs import Logs, listed, record_of
+from minikafka.viz.views.offsets.logs import Logs, record_of
+from minikafka.viz.views.run import listed
 
 MOST_READERS = 3
 MOST_WORDS = 32

@@ -14,7 +14,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
 from minikafka.viz.views.offsets.story import Film, Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, ClickedView, refuse, refuse_part
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
 LOG = ("orders", 0)
@@ -110,7 +110,7 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             self.sim = sim
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         sim = Simulator(seed=7)
         self.sim = sim
         self._clients = _Clients(sim) if kafka is None else _TinyClients(sim, kafka)
@@ -149,7 +149,9 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         if what == "rewind":
             self._clients.rewind("audit")
             return int(self.log["positions"]["audit"])
-        return next((record.offset for record in self._clients.poll(what)), None)
+        for record in self._clients.poll(what):
+            return int(record.offset)
+        return None
 
     def _read(self, run: Run) -> dict[str, Any]:
         story = Story(run)

@@ -7,12 +7,11 @@ from typing import Any
 
 import traitlets
 
-from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replicas import Replicas
 from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.three_logs import Plan, ThreeLogs, shop
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, refuse
+from minikafka.viz.views.three_logs import Choice, Plan, ThreeLogs, shop
+from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 DELAYS_MS = (20, 50, 100, 200)
 TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
@@ -35,6 +34,7 @@ class Replication(ThreeLogs, files="replication"):
     shown = ("runs", "delay_ms", "offset")
     delay_ms = traitlets.Enum(DELAYS_MS, DELAYS_MS[0]).tag(sync=True)
     offset = traitlets.Int(1, min=1, max=len(TIMES_MS) - 1).tag(sync=True)
+    _which_append = -1
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class Replication(ThreeLogs, files="replication"):
             refuse(ONLY_BUILT_IN, kafka=kafka, delay_ms=delay_ms)
             self._draw(Run(sim, topic, partition, since_ms, until_ms))
             return
-        refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+        refuse_part(topic, partition, since_ms, until_ms)
         self.delay_ms = DELAYS_MS[0] if delay_ms is None else delay_ms
         plans = {}
         for slow_ms in DELAYS_MS:
@@ -69,10 +69,21 @@ class Replication(ThreeLogs, files="replication"):
             return f"Replication({self.settings})"
         return f"Replication(offset {self.offset}, delay_ms={self.delay_ms})"
 
-    def _choose(self, partitions: list[Replicas]) -> tuple[Replicas, Write, int]:
+    def _choose(self, partitions: list[Replicas]) -> Choice:
+        """A write that went wrong, or one at which the ISR changed, or the last. Raises Missing."""
         ranked = sorted(partitions, key=_size_of, reverse=True)
-        chosen, focus = _most_telling(ranked)
-        return chosen, focus, chosen.offset_of(focus, -1)
+        for milestone in "lost", "refused":
+            for replicas in ranked:
+                for write in replicas.having(milestone):
+                    return replicas, write
+        for replicas in ranked:
+            for moment in replicas.changes(replicas.partition.isr):
+                return replicas, replicas.unanswered_at(moment)
+        for replicas in ranked:
+            write = replicas.writes[-1]
+            if write.attempts[-1].left > replicas.run.before:
+                return replicas, write
+        raise Missing("No record was sent in this span. Choose an earlier since_ms.")
 
     @traitlets.observe("delay_ms", "offset")
     def _on_choice(self, _: object = None) -> None:
@@ -81,19 +92,3 @@ class Replication(ThreeLogs, files="replication"):
 
 def _size_of(replicas: Replicas) -> tuple[int, int]:
     return len(replicas.partition.logs), len(replicas.writes)
-
-
-def _most_telling(partitions: list[Replicas]) -> tuple[Replicas, Write]:
-    """A write that went wrong, or one at which the ISR changed, or the last. Raises Missing."""
-    for milestone in "lost", "refused":
-        for replicas in partitions:
-            for write in replicas.having(milestone):
-                return replicas, write
-    for replicas in partitions:
-        for moment in replicas.changes(replicas.partition.isr):
-            return replicas, replicas.unanswered_at(moment)
-    for replicas in partitions:
-        write = replicas.writes[-1]
-        if write.attempts[-1].left > replicas.run.before:
-            return replicas, write
-    raise Missing("No record was sent in this span. Choose an earlier since_ms.")

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
+from collections.abc import Iterator
 from itertools import accumulate
 from operator import attrgetter
 from typing import Any, NotRequired, TypedDict, TypeVar
@@ -21,8 +22,7 @@ from minikafka.engine.log.config import LogConfig
 from minikafka.record.batch import read_header
 from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment, cluster_of
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
-from minikafka.viz.views.replica_scene import Texts, texts_of
-from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.run import Missing, Run, Texts, first_few, texts_of
 
 T = TypeVar("T")
 MOST_FILES = 4
@@ -152,10 +152,10 @@ class Files:
         wanted += self.gone[-1:]
         wanted += self.kept
         wanted += reversed(self.gone)
-        chosen = list(dict.fromkeys(wanted))[:MOST_FILES]
+        chosen = first_few(wanted, MOST_FILES)
         return sorted(chosen, key=attrgetter("opened"))
 
-    def steps(self, segments: list[Segment]) -> list[Step]:
+    def steps(self, segments: list[Segment]) -> Iterator[Step]:
         """The log whenever one of these files begins, is deleted or is cut, and at the end."""
         changes = {}
         if self.crashes:
@@ -165,14 +165,12 @@ class Files:
             changes[segment.removed] = ("delete", row)
         if self.cuts:
             changes[self.cuts[-1]] = ("cut", 0)
-        steps = []
         if self.log.end.at(self.run.before) > 0:
-            steps.append(self._step(segments, self.run.before, "begin"))
+            yield self._step(segments, self.run.before, "begin")
         for moment, (kind, row) in sorted(changes.items()):
             if moment in self.span:
-                steps.append(self._step(segments, moment, kind, row))
-        steps.append(self._step(segments, self.last, "end"))
-        return steps
+                yield self._step(segments, moment, kind, row)
+        yield self._step(segments, self.last, "end")
 
     def _step(self, segments: list[Segment], moment: int, kind: str, row: int = 0) -> Step:
         files = [self._file(each, moment) for each in segments if each.opened <= moment]
@@ -301,8 +299,8 @@ class Files:
     def _moments(self, *kinds: str) -> list[int]:
         """When this log, or its whole broker, has had such an event."""
         moments = []
-        for moment, event in enumerate(self.run.account.events):
-            if event.kind not in kinds or event.node != self.broker:
+        for moment, event in self.run.events_so_far(*kinds):
+            if event.node != self.broker:
                 continue
             if "topic" not in event.what or self.run.history.log_of(event) is self.log:
                 moments.append(moment)

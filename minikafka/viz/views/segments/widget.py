@@ -26,7 +26,7 @@ from minikafka.viz.views.segments.files import (
     Step,
     walk,
 )
-from minikafka.viz.views.view import ONLY_BUILT_IN, ONLY_OWN, ClickedView, refuse
+from minikafka.viz.views.view import ONLY_BUILT_IN, ClickedView, refuse, refuse_part
 from minikafka.viz.views.waiting import empty_text
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
@@ -90,7 +90,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         super().__init__(title=title, is_built_in=sim is None)
         self._is_tiny = kafka is not None
         if sim is None:
-            refuse(ONLY_OWN, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
+            refuse_part(topic, partition, since_ms, until_ms)
             sim = self._begin_story(kafka)
             self.offset = 20
         else:
@@ -141,7 +141,8 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
     def _read(self, run: Run) -> dict[str, Any]:
         files = Files(run, _most_eventful(run))
         self._files = files
-        steps = files.steps(files.choose(self.offset))
+        chosen = files.choose(self.offset)
+        steps = list(files.steps(chosen))
         last = steps[-1]
         scene = Scene(
             name=files.partition.name,
@@ -288,7 +289,7 @@ def _most_eventful(run: Run) -> Partition:
         leader = partition.leader.at(run.last)
         log = partition.logs[leader]
         copies = [copy for copy in log.copies if copy.appended <= run.last]
-        removed = sum(run.before < copy.removed <= run.last for copy in copies)
+        removed = sum(copy.removed in run.span for copy in copies)
         if copies:
             ranks[partition] = (removed, len(log.segments), len(copies))
     if ranks:
