@@ -113,13 +113,18 @@ class Partition:
         """The leader's log. Its offsets are ABSENT while the partition does not exist.
 
         A leader that has restarted may lack records that its followers still have. Until the next
-        election, the longest log in the ISR takes its place.
+        election, the most recent log takes its place, because even one outside the ISR may win.
         """
         log = self.logs[self.leader.at(moment)]
         if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
             return log
-        in_sync = [self.logs[name] for name in self.isr.at(moment)]
-        return max([log, *in_sync], key=lambda each: each.end.at(moment))
+
+        def progress(log: Log) -> tuple[int, int]:
+            end = log.end.at(moment)
+            last = log.batch_with(end - 1, moment)
+            return (last.epoch if last else -1), end
+
+        return max([log, *self.logs.values()], key=progress)
 
 
 LOG_EVENTS = {

@@ -236,3 +236,16 @@ def test_aiokafka_sends_a_bytearray_with_acks_0_and_closes(sim):
     sim.run(3_000)
     (row,) = sim.records()
     assert [row["sent_ms"]] == times_ms and row["acknowledged_ms"] == row["left_ms"]
+
+
+def test_nothing_is_lost_while_a_partition_waits_for_its_eligible_replica():
+    sim = mk.Simulator(seed=7)
+    first, second, _ = sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
+    sim.admin().create_topics([mk.NewTopic("t", replicas=[[1, 2]])])
+    producer = warm_producer(sim)
+    for _ in range(20):
+        producer.send("t", bytes(1_000)).result()
+    for fault in second.kill, first.crash, first.restart, second.restart:
+        fault()
+        sim.run(2_000)
+        assert set(columns(sim, "fate", "ever_lost")) == {("stored", False)}
