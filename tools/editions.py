@@ -7,8 +7,8 @@ A translation has up to four tables:
 
     [cells]      3f2a91c4 = "…"          each Markdown cell, by the checksum of its English text
     [phrases]    "How many?" = "…"       titles and comments within code cells
-    [chapters]   01 = ["title", "…"]     entries for the list of chapters on the contents page
-    [parts]      11 = "…"                the headings in that list
+    [chapters]   01 = ["title", "…?"]    each chapter and its question, for the contents page
+    [parts]      11 = "…"                the headings in that page's tables
 
 When an English cell changes, its checksum changes, and the build fails until the translation is
 updated. To translate another chapter, create an empty file: the build lists the missing cells.
@@ -28,7 +28,7 @@ from typing import Any
 import jupytext
 from nbformat import NotebookNode
 
-from minikafka.lab.course.chapters import IN_READING_ORDER, PARTS, table_of
+from minikafka.lab.course.chapters import HEADINGS, IN_READING_ORDER, table_of
 
 ENGLISH = "en"
 
@@ -94,10 +94,10 @@ class Edition:
     def _contents(self, translated: dict[str, list[str]], parts: dict[str, str]) -> str:
         entries = []
         for chapter in IN_READING_ORDER:
-            title, about = translated.get(chapter.number, (chapter.title, chapter.about))
+            title, question = translated.get(chapter.number, (chapter.title, chapter.question))
             file = self.sibling(chapter.file).file
-            entries.append(replace(chapter, title=title, about=about, file=file))
-        return table_of(entries, PARTS | parts)
+            entries.append(replace(chapter, title=title, question=question, file=file))
+        return table_of(entries, HEADINGS | parts)
 
 
 def editions(folder: Path) -> list[Edition]:

@@ -3,8 +3,8 @@
     python tools/timings.py
 
 The pace is assumed, not measured: it is that of a reader in a second language. Lines of code
-include the source code that a chapter shows. A chapter states its minutes, rounded up to five.
-A cell that begins with "## Break" ends a sitting, and each sitting fits into an hour.
+include the source code that a chapter shows, but no collapsed cell. A chapter states its minutes,
+rounded up to five. A cell that begins with "## Break" ends a sitting, which fits into an hour.
 
 It takes a minute for 120 words or 12 lines of code, 1 minute for a diagram, 2 for a view, 5 for an
 exercise, 10 for writing a function, and 4 for each further stage of it.
@@ -29,7 +29,7 @@ from minikafka.lab.course.scratch.lessons import show_tiny
 from minikafka.lab.course.source import show_rule
 
 SOURCES = Path(__file__).parent.parent / "notebooks/src"
-WIDGETS = {*viz.__all__, "Chart", "LiveChart"} - {"picture"}
+WIDGETS = {*viz.__all__, "LiveChart"} - {"picture"}
 
 
 class Length(NamedTuple):
@@ -72,7 +72,9 @@ def _length_of_cells(cells: list[Any]) -> Length:
     cards = [question_of(name) for name in re.findall(r'\bask\(\s*"([^"]+)"', code)]
     prose += "".join(f" {it['question']} {it.get('choices', '')} {it['why']}" for it in cards)
     exercises = {IDS.get(it, it) for it in re.findall(r'\bcheck\(\s*"([^"]+)"', code)} - {*OPTIONAL}
-    shown = [code, *(show_rule(name).code for name in re.findall(r'show_rule\("(\w+)"', code))]
+    expanded = [it for it in cells if it.cell_type == "code" and "jupyter" not in it.metadata]
+    shown = [cell.source for cell in expanded]
+    shown += [show_rule(name).code for name in re.findall(r'show_rule\("(\w+)"', code)]
     parts = re.findall(r'show_tiny\(((?:"[\w.]+"(?:, )?)+)\)', code)  # not the folded answers
     shown += [show_tiny(*re.findall(r"[\w.]+", names)).code for names in parts]
     rules = sum(name in RULES | REQUIRED for name in exercises)

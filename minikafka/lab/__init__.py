@@ -4,6 +4,7 @@ from minikafka.lab import ask, check                  the questions and exercise
 from minikafka.lab import predict, reveal             a question of your own
 from minikafka.lab import show_rule, show_tiny        source code of the rules and the tiny Kafka
 from minikafka.lab import LiveChart, goal             a view or a plotly figure under sliders
+from minikafka.lab import real_brokers, murmur2       brokers on real ports; the hash of a key
 from minikafka.lab import Progress, contents          what the contents page needs
 from minikafka.lab import search, sweep, museum       experiments with your own story and rules
 from minikafka.lab import count_work                  what a story's programs have lost or repeated
@@ -21,6 +22,8 @@ from typing import TYPE_CHECKING, Any
 from minikafka import moved
 
 if TYPE_CHECKING:
+    from minikafka.engine.producer.partitioner import murmur2
+    from minikafka.lab.course.at_work import real_brokers
     from minikafka.lab.course.chapters import Progress, contents
     from minikafka.lab.course.exercises import check
     from minikafka.lab.course.incidents import Incident
@@ -49,8 +52,10 @@ __all__ = [
     "export_kafka",
     "feed",
     "goal",
+    "murmur2",
     "my_kafka",
     "predict",
+    "real_brokers",
     "rehearse",
     "reveal",
     "search",
@@ -65,6 +70,8 @@ __all__ = [
 
 _WHERE = {
     "check": "course.exercises",
+    "murmur2": "course.exercises.chapter_01",
+    "real_brokers": "course.at_work",
     "LiveChart": "course.live",
     "goal": "course.live",
     "ask": "course.predictions",

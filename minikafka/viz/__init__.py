@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from minikafka.viz.instruments.theatre.widget import Theatre
     from minikafka.viz.instruments.two_theatres.widget import TwoTheatres
     from minikafka.viz.instruments.wire_explorer.widget import WireExplorer
+    from minikafka.viz.plots import Chart
     from minikafka.viz.views.batching.widget import Batching
     from minikafka.viz.views.election.widget import Election
     from minikafka.viz.views.failover.widget import Failover
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Batching",
+    "Chart",
     "ClusterWatch",
     "Compaction",
     "Election",
@@ -107,9 +109,11 @@ _WIDGETS = {
 
 def __getattr__(name: str) -> Any:
     """Import a widget on first use, because its dependencies are slow to load."""
-    if name in _WIDGETS:
-        from importlib import import_module
+    from importlib import import_module
 
+    if name == "Chart":
+        return import_module("minikafka.viz.plots").Chart
+    if name in _WIDGETS:
         import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
         return getattr(import_module(f"minikafka.viz.{_WIDGETS[name]}.widget"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
@@ -119,4 +123,4 @@ def __dir__() -> list[str]:
     """`help` fetches every listed name, so the widgets are listed only if they can be imported."""
     from importlib.util import find_spec
 
-    return sorted({*globals(), *(_WIDGETS if find_spec("anywidget") else ())})
+    return sorted({*globals(), *(__all__ if find_spec("anywidget") else ())})

@@ -13,10 +13,12 @@
 # %% [markdown]
 # # 00 · The whole game
 #
-# A shop writes its orders to Kafka. Two programs, billing and audit, read them at their own pace.
+# A shop takes orders all day. The billing service needs each of them at once, and the audit service
+# wants them when it has time. Kafka stands between them, so that nobody has to wait for anybody
+# else.
 #
 # Click the cell below, and press `Shift`+`Enter`. (On the website, press **Run this chapter
-# here**.) Then try the four buttons.
+# here**.) Then use the buttons: send some orders, and let only billing read them.
 
 # %%
 from minikafka.viz import Offsets
@@ -24,22 +26,42 @@ from minikafka.viz import Offsets
 Offsets()
 
 # %% [markdown]
-# **You need:** basic Python. **Time:** 30 minutes.
+# **You need:** basic Python. **Time:** 35 minutes.
 #
-# Kafka keeps the orders in a [log](glossary.ipynb#log): a list that grows only at its end. Each
-# entry is a [record](glossary.ipynb#record), and its number is its [offset](glossary.ipynb#offset).
-# Each reader has its own [position](glossary.ipynb#position): the offset that it reads next. Its
-# [lag](glossary.ipynb#lag) is the number of records that it has not read yet.
+# What you see is most of Kafka. It keeps the orders in a [log](glossary.ipynb#log), a list that
+# grows only at its end. Each entry is a [record](glossary.ipynb#record), and its number is its
+# [offset](glossary.ipynb#offset). Each reader has a bookmark in the log, its
+# [position](glossary.ipynb#position), which is the offset that it will read next. If you send
+# faster than it reads, it falls behind, and the number of records that it still has to read is its
+# [lag](glossary.ipynb#lag).
 #
-# This is why Kafka exists. The shop does not know its readers, and never waits for a slow or broken
-# one. And each system talks only to Kafka. Four writers and five readers need 4 + 5 links. Without
-# Kafka, each writer would need one to each reader: 4 × 5.
+# ## Why not just call the billing service?
+#
+# The shop could do that, and many shops begin that way. But then the shop has to wait whenever
+# billing is slow, and it needs a plan for when billing is down. Soon audit wants the orders too,
+# and then the search page. A company with four systems that write data, and five that need it, ends
+# up with 4 × 5 links, and each of them can break.
+#
+# With a log in the middle, each system talks only to the log, and 4 + 5 links are enough. Press
+# **Break search** and then **play**, and compare who suffers on each side.
+
+# %%
+from minikafka.viz import Pipelines
+
+Pipelines(caption="A simplified model, not Kafka")
+
+# %% [markdown]
+# On the left, one broken reader becomes every writer's problem. On the right, its records simply
+# wait in the log until it is back. That is why Kafka exists.
 #
 # ## How do I write a record?
 #
-# A Kafka server is called a [broker](glossary.ipynb#broker). Ours runs in a simulator, inside this
-# notebook, and the same `seed` always gives the same run. A [producer](glossary.ipynb#producer)
-# writes records to a [topic](glossary.ipynb#topic), which is a name such as `orders`.
+# You need a Kafka server, which is called a [broker](glossary.ipynb#broker). Ours runs in a
+# simulator inside this notebook, so you can break it as often as you like, and the same `seed`
+# always gives the same run. The shop uses a [producer](glossary.ipynb#producer) to write to a
+# [topic](glossary.ipynb#topic), which is a log with a name, such as `orders`.
+#
+# **Add an order to the last line**, and run the cell. The picture draws your own run.
 
 # %%
 import minikafka as mk
@@ -57,34 +79,35 @@ def shop(*orders):
 Offsets(shop(b"tea", b"cake", b"soup"), title="The log")
 
 # %% [markdown]
-# A record's value is bytes, such as `b"tea"`. `result()` waits until the broker answers that it has
-# the record. That answer is the [acknowledgement](glossary.ipynb#acknowledgement).
+# Kafka does not care what an order means, so a record's value is just bytes, such as `b"tea"`. The
+# shop does care whether it has arrived, so `result()` waits for the broker's answer, the
+# [acknowledgement](glossary.ipynb#acknowledgement).
 #
-# The picture draws your run. **Add an order to the last line, and run the cell again.** In each
-# picture, **replay** and **step** tell the run from its beginning, and **more** opens details that
-# you do not need yet.
+# In every picture, **replay** and **step** tell the run from its beginning. **more** opens details
+# that you do not need yet.
 #
 # ## How do I read it?
 #
-# A [consumer](glossary.ipynb#consumer) reads records. `assign` chooses its log: this topic has only
-# one, with the number 0. `"earliest"` starts it at the oldest record, and `poll` returns the next
-# records.
+# Kafka never calls anybody, so the billing service has to ask, and it does that with a
+# [consumer](glossary.ipynb#consumer). `assign` tells the consumer which log to read, `"earliest"`
+# starts it at the oldest record, and each `poll` returns the next records.
 
 
 # %%
 def read(sim, name, at_most):
     consumer = sim.consumer(client_id=name, auto_offset_reset="earliest", max_poll_records=at_most)
-    consumer.assign([("orders", 0)])
+    consumer.assign([("orders", 0)])  # this topic has one log, with the number 0
     return [record.value.decode() for record in consumer.poll(timeout_ms=1_000)]
 
 
 sim = shop(b"tea", b"cake", b"soup", b"pie")
-print(read(sim, "billing", at_most=1))
+read(sim, "billing", at_most=1)
 Offsets(sim, title="Billing reads")
 
 # %% [markdown]
-# Billing's position has moved past what it has read. Next comes a second reader. Run the cell, and
-# answer its question to see the run.
+# Billing has taken the tea, and its position has moved on. If you know message queues, this looks
+# familiar: in a queue, a worker takes a message, and then it is gone. So what is left for audit, if
+# billing has been there first? Run the cell, and make a guess.
 
 # %%
 from minikafka.lab import ask
@@ -96,12 +119,19 @@ audited = read(sim, "audit", at_most=10)
 ask("00.audit", Offsets(sim), audited)
 
 # %% [markdown]
+# This is how a log differs from a queue. A queue hands out work and forgets it, but a log remembers
+# what has happened. So you can add a new reader next month, or correct a bug in billing and let it
+# read yesterday's orders again.
+#
 # ## What if one log is not enough?
 #
-# One log has to fit on one broker. So a topic can have several logs, its
-# [partitions](glossary.ipynb#partition), and several brokers and readers can share the work. A
-# record's [key](glossary.ipynb#key) chooses its partition. Here the key is the customer. An
-# *admin*, the client that manages topics, creates this one.
+# The shop grows, until one broker cannot store all its orders, and one program cannot bill them. So
+# a topic can have several logs, its [partitions](glossary.ipynb#partition), which can live on
+# different brokers and have different readers.
+#
+# But Ann's second order should not overtake her first. That is what a record's
+# [key](glossary.ipynb#key) is for, because records with the same key go to the same partition. We
+# create the topic with an *admin* client, and use the customer as the key.
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -113,16 +143,18 @@ for customer, order in (b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup"), (
 Offsets(sim, title="One key, one partition")
 
 # %% [markdown]
-# Each partition counts its own offsets. Records with the same key go to the same partition, so each
-# customer's orders stay in order. Several keys can share a partition. `orders-0` is short for
-# partition 0 of `orders`.
+# Ann's orders stay in order, and so do Kim's. `orders-0` is short for partition 0 of `orders`, and
+# each partition counts its own offsets.
 #
 # ## What if a broker dies?
 #
-# Brokers work together in a [cluster](glossary.ipynb#cluster). Usually, three of them each keep a
-# copy of a partition; `replication_factor` is the number of copies. One broker, the
+# Now everything depends on Kafka, so it had better survive a broken machine. Several brokers form a
+# [cluster](glossary.ipynb#cluster), and can each keep a copy of a partition. One of them, the
 # [leader](glossary.ipynb#leader), takes the writes, and the [followers](glossary.ipynb#follower)
-# copy them. We kill the leader between two orders.
+# copy them.
+#
+# You have to ask for that. **By default, a topic has a single copy**, and so had the one that our
+# first `send` created. This time we ask for three, and kill the leader between two orders.
 
 # %%
 from minikafka.viz import Failover
@@ -141,11 +173,13 @@ sim.run(15_000)  # let this many milliseconds pass
 Failover(sim, title="The leader dies")
 
 # %% [markdown]
-# Press **replay**. With three copies, the followers have the tea before the shop gets its
-# acknowledgement (`acks=all`, the default). One server, the
-# [controller](glossary.ipynb#controller), watches the brokers. When the leader has been silent for
-# about ten seconds, it lets a follower take over. The producer finds the new leader by itself, and
-# sends the cake there. The shop's code needs no line for any of this.
+# Both orders are safe, and the shop's code did nothing to save them. The tea was already on all
+# three brokers when it was acknowledged. The cake waited in the producer, until a server called the
+# [controller](glossary.ipynb#controller) had missed the leader for about ten seconds, and let a
+# follower take over. Then the producer found the new leader by itself.
+#
+# When you change a run and are not sure what has happened, end a cell with just `sim`. You get an
+# overview, which also says which picture to draw next.
 #
 # ## Exercises
 #
@@ -169,10 +203,67 @@ check("00.1", (log_end, position, lag))
 # left.
 # </details>
 #
+# ## At work
+#
+# You have no simulator at work, so let us do it for real. `real_brokers` starts a minikafka broker
+# on a real port of your machine, and the client is confluent-kafka, which many Python teams use.
+# With Apache Kafka, only the address changes.
+
+# %%
+from minikafka.lab import real_brokers
+
+with real_brokers() as address:  # such as "127.0.0.1:9092"
+    from confluent_kafka import Consumer, Producer, TopicPartition
+
+    kafka = {"bootstrap.servers": address}
+    with Producer(kafka) as producer:  # the end of the block waits until all is sent
+        producer.produce("orders", b"tea")
+        producer.produce("orders", b"cake")
+        for broker in producer.list_topics(timeout=30).brokers.values():
+            print("broker", broker.id, "says that it is at", broker.host)
+
+    with Consumer(kafka | {"group.id": "billing", "auto.offset.reset": "earliest"}) as consumer:
+        consumer.assign([TopicPartition("orders", 0)])
+        for record in consumer.consume(2, timeout=30):
+            print(record.offset(), record.value())
+
+# %% [markdown]
+# A client uses `bootstrap.servers` only to ask, "Which brokers are there?" From then on, it
+# connects to the addresses in the answer, which come from each broker's setting
+# `advertised.listeners`. Remember this for the day when you run Kafka in Docker. If a client
+# connects, but cannot send anything, the broker probably advertises a name that only its container
+# knows.
+#
+# Kafka writes its settings with dots, as here, and our clients write underscores. **The names and
+# defaults in this course are those of Apache Kafka 4.3 and its Java client.** The Python clients
+# differ in ways that can cost you orders, so the chapters end with a look at confluent-kafka,
+# kafka-python and aiokafka.
+#
+# <details><summary>The same from a terminal</summary>
+#
+# Start a broker in one terminal, and stop it later with `Ctrl`+`C`. In JupyterLab, **File ▸ New ▸
+# Terminal** opens one.
+#
+# ```sh
+# minikafka broker --data my-data
+# ```
+#
+# In a second terminal, write a record, and read the topic:
+#
+# ```sh
+# echo tea | minikafka produce orders
+# minikafka consume orders --until-end
+# ```
+#
+# Apache Kafka's own tools, `kafka-console-producer.sh` and `kafka-console-consumer.sh`, do the
+# same.
+# </details>
+#
 # ## Summary
 #
 # That is the whole game. Producers append records to partitions, and a key keeps related records in
-# order. Each consumer reads from its own position. Brokers keep copies, so one of them may die. The
-# next chapters look at these parts one at a time.
+# order. Reading removes nothing, so each consumer goes at its own pace. If you ask for copies, a
+# broker may die. Each of the next chapters takes one of these promises, and finds out where it
+# ends.
 #
 # **Next:** [01 · The log: topics, partitions, offsets, ordering](01_the_log.ipynb)

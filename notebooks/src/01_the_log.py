@@ -13,211 +13,148 @@
 # %% [markdown]
 # # 01 · The log: topics, partitions, offsets, ordering
 #
-# Kafka keeps records in order, but only within one log. Here, a shop writes eight letters to
-# several logs in turn.
+# Carol orders a cake, and cancels it a moment later. If the kitchen hears these two things in the
+# wrong order, it bakes a cake that nobody wants. Can that happen with Kafka? Run the cell, which
+# writes eight letters to two partitions, and follow the lines to see what a reader gets.
 
 # %%
 import minikafka as mk
 from minikafka.viz import Offsets
 
-logs = 2
+partitions = 2
 sim = mk.Simulator(seed=11)
-sim.broker(num_partitions=logs)  # each new topic gets this many logs
+sim.broker(num_partitions=partitions)  # each new topic gets this many
 shop = sim.producer(client_id="shop")
 for number, letter in enumerate("abcdefgh"):
-    shop.send("orders", letter.encode(), partition=number % logs).result()
-Offsets(sim, title="Each log counts its own offsets")
+    shop.send("orders", letter.encode(), partition=number % partitions).result()
+
+billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
+billing.assign(billing.partitions_for("orders"))
+billing.poll(timeout_ms=1_000)
+Offsets(sim, title="In which order does billing read?")
 
 # %% [markdown]
-# **You need:** chapter [00](00_the_whole_game.ipynb). **Time:** 65 minutes, with a break.
+# **You need:** chapter [00](00_the_whole_game.ipynb). **Time:** 60 minutes, with a break.
 #
-# A topic consists of one or more logs, its [partitions](glossary.ipynb#partition). Several
-# partitions let several brokers and consumers share the work. But they have a price. Each log has
-# its own offset 0, and the offsets do not say which of those records came first.
+# The shop wrote a, b, c, d, but billing got a, c, e, g. Nothing is broken. Each
+# [partition](glossary.ipynb#partition) is a log of its own, with its own offset 0, so nothing tells
+# billing how to merge the two. This consumer reads partition 0 first, and another might mix them
+# differently. **Kafka keeps the order within a partition, and nowhere else.**
 #
-# ## In which order does a consumer read?
+# Each record also has a *timestamp*, and you might think of sorting by it. But it comes from the
+# sender's clock, and the clocks of two machines rarely agree.
 #
-# Two functions serve the whole chapter. `start` makes a broker, a topic and a producer. `read` lets
-# billing read all partitions.
+# Set `partitions = 1`, and the problem is gone. So is the reason for partitions, though: one broker
+# has to store all orders, and one program has to bill them.
+#
+# ## Which records must stay in order?
+#
+# Luckily, you seldom need one order for everything. It does not matter whether Bob's payment comes
+# before Carol's, as long as Bob's own payments stay in line. So you give each record a
+# [key](glossary.ipynb#key), and the producer sends all records with the same key to the same
+# partition.
+#
+# Bob pays money into his account at the shop, and spends it. His balance is 100, 30, 80 and 20, so
+# it is never negative. Billing adds up the amounts in the order in which it gets them.
 
 
 # %%
-def start(partitions):
+def open_shop(partitions):
     sim = mk.Simulator(seed=11)
     sim.broker()
     sim.admin().create_topics([mk.NewTopic("orders", partitions)])
     return sim, sim.producer(client_id="shop")
 
 
-def read(sim):
+def pay(keys):
+    sim, shop = open_shop(partitions=2)
+    for key, amount in zip(keys, [b"+100", b"-70", b"+50", b"-60"], strict=True):
+        shop.send("orders", amount, key=key).result()
     billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
     billing.assign(billing.partitions_for("orders"))
-    return [record.value.decode() for record in billing.poll(timeout_ms=1_000)]
+    return sim, [int(record.value) for record in billing.poll(timeout_ms=1_000)]
 
 
-# %% [markdown]
-# `LiveChart` calls a function whenever you move a slider. **Move the slider both ways**, and
-# watch the order in which billing gets the letters.
-
-# %%
-from ipywidgets import IntSlider
-
-from minikafka.lab import LiveChart
-
-
-def letters(partitions):
-    sim, shop = start(partitions)
-    for number, letter in enumerate("abcdefgh"):
-        shop.send("orders", letter.encode(), partition=number % partitions).result()
-    read(sim)
-    return Offsets(sim, title="Billing reads all partitions")
-
-
-LiveChart(letters, partitions=IntSlider(2, min=1, max=3))
+sim, amounts = pay(keys=[b"bob", b"bob", b"bob", b"bob"])
+Offsets(sim, title="The key is the customer")
 
 # %% [markdown]
-# With one partition, every reader gets the letters as they were written. With more, billing gets
-# all of partition 0 first, and then the next partition. Another consumer could mix them
-# differently. Lines that cross show where the order has changed.
+# All four payments are in one partition, so billing sees what really happened. The other partition
+# is empty, because it is still waiting for other customers.
 #
-# **Kafka guarantees order only within a partition.** Each record also has a *timestamp*, the time
-# at which it was sent. But timestamps cannot restore the order, because the clocks of two machines
-# rarely agree.
-#
-# ## Does the order matter?
-#
-# Usually, you do not choose the partition yourself. You give a record a [key](glossary.ipynb#key),
-# and records with the same key go to the same partition.
-#
-# Bob pays money into his account at the shop, and spends it. With these amounts, his balance is
-# never negative: 100, 30, 80 and 20. Billing adds up the amounts in the order in which it gets
-# them. Each box shows a key above its value.
+# A colleague dislikes that empty partition, and uses the kind of payment as the key instead. The
+# load is now perfectly even. What could go wrong?
 
 # %%
 from itertools import accumulate
 
-
-def account(keys):
-    sim, shop = start(partitions=2)
-    for key, amount in zip(keys, [b"+100", b"-70", b"+50", b"-60"], strict=True):
-        shop.send("orders", amount, key=key).result()
-    balances = list(accumulate(int(amount) for amount in read(sim)))
-    return Offsets(sim, title=f"Billing sees the balances {balances}"), balances
-
-
-view, balances = account(keys=[b"bob", b"bob", b"bob", b"bob"])
-view
-
-# %% [markdown]
-# **Give the same key to records that must stay in order.** One key uses only one partition, and
-# other customers will fill the other one.
-#
-# A developer dislikes the empty partition, and uses the kind of payment as the key:
-
-# %%
 from minikafka.lab import ask
 
-view, balances = account(keys=[b"deposit", b"out", b"deposit", b"out"])
-ask("01.balance", view, f"The lowest balance is {min(balances)}.")
+sim, amounts = pay(keys=[b"deposit", b"out", b"deposit", b"out"])
+lowest = f"The lowest balance is {min(accumulate(amounts))}."
+ask("01.balance", Offsets(sim, title="The key is the kind of payment"), lowest)
 
 # %% [markdown]
 # ## How does a key find its partition?
 #
-# The producer *hashes* the key: a function called murmur2 computes a large number from the key's
-# bytes. The same bytes always give the same number. The producer divides this *hash* by the number
-# of partitions, and takes the remainder (`%`). For example, Carol's hash is 271,431,602. Dividing
-# it by 3 leaves 2, so with three partitions, her records go to partition 2. The broker is not
-# involved.
+# A shop has many producers on many machines, and all of them must send Carol to the same partition.
+# They could share a table of customers, but it would be huge, and they would have to ask it all the
+# time. Instead, each producer calculates the answer.
 #
-# minikafka makes each of Kafka's decisions in a short function, called a
-# [rule](glossary.ipynb#rule). `show_rule` shows the code that really runs. Here, `& 0x7FFFFFFF`
-# removes the highest of the hash's 32 binary digits. That is the *sign bit*: Java, in which Kafka
-# is written, would read it as a minus.
+# A function called murmur2 turns the key's bytes into a large number, its *hash*, and the same
+# bytes always give the same number. The producer divides the hash by the number of partitions, and
+# keeps the remainder. Carol's hash is 271,431,602, and dividing that by 3 leaves 2. So look for her
+# in partition 2.
 
 # %%
-from minikafka.lab import show_rule
-
-show_rule("partition_of_key")
-
-# %% [markdown]
-# Five customers order tea, and then cake. Each key has its own colour:
-
-# %%
-sim, shop = start(partitions=3)
+sim, shop = open_shop(partitions=3)
 for item in (b"tea", b"cake"):
     for name in (b"bob", b"carol", b"alice", b"frank", b"erin"):
         shop.send("orders", item, key=name)
 shop.flush()  # waits for all records that were sent
-Offsets(sim, title="Each customer's orders stay together")
+Offsets(sim, title="Five customers, three partitions")
 
 # %% [markdown]
-# A partition holds many keys, but each key has only one partition. Records without a key can go
-# anywhere: by default, the producer stays with one partition for about 16,000 bytes, and then picks
-# again.
+# Several customers can share a partition, but no customer has two. A record without a key has no
+# hash, so it may go anywhere.
 #
 # ## Do the partitions get equal work?
 #
-# We ask the rule about 2,000 orders, and count them for each partition. **Add customers** until the
-# bars are about equal. Then let one customer, Bob, place a large share of all orders.
+# Nobody has planned who shares a partition, so it is a matter of luck. With eight customers and
+# eight partitions, you might hope for one each. **Add customers** until the work is about even.
+# Then let Bob, who runs a hotel, place half of all orders.
 
 # %%
 from ipywidgets import IntSlider, SelectionSlider
 
-from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.lab import LiveChart
-from minikafka.viz.plots import Chart  # a plotly figure in the course's colours
 
 
-def load(customers, bob_percent, partitions=8):
-    keys = [b"bob"] * (20 * bob_percent)
-    keys += [f"customer-{number % customers}".encode() for number in range(2_000 - len(keys))]
-    chosen = [partition_of_key(key, partitions) for key in keys]
-    counts = [chosen.count(partition) for partition in range(partitions)]
-    chart = Chart(layout={"title": f"The busiest partition gets {max(counts)} orders"})
-    chart.add_bar(y=counts, text=counts)
-    return chart.update_layout(xaxis_title="partition", yaxis_title="orders")
+def load(customers, from_bob):
+    sim, shop = open_shop(partitions=8)
+    for number in range(400):
+        name = "bob" if number < from_bob else f"customer-{number % customers}"
+        shop.send("orders", b"tea", key=name.encode())
+    shop.flush()
+    return Offsets(sim, title="400 orders")
 
 
-LiveChart(
-    load,
-    customers=SelectionSlider(options=[8, 20, 100, 500, 2_000]),
-    bob_percent=IntSlider(0, min=0, max=50, step=10),
-)
+customers = SelectionSlider(options=[8, 20, 100, 400])
+LiveChart(load, customers=customers, from_bob=IntSlider(0, max=200, step=50, description="Bob's"))
 
 # %% [markdown]
-# A hash spreads many keys evenly. With a few keys, some share a partition by chance, and other
-# partitions stay empty. A key with a large share is a [hot key](glossary.ipynb#hot-key). More
-# partitions do not help it, because all its records still go to one.
-#
-# ## Do all clients agree?
-#
-# Kafka's Java client uses murmur2, as ours does. Many clients in other languages are built on the C
-# library *librdkafka*, whose default is another hash, CRC32. Our customers order tea in the shop.
-# Then they order cake in an app, which chooses partitions as librdkafka does.
-
-# %%
-from zlib import crc32
-
-partitions = 3
-sim, shop = start(partitions)
-app = sim.producer(client_id="app")
-for name in (b"bob", b"carol", b"erin"):
-    shop.send("orders", b"tea", key=name).result()
-    app.send("orders", b"cake", key=name, partition=crc32(name) % partitions).result()
-Offsets(sim, title="Two clients with different hashes")
-
-# %% [markdown]
-# With three partitions, only Carol's tea and cake are together, and that is luck. Bob's and Erin's
-# orders are split, and nobody gets an error. Give librdkafka the setting
-# `partitioner=murmur2_random`, and the two agree.
+# A hash spreads many keys well, and a few keys badly. And it can do nothing about Bob, who is a
+# [hot key](glossary.ipynb#hot-key): all his orders have to go to one partition, so its reader works
+# hardest, however many partitions you add.
 #
 # ## What if the topic grows?
 #
-# You can add partitions to a topic while it is in use. You can never remove them. Here, Carol
-# orders a cake, the topic grows, and she cancels.
+# One day, two partitions are too few, so you add a third while the shop is open. Kafka allows that,
+# although you can never remove it again. Just before the change, Carol orders her cake, and just
+# after it, she cancels.
 
 # %%
-sim, shop = start(partitions=2)
+sim, shop = open_shop(partitions=2)
 shop.send("orders", b"cake", key=b"carol").result()
 sim.admin().create_partitions({"orders": 3})
 sim.run(360_000)  # in ms; a producer looks for new partitions every five minutes
@@ -225,40 +162,41 @@ shop.send("orders", b"no cake", key=b"carol").result()
 Offsets(sim, title="Before and after the topic grows")
 
 # %% [markdown]
-# Her hash is the same, but the remainder changes: `271_431_602 % 2` is 0, and `271_431_602 % 3` is
-# 2. **A key can move, but its old records stay.** If the reader of the old partition is behind, the
-# kitchen gets the cancellation first, and then bakes the cake.
+# Her hash is the same, but the remainder is not: `271_431_602 % 2` is 0, and `271_431_602 % 3` is
+# 2. **Her key has moved, and her old records have stayed.** If the reader of partition 0 is a
+# little behind, the kitchen hears the cancellation first, and then bakes the cake after all.
+#
+# Was Carol just unlucky? We write a thousand customers before and after the change. `sim.records()`
+# is a table with a row for each record, so it tells us where they went.
 
 # %%
-before, after = 2, 3
-sim, shop = start(before)
-for number in range(6):  # we pretend that these are the keys' hashes
-    shop.send("orders", b"old", key=f"hash {number}".encode(), partition=number % before).result()
-sim.admin().create_partitions({"orders": after})
-sim.run(360_000)
-for number in range(6):
-    shop.send("orders", b"new", key=f"hash {number}".encode(), partition=number % after).result()
+sim, shop = open_shop(partitions=2)
 keys = [f"customer-{number}".encode() for number in range(1_000)]
-moved = [key for key in keys if partition_of_key(key, before) != partition_of_key(key, after)]
-view = Offsets(sim, title="Six hashes, before and after")
-ask("01.growth", view, f"With real hashes, {len(moved)} of {len(keys):,} keys move.")
+for key in keys:
+    shop.send("orders", b"old", key=key)
+sim.admin().create_partitions({"orders": 3})
+sim.run(360_000)
+for key in keys:
+    shop.send("orders", b"new", key=key)
+shop.flush()
+
+moved = len({(row["key"], row["partition"]) for row in sim.records()}) - len(keys)
+ask("01.growth", f"{moved} of {len(keys):,} keys have moved.")
 
 # %% [markdown]
-# So adding partitions can break the order of a key's records. There are three common ways to avoid
-# that:
-#
-# - Create enough partitions from the start: at least one for each consumer that will share the work
-#   at the busiest time. A few dozen cost little.
-# - Add partitions only to topics whose records can be processed in any order.
-# - Create a new, larger topic, and switch to it at a planned time.
+# So if order matters, create enough partitions from the start: at least one for each consumer that
+# will share the work on your busiest day. A few dozen cost little. If it is too late for that,
+# create a larger topic, and switch to it at a planned time.
 #
 # ## Playground
 #
-# Six customers from two cities each order tea and cake. **Goal: no customer's orders are split over
-# partitions, and no partition gets more than four orders.** The key can be the order's number, its
-# city or its customer.
+# Six customers from two cities each order tea and cake. The key can be the order's number, its city
+# or its customer. **Goal: no customer's orders are split over partitions, and no partition gets
+# more than four orders.** The next cell is collapsed, because its code only connects the controls.
+# Run it like any other.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: choose a key, and a number of partitions.
 from ipywidgets import Dropdown
 
 from minikafka.lab import goal
@@ -267,15 +205,13 @@ CITIES = {"ann": "Oslo", "bob": "Oslo", "eve": "Oslo", "joe": "Rome", "kim": "Ro
 
 
 def playground(key, partitions):
-    sim, shop = start(partitions)
-    chosen, split = [], []
-    for name, city in CITIES.items():
-        for item in ("tea", "cake"):
-            order = {"city": city, "customer": name, "number": str(len(chosen))}
-            sent = shop.send("orders", f"{name} {item}".encode(), key=order[key].encode())
-            chosen.append(sent.result().partition)
-        if chosen[-1] != chosen[-2]:
-            split.append(name)
+    sim, shop = open_shop(partitions)
+    for place, (name, city) in enumerate(CITIES.items()):
+        for number, item in enumerate(("tea", "cake"), 2 * place):
+            order = {"city": city, "customer": name, "number": str(number)}
+            shop.send("orders", f"{name} {item}".encode(), key=order[key].encode()).result()
+    chosen = [row["partition"] for row in sim.records()]
+    split = [name for i, name in enumerate(CITIES) if chosen[2 * i] != chosen[2 * i + 1]]
     most = max(chosen.count(partition) for partition in chosen)
     names = ", ".join(split) or "none"
     result = f"the busiest partition has {most} orders. Customers with split orders: {names}."
@@ -289,14 +225,14 @@ LiveChart(playground, key=choice, partitions=IntSlider(3, min=1, max=6))
 # <details><summary>One solution</summary>
 #
 # `key="customer"` and `partitions=5`. The order's number spreads the work, but splits customers.
-# The city keeps them together, but two cities can use only two partitions. Choose the smallest unit
-# whose records must stay in order.
+# The city keeps them together, but two cities can use only two partitions. So choose the smallest
+# unit whose records must stay in order.
 # </details>
 
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 20 minutes.
+# This is a good place to stop. The exercises come next, and then keys with a real client.
 
 # %% [markdown]
 # ## Exercises
@@ -304,14 +240,13 @@ LiveChart(playground, key=choice, partitions=IntSlider(3, min=1, max=6))
 # The exercises need only this cell, even after you restart Python (the notebook's *kernel*).
 
 # %%
-from minikafka.engine.producer.partitioner import murmur2, partition_of_key
-from minikafka.lab import check
+from minikafka.lab import check, murmur2
 
 # %% [markdown]
 # ### 1 · Warm-up: by hand
 #
-# You have seen this rule above. Try it without looking back: write `partition_for` so that it
-# chooses the same partition as Kafka's producer. Use `murmur2`.
+# Write `partition_for` so that it chooses the same partition as Kafka's producer. You need one more
+# detail: before it divides, Kafka shortens the hash with `& 0x7FFFFFFF`.
 
 
 # %%
@@ -330,8 +265,8 @@ check("01.1", partition_for)
 #     return (murmur2(key) & 0x7FFFFFFF) % partitions
 # ```
 #
-# Kafka removes the sign bit, which is not the same as `abs`. A record without a key has no hash, so
-# the producer never asks this function about it.
+# Kafka is written in Java, which reads the highest of the hash's 32 binary digits as a minus.
+# `& 0x7FFFFFFF` removes that *sign bit*, so that no key gets a negative partition.
 # </details>
 #
 # ### 2 · In order, but spread out
@@ -374,7 +309,7 @@ check("01.2", send)
 # %%
 def place(number: int) -> int:
     """The partition of customer `number`, whose key is b"customer-<number>"."""
-    return partition_of_key(b"customer-%d" % number, 8)
+    return (murmur2(b"customer-%d" % number) & 0x7FFFFFFF) % 8
 
 
 check("01.3", place)
@@ -384,7 +319,8 @@ check("01.3", place)
 #
 # ```python
 # def place(number: int) -> int:
-#     return partition_of_key(b"customer-%d" % number, 4 if number < 1_000 else 8)
+#     partitions = 4 if number < 1_000 else 8
+#     return (murmur2(b"customer-%d" % number) & 0x7FFFFFFF) % partitions
 # ```
 #
 # Every producer must now know which customers existed before. That is why most teams create a new
@@ -392,16 +328,66 @@ check("01.3", place)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
+# ## At work
 #
-# - **Partitions are spread over several brokers.** In this chapter, one broker has them all.
-# - **Your own way to choose partitions is a class in Java** (`partitioner.class`). Here it is a
-#   function.
+# A real order is more than the word "tea", but Kafka still carries only bytes. So you need a
+# *serializer*, which turns your object into bytes, and its opposite in every reader. JSON is the
+# usual first choice. The broker never checks the format, so it helps to name it in a *header*: a
+# small label that travels beside the key and the value.
+
+# %%
+import json
+
+from minikafka.lab import real_brokers
+
+with real_brokers() as address:
+    from confluent_kafka import Consumer, Producer, TopicPartition
+
+    kafka = {"bootstrap.servers": address}
+    with Producer(kafka) as shop:
+        value = json.dumps({"item": "cake", "price": 4}).encode()
+        shop.produce("orders", value, key=b"carol", headers={"format": b"json, version 1"})
+
+    with Consumer(kafka | {"group.id": "billing", "auto.offset.reset": "earliest"}) as billing:
+        billing.assign([TopicPartition("orders", 0)])
+        record = billing.poll(timeout=30)
+        print(record.key(), json.loads(record.value()), record.headers())
+
+# %% [markdown]
+# The hash sees only bytes too, so `b"carol"` and `b"Carol"` are two different customers. And there
+# is a nastier trap. Earlier, with three partitions, Bob went to partition 0, and Carol and Erin to
+# 2. Let us ask confluent-kafka, first with its default, and then with one more setting.
+
+
+# %%
+def report(error, record):
+    print(" ", error or f"{record.key().decode()} is in partition {record.partition()}")
+
+
+with real_brokers() as address:
+    from confluent_kafka import Producer
+    from confluent_kafka.admin import AdminClient, NewTopic
+
+    kafka = {"bootstrap.servers": address}
+    with AdminClient(kafka) as admin:
+        admin.create_topics([NewTopic("orders", num_partitions=3)])["orders"].result()
+
+    for setting in {}, {"partitioner": "murmur2_random"}:
+        print(setting or "the default")
+        with Producer(kafka | setting) as shop:
+            for name in b"bob", b"carol", b"erin":
+                shop.produce("orders", b"tea", key=name, on_delivery=report)
+                shop.flush()
+
+# %% [markdown]
+# **By default, confluent-kafka uses another hash than Java, kafka-python and aiokafka do.** If a
+# Python program and a Java program write to the same topic, one customer's orders end up in two
+# partitions, and nobody gets an error. With `partitioner` set to `murmur2_random`, they all agree.
 #
 # ## Summary
 #
-# Records stay in order within a partition, but not across partitions, so give related records the
-# same key. The producer computes the partition from the key's hash. If you add partitions, keys
-# move but old records stay. Check that all your clients use the same hash.
+# Records stay in order only within a partition, so give the same key to records that belong
+# together. The producer calculates the partition from the key's bytes. That works as long as all
+# producers use the same hash, and the number of partitions does not change.
 #
 # **Next:** [02 · Segments and indexes: what is on the disk](02_segments_and_indexes.ipynb)

@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 02 · Segments and indexes: what is on the disk
 #
-# A log keeps growing, but a disk does not. So a broker cuts each log into files, and deletes the
-# old ones.
+# A log grows for ever, but a disk does not. Sooner or later, the broker has to throw old orders
+# away, without stopping the new ones. Run the cell, and press **append a record** twice to see how
+# it prepares for that day.
 
 # %%
 from minikafka.viz import Segments
@@ -22,100 +23,82 @@ from minikafka.viz import Segments
 Segments()
 
 # %% [markdown]
-# **You need:** chapter [01](01_the_log.ipynb). **Time:** 85 minutes, with a break.
+# **You need:** chapter [01](01_the_log.ipynb). **Time:** 80 minutes, with a break.
 #
-# Each row is a file. Press **append a record** twice. The first record fills the file. The second
-# does not fit, so the broker starts a new file: the log *rolls*. Then move the slider, and watch
-# the broker find a record. We now build this picture piece by piece.
+# Each row is a file. Your second record did not fit, so the broker began a new one. Cutting the
+# beginning off one huge file would be hard, but deleting a small file is easy. So a partition is a
+# folder of such files, which are called [segments](glossary.ipynb#segment), and each is named after
+# its first offset.
 #
-# ## What does the broker write?
+# ## Why is a log fast?
 #
-# The shop sends one order alone, and then two together. `start` takes the topic's settings, which
-# Kafka calls *configs*.
+# A busy broker takes hundreds of thousands of records a second, and it writes them all to files.
+# That sounds like a job for a clever data structure. Let us see what the broker really does, when
+# the shop sends one order alone, and then two together.
 
 # %%
 import minikafka as mk
 
 
-def start(configs):
+def open_shop(configs):  # a topic's settings are called configs
     sim = mk.Simulator(seed=3)
     broker = sim.broker()
     sim.admin().create_topics([mk.NewTopic("orders", configs=configs)])
     return sim, broker, sim.producer()
 
 
-sim, broker, shop = start({})
+sim, broker, shop = open_shop({})
 shop.send("orders", b"tea").result()
 shop.send("orders", b"cake")
 shop.send("orders", b"soup").result()
 Segments(sim, title="The first file")
 
 # %% [markdown]
-# Each box is a [batch](glossary.ipynb#batch): records that the producer has sent together. A batch
-# begins with a *header* of 61 bytes (B), which says how long it is and which offsets it holds. The
-# broker stores and delivers whole batches. The frame around them is open on the right, because this
-# file has far more room than the picture.
+# It does almost nothing, and that is the secret. Each box is a [batch](glossary.ipynb#batch): some
+# records that the producer has packed together, behind a header that says how long the batch is and
+# which offsets it holds. The broker checks the batch, and adds it to the end of the file. That is
+# fast for three reasons:
 #
-# Partition 0 of `orders` is the folder `orders-0` on the broker's disk, which the simulator keeps
-# in memory:
-
-# %%
-broker.files.list("orders-0")
-
-# %% [markdown]
-# The batches are in the `.log` file, which is called a [segment](glossary.ipynb#segment). Its name
-# is the offset of its first record. We will soon explain the two index files, and can ignore the
-# others.
+# - **It only appends.** A database has to find the right place for each row. A log always writes at
+#   the end, which is what disks do best.
+# - **It works on whole batches.** A consumer later gets the same bytes that are in the file, so a
+#   batch of a thousand records needs one write and one read.
+# - **It does not wait for the disk.** The operating system keeps the newest part of the file in
+#   memory, and that is also the part that most readers want. This has a price, as you will see.
 #
 # ## When does a new file begin?
 #
-# A segment may grow to `segment.bytes`. That is 1 GiB by default, about a billion bytes. To get
-# tiny files, we use a config that Kafka has for its own tests. **Move the slider**, and watch the
-# files' names.
+# The broker appends only to the last file, the *active* segment. When that reaches `segment.bytes`,
+# the log *rolls*, which means that a new file begins. The default is 1 GiB, about a billion bytes,
+# and a quiet shop would need years for that. So a segment also has an age limit, `segment.ms`,
+# which is seven days by default.
+#
+# We sell a tea every ten minutes, and allow 25. Before you run the cell: how many teas will each
+# file get?
 
 # %%
-from ipywidgets import IntSlider
-
-from minikafka.lab import LiveChart
-
 MINUTE = 60_000  # in milliseconds
 
 
 def sell(orders, configs, gap_ms=0):
-    sim, broker, shop = start(configs)
+    sim, broker, shop = open_shop(configs)
     for _ in range(orders):
         sim.run(gap_ms)
-        shop.send("orders", b"tea").result()  # a batch of 71 bytes
+        shop.send("orders", b"tea").result()
     return sim, broker
 
 
-def by_size(segment_bytes):
-    sim, _ = sell(14, {"internal.segment.bytes": segment_bytes})
-    return Segments(sim, title=f"Files of at most {segment_bytes} bytes")
-
-
-LiveChart(by_size, segment_bytes=IntSlider(300, min=300, max=1_000, step=50))
+sim, broker = sell(11, {"segment.ms": 25 * MINUTE}, gap_ms=10 * MINUTE)
+Segments(sim, title="A tea every ten minutes")
 
 # %% [markdown]
-# The broker appends only to the last file, the *active* segment. The others are *closed*.
+# Three. The third tea comes when the file is 20 minutes old, and joins it. The fourth comes after
+# 30 minutes, so it begins a new file. Notice that nothing happens at minute 25, because
+# `segment.ms` has no timer. The broker looks at the age only when the next batch arrives.
 #
-# A quiet shop would need years to fill 1 GiB. So a segment also has an age limit, `segment.ms`,
-# which is seven days by default. Now the orders come minutes apart:
-
-# %%
-gap, limit = 10, 25  # in minutes
-sim, _ = sell(11, {"segment.ms": limit * MINUTE}, gap_ms=gap * MINUTE)
-Segments(sim, title=f"An order every {gap} minutes, and an age limit of {limit}")
-
-# %% [markdown]
-# The lane at the top draws each file from its oldest batch to its newest.
-#
-# With 10 and 25 minutes, offset 2 comes when the first file is 20 minutes old, and joins it. Offset
-# 3 comes when that file is 30 minutes old, so it begins a new one.
-#
-# No timer closes these files. The broker asks this [rule](glossary.ipynb#rule) when the next batch
-# arrives, and counts the age from the file's first batch. `is_index_full` is a rare third reason:
-# one of the segment's index files has no room left.
+# minikafka makes each such decision in a short function, which we call a
+# [rule](glossary.ipynb#rule). This is the code that has just run, and in the exercises you will
+# replace a rule with your own.
 
 # %%
 from minikafka.lab import show_rule
@@ -125,44 +108,44 @@ show_rule("rolls")
 # %% [markdown]
 # ## How does the broker find an offset?
 #
-# Batches can have any size, so the broker cannot calculate where an offset is. Instead, each
-# segment has an [index](glossary.ipynb#index): a short list of offsets, each with the byte at which
-# its batch begins. The broker adds an entry about every `index.interval.bytes`. **Choose an
+# The billing service comes back from a break, and asks for offset 13. The files' names tell the
+# broker which one to open. But batches can have any size, so it cannot calculate where in that file
+# offset 13 is, and reading a whole gigabyte would take far too long.
+#
+# It could note the place of every record, but that list would be huge as well. So it does what a
+# dictionary does with the words at the top of each page. About every `index.interval.bytes`, it
+# notes one offset and its place, in the segment's [index](glossary.ipynb#index). **Choose an
 # offset**, and then make the interval larger.
 
-
 # %%
-def find(offset, interval_bytes):
-    sim, _ = sell(27, {"internal.segment.bytes": 600, "index.interval.bytes": interval_bytes})
+from ipywidgets import IntSlider
+
+from minikafka.lab import LiveChart
+
+
+def find(offset, index_interval_bytes):
+    tiny_files = {"internal.segment.bytes": 600}  # Kafka has this config for its own tests
+    sim, _ = sell(27, tiny_files | {"index.interval.bytes": index_interval_bytes})
     view = Segments(sim, title="The search for an offset")
     view.offset = offset
     return view
 
 
-LiveChart(
-    find,
-    offset=IntSlider(13, min=0, max=26),
-    interval_bytes=IntSlider(200, min=50, max=550, step=50),
-)
+interval = IntSlider(200, min=50, max=550, step=50)
+LiveChart(find, offset=IntSlider(13, max=26), index_interval_bytes=interval)
 
 # %% [markdown]
-# 1. **Pick the file:** the last one whose name is not above the offset.
-# 2. **Jump** to the last index entry that is not above the offset. Without one, start at byte 0.
-# 3. **Walk** from header to header, until a batch holds the offset.
+# The broker picks the file, jumps to the last index entry that is not beyond your offset, and walks
+# from batch to batch for the rest of the way. A larger interval makes the index smaller, and the
+# walk longer. With the default of 4,096 bytes, the walk stays short however large the log becomes.
+# A second index does the same for times, so a consumer can also ask for "yesterday at noon".
 #
-# The first two steps are *binary searches*: each look halves what is left. So even in a huge log,
-# the broker reads only a few entries and headers. A smaller interval shortens the walk, but needs a
-# larger index. The default is 4,096 bytes.
-#
-# A consumer can also ask for a time. The `.timeindex` file leads from a timestamp to an offset, and
-# the search continues as above.
-#
-# So far, each batch in a search had one record. Now the shop sends several at a time:
+# So far, each batch in the search had one record. What if the offset is in the middle of a batch?
 
 # %%
 from minikafka.lab import ask
 
-sim, broker, shop = start({"index.interval.bytes": 200})
+sim, broker, shop = open_shop({"index.interval.bytes": 200})
 for _ in range(6):
     for _ in range(5):
         shop.send("orders", b"tea")
@@ -175,33 +158,30 @@ ask("02.response", view)
 # %% [markdown]
 # ## When is a record deleted?
 #
-# Reading removes nothing. Instead, a topic has a [retention](glossary.ipynb#retention): it keeps
-# records for `retention.ms`, which is seven days by default. We set it to one hour, and sell a tea
-# every ten minutes. **Move the slider** to let the time pass, and watch the files cross the line.
+# The broker cannot wait until everybody has read a record, because it does not know who may still
+# come. So it goes by age. A topic keeps its records for `retention.ms`, and then deletes them, read
+# or not. This [retention](glossary.ipynb#retention) is seven days by default.
+#
+# We set it to one hour. **Move the slider** to let the time pass, and look for a tea that is older
+# than an hour, but still there.
 
 
 # %%
 def after(minutes):
     configs = {"retention.ms": 60 * MINUTE, "segment.ms": 35 * MINUTE}
-    gap = 10  # in minutes
-    sim, _ = sell(minutes // gap, configs, gap_ms=gap * MINUTE)
+    sim, _ = sell(minutes // 10, configs, gap_ms=10 * MINUTE)
     return Segments(sim, title=f"After {minutes} minutes")
 
 
 LiveChart(after, minutes=IntSlider(130, min=10, max=160, step=10))
 
 # %% [markdown]
-# The broker looks for old segments every five minutes. It deletes **only whole files**, and only
-# when a file's *newest* record is old enough. That is cheap, because no other record moves or
-# changes its offset. With files of 35 minutes, and the slider at 130 minutes, offset 4 is 80
-# minutes old. It stays, because offset 7 in the same file is only 50 minutes old. So the purple
-# part of a file waits until the rest has crossed the line too.
+# After 130 minutes, offset 4 is 80 minutes old. It stays because it shares a file with offset 7,
+# which is only 50 minutes old. The broker deletes **only whole files**, so the purple part of a
+# file has to wait until its newest record has crossed the line too.
 #
-# - The broker deletes a segment even if nobody has read it.
-# - By default, the producer sets a record's timestamp. If its clock is wrong, a segment is deleted
-#   too late or too early.
-#
-# Another shop sets only the retention:
+# That looks like a small detail. But suppose that you have promised your customers to forget their
+# orders after an hour, and you set only `retention.ms`.
 
 # %%
 sim, _ = sell(144, {"retention.ms": 60 * MINUTE}, gap_ms=10 * MINUTE)
@@ -210,8 +190,9 @@ ask("02.day", Segments(sim, title="At the end of the day"))
 # %% [markdown]
 # ## What survives a power failure?
 #
-# The broker [acknowledges](glossary.ipynb#acknowledgement) each order: it answers that it has the
-# record. Then its machine loses power, in the middle of a write to the disk.
+# Now comes the price of not waiting for the disk. The broker
+# [acknowledges](glossary.ipynb#acknowledgement) eight orders, so the shop believes that they are
+# safe. Then somebody pulls the plug.
 
 
 # %%
@@ -226,29 +207,22 @@ def power_failure(configs):
 power_failure({})
 
 # %% [markdown]
-# **Acknowledged orders can be lost.** The broker hands its bytes to the operating system. The
-# operating system keeps them in its own memory, and copies them to the disk later. Press
-# **replay** to see the orders that were not yet safe on the disk when the power failed.
+# **Acknowledged orders are gone.** The broker had handed them to the operating system, which keeps
+# new bytes in memory, and copies them to the disk a little later. Press **replay** to see which
+# orders were still waiting for that.
 #
-# The last batch on the disk may be *torn*: only some of its bytes have arrived. They are the solid
-# red part of the box. To detect such damage, each header has a [checksum](glossary.ipynb#checksum),
-# a number that is computed from the batch's bytes. After a crash, the broker checks the lengths and
-# checksums. It [truncates](glossary.ipynb#truncation) the log: it removes the first invalid batch,
-# and everything after it. The [log end offset](glossary.ipynb#log-end-offset), which the next
-# record will get, moves back.
+# One batch was only half written, and that is dangerous, because a reader could take it for a real
+# order. So each batch carries a [checksum](glossary.ipynb#checksum), a number that is calculated
+# from its bytes. After a crash, the broker calculates these numbers again, and cuts the log off at
+# the first batch that does not match.
 #
-# With `flush.messages` = 1, the broker waits for the disk before each acknowledgement. (A
-# producer's `flush()` has nothing to do with the disk.)
-
-# %%
-power_failure({"flush.messages": 1})
-
-# %% [markdown]
-# With 1, no acknowledged order is lost, but each write is slow. Most teams instead keep copies on
-# three machines, which are unlikely to lose power together ([chapter 06](06_replication.ipynb)).
+# You can make the broker wait for the disk before each answer: try
+# `power_failure({"flush.messages": 1})`. Nothing is lost then, but every write is slow. So most
+# teams instead keep copies on three machines, which are unlikely to lose power together ([chapter
+# 06](06_replication.ipynb)).
 #
-# A broker can also die in another way. `kill` ends its program at once, while the machine keeps
-# running.
+# Programs die far more often than machines do. `kill` ends the broker's program at once, but leaves
+# the power on.
 
 # %%
 sim, broker = sell(8, {})
@@ -260,17 +234,18 @@ ask("02.killed", Segments(sim, title="After the restart"))
 # %% [markdown]
 # ## Playground
 #
-# `retention.bytes` limits a partition's size, and is off by default. The broker deletes the oldest
-# file if the *other* files have at least that many bytes.
+# An age limit does not protect the disk from a very busy day, so there is also `retention.bytes`.
+# The broker deletes the oldest file if the *other* files have at least that many bytes.
 #
-# Our disk is tiny. **Goal: always keep the last 10 orders, in at most 1,100 bytes and at most 4
-# files.** An order takes 71 bytes. `history` sells 40 orders, and notes the log's state at each
-# moment.
+# Our disk is tiny, and an order takes 71 bytes. **Goal: always keep the last 10 orders, in at most
+# 1,100 bytes and at most 4 files.** The picture shows the log at its largest, and its purple part
+# is over the limit.
 
 
-# %%
+# %% jupyter={"source_hidden": true}
+# Sell 40 orders, and note the state of the log at each moment.
 def history(configs):
-    sim, broker, shop = start(configs)
+    sim, broker, shop = open_shop(configs)
     logs = {}  # by the time in ms
     for _ in range(40):
         shop.send("orders", b"tea").result()
@@ -280,11 +255,8 @@ def history(configs):
     return sim, logs
 
 
-# %% [markdown]
-# The disk must hold the log at its largest, so we draw that moment. The lane at the top now shows
-# bytes, and its purple part is over the limit.
-
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: a tiny disk.
 from minikafka.lab import goal
 
 
@@ -298,7 +270,7 @@ def playground(retention_bytes, segment_bytes):
     limits = {"Too few orders": kept < 10, "Too large": size > 1_100, "Too many files": files > 4}
     failed = "".join(f" {words}." for words in limits if limits[words])
     result = f"the log kept at least {kept} orders, in up to {size:,} bytes and {files} files."
-    view = Segments(sim, until_ms=peak_ms, title=f"The log at its largest: {size:,} bytes")
+    view = Segments(sim, until_ms=peak_ms, title="The log at its largest")
     return goal(not failed, result + failed, view)
 
 
@@ -319,7 +291,7 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 35 minutes.
+# This is a good place to stop. The exercises come next, and then retention on a real broker.
 
 # %% [markdown]
 # ## Exercises
@@ -425,12 +397,55 @@ check("00.3", write)
 #
 # The broker checks a segment's age when the next record arrives.
 # </details>
+
+# %% [markdown]
+# ## At work
+#
+# Somebody has promised that orders are forgotten after an hour, and you want to know whether that
+# is true. An admin client shows a topic's configs, including the defaults that nobody has set. It
+# can also change them while the topic is in use.
+
+# %%
+from minikafka.lab import real_brokers
+
+with real_brokers() as address:
+    from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
+
+    with AdminClient({"bootstrap.servers": address}) as admin:
+        topic = NewTopic("orders", num_partitions=1, config={"retention.ms": "3600000"})
+        admin.create_topics([topic])["orders"].result()
+        admin.list_topics("orders", timeout=30)
+
+        orders = ConfigResource("topic", "orders")
+        found = admin.describe_configs([orders])[orders].result()
+        for name in "retention.ms", "segment.ms":
+            print(name, "=", int(found[name].value) // 3_600_000, "h")
+
+# %% [markdown]
+# So the promise is not kept: while orders keep coming, one can stay for 168 hours and one more.
+# Only if the shop falls silent for an hour does retention close the active file by itself, and
+# delete it.
+#
+# Remember, too, that an order's age comes from its timestamp, which the producer sets. If you load
+# last year's orders with their original times, they can be deleted within minutes. In the other
+# direction, the broker protects itself, and refuses a timestamp that is more than an hour ahead.
+#
+# <details><summary>Look into a real segment</summary>
+#
+# If you have started a broker in a terminal, as in chapter 00, its files are in `my-data`. This
+# command prints each batch, and Apache Kafka's `kafka-dump-log.sh --files` reads the same file:
+#
+# ```sh
+# minikafka dump-log my-data/orders-0/00000000000000000000.log
+# ```
+# </details>
 #
 # ## Summary
 #
-# A partition is a folder of segments, and only the last one grows. Small indexes lead to any offset
-# or time. Retention deletes whole segments. A single broker can lose acknowledged records in a
-# power failure.
+# A partition is a folder of segments, and the broker only ever appends to the last one. A small
+# index leads to any offset. Retention deletes whole files, so a record can live much longer than
+# `retention.ms`. And because the broker does not wait for the disk, a single one can lose
+# acknowledged records in a power failure.
 #
 # The next chapter is optional. You can also go straight to [chapter 04](04_the_producer.ipynb).
 #

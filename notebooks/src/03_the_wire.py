@@ -13,8 +13,10 @@
 # %% [markdown]
 # # 03 · The wire: bytes become a conversation
 #
-# A client sends a broker a [request](glossary.ipynb#request), and gets a *response*. These bytes
-# are a whole request.
+# A Python program from today can talk to a Java broker from years ago, although neither knows
+# anything about the other's code. All that they share is an agreement about bytes. These 14 bytes
+# are a whole [request](glossary.ipynb#request). Run the cell, and **point at each field** on the
+# right to see which bytes it takes.
 
 # %%
 from minikafka.viz import WireExplorer
@@ -24,56 +26,47 @@ WireExplorer(smallest, field="correlation_id", title="Which bytes say what?")
 
 # %% [markdown]
 # **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
-# 55 minutes. This chapter is optional: no other one needs it.
+# 50 minutes. This chapter is optional, because no other one needs it.
 #
-# The bytes are on the left, and their meanings are on the right. **Point at a field** to see its
-# bytes. Each byte is written as two *hexadecimal* digits, which count in sixteens: `0a` is 10, `10`
-# is 16, and `12` is 18. Each row begins with the number of its first byte, and ends with its bytes
-# as letters. An orange underline marks a byte that can be read as a letter, digit or sign. `int32`
-# is a whole number of 32 bits, or four bytes.
+# Each byte is written as two *hexadecimal* digits, which count in sixteens: `0a` is 10, `10` is 16,
+# and `12` is 18. `int32` means a whole number of 32 bits, which is four bytes. Every one of these
+# five fields solves a problem, so let us meet the problems.
 #
 # ## What must a request say?
 #
-# A client and a broker talk over *TCP*, the internet's usual way to connect two programs. A TCP
-# connection is a plain stream of bytes. One write may arrive in three pieces, and two writes may
-# arrive as one. So each message begins with its size, which counts the bytes that follow. The size
-# and the message together are a [frame](glossary.ipynb#frame).
+# A network connection is a plain stream of bytes, without any gaps between messages. One message
+# may arrive in three pieces, and two may arrive as one. So how does the broker know where a request
+# ends? The client tells it first: each message begins with its **size**, and the two together are a
+# [frame](glossary.ipynb#frame).
 #
-# Kafka calls each type of request an *API* (application programming interface). After the size, a
-# request has these fields:
+# Next, the broker has to know what you want. Kafka calls each type of request an *API*, and gives
+# it a number, the **API key**. Ours is 18, ApiVersions, which asks, "Which requests do you
+# understand?" Requests have changed over the years, so the **version** says which edition you mean.
 #
-# | field | bytes | meaning |
-# |---|---|---|
-# | API key | 2 | The type of request. 18 is ApiVersions: "Which requests do you understand?" |
-# | version | 2 | Which edition of that request this is. |
-# | correlation id | 4 | A number that the client chooses, to recognise the response. |
-# | client id | 2 or more | The length of the client's name, and then the name. |
+# A busy client sends many requests without waiting for the answers, so it puts a number of its
+# choice into each, and the answer repeats it. That is the **correlation id**. Last comes the
+# client's name, the **client id**, with its length in front. Here the length is -1 (`ff ff`), which
+# means that there is no name.
 #
-# These four fields are the *header*. Above, the name's length is -1 (`ff ff`), which means *null*:
-# there is no name. The *body* holds the details of a request, and this one needs none.
-#
-# Python's `struct.pack` turns numbers into bytes, so we can build such a request ourselves. In its
-# format, `h` is two bytes, `i` is four, and `>` puts the highest byte first. **Change the
-# correlation id**, 256, and run the cell again.
+# That is little enough to build by hand. Python's `struct.pack` turns numbers into bytes: `h` makes
+# two, `i` makes four, and `>` puts the highest byte first. **Change the 256**, and watch its bytes.
 
 # %%
 import struct
 
-message = struct.pack(">hhih", 18, 0, 256, -1)
-frame = struct.pack(">i", len(message)) + message
-WireExplorer(frame, field="correlation_id", title="Our own request")
+
+def api_versions(correlation_id, version=0, name=b""):
+    message = struct.pack(">hhih", 18, version, correlation_id, len(name)) + name
+    return struct.pack(">i", len(message)) + message
+
+
+WireExplorer(api_versions(256), field="correlation_id", title="Our own request")
 
 # %% [markdown]
-# We put this into a function, and give the client a name.
+# Now we choose a much larger number, and give the client a name.
 
 # %%
 from minikafka.lab import ask
-
-
-def api_versions(correlation_id, version=0, name=b"", rest=b""):
-    message = struct.pack(">hhih", 18, version, correlation_id, len(name)) + name + rest
-    return struct.pack(">i", len(message)) + message
-
 
 request = api_versions(7_000, name=b"billing")
 ask("03.named", WireExplorer(request, field="size", title="A client with a name"))
@@ -81,136 +74,105 @@ ask("03.named", WireExplorer(request, field="size", title="A client with a name"
 # %% [markdown]
 # ## What does the broker answer?
 #
-# `broker.ask` gives our bytes to a broker, and returns its response. A response does not name its
-# API or its version, so **the client must remember what it asked**. The explorer needs these facts
-# too, and gets them in a `Captured`, where `True` marks a response. `struct.unpack` is the opposite
-# of `pack`: it turns bytes into numbers.
+# Let us send our bytes to a broker, and take its response apart with `struct.unpack`, the opposite
+# of `pack`. After the size, we find our own correlation id, an error code, and a list with six
+# bytes for each API. It is a long list, so we print only its beginning.
 
 # %%
 import minikafka as mk
-from minikafka.engine.runtime.capture import Captured
 
-# From version 3 on, the request also names the client's software and its release.
-# Each text follows its length plus one, and a 0 means "no optional fields".
-SOFTWARE = bytes([0, 3]) + b"py" + bytes([2]) + b"1" + bytes([0])
+broker = mk.Simulator(seed=3).broker()
 
 
-def response_to(correlation_id, version):
-    broker = mk.Simulator(seed=3).broker()
-    rest = SOFTWARE if version >= 3 else b""
-    frame = broker.ask(api_versions(correlation_id, version, rest=rest)).frame
-    _size, _id, error_code = struct.unpack(">iih", frame[:10])
-    return Captured(True, 18, 0 if error_code else version, correlation_id, frame)
+def show_answer(request):
+    response = broker.ask(request).frame
+    _size, correlation_id, error, count = struct.unpack(">iihi", response[:14])
+    print(f"correlation id {correlation_id}, error {error}, APIs in the list: {count}")
+    for key, oldest, newest in list(struct.iter_unpack(">hhh", response[14:]))[:3]:
+        print(f"  API {key}: versions {oldest} to {newest}")
 
 
-WireExplorer(response_to(7, version=0), field="correlation_id", title="What the broker understands")
+show_answer(api_versions(7))
 
 # %% [markdown]
-# The response repeats our correlation id, and error code 0 means success. Then it lists each type
-# of request, with the oldest and the newest version that the broker knows.
+# Error 0 means success. API 0 writes records, API 1 reads them, and for each one, the broker names
+# the versions that it knows. From now on, the client uses the newest version that both sides know.
+# That is why you can upgrade your clients and your brokers on different days.
 #
-# A client can send more requests before the first response arrives. The broker answers the requests
-# on one connection in the order in which they came.
-#
-# ## What if the client is newer than the broker?
-#
-# A client from the future asks in a version that does not exist yet.
+# But there is a puzzle here. To learn the versions, the client has to send a request, and that
+# request has a version too. What if the client is from the future, and even its first question is
+# too new?
 
 # %%
-WireExplorer(response_to(8, version=99), field="error_code", title="The answer to a newer client")
+show_answer(api_versions(8, version=99))
 
 # %% [markdown]
-# If the broker does not know this version of ApiVersions, it answers in version 0, which every
-# client can read. Error 35 means "unsupported version", and the list says which versions of
-# ApiVersions would work.
-#
-# The client asks again in one of those, and gets the whole list. From then on, it uses the newest
-# version of each API that both sides know. So clients and brokers can be upgraded at different
-# times.
+# The broker does not hang up. It answers in version 0, which every client can read. Error 35 means
+# "unsupported version", and the list tells the client which versions of this one question would
+# work, so it can ask again.
 #
 # ## How does an order travel?
 #
-# Now a producer writes the bytes. `sent` returns a client's first request of each type.
-# `enable_idempotence=False` turns off the producer's protection against duplicates, which would
-# need one more request.
+# You would not want to pack a whole order by hand, so we let a producer do it, and take its request
+# from the simulator's `trace`, the list of everything that has happened. Most of the fields belong
+# to later chapters. Look for Bob and his two teas, near the end.
+
 
 # %%
-from minikafka.lab.course.inside import sent
-
-
 def sell(value):
     sim = mk.Simulator(seed=3)
     broker = sim.broker()
     sim.admin().create_topics([mk.NewTopic("orders")])
-    shop = sim.producer(client_id="shop", enable_idempotence=False)
+    shop = sim.producer(client_id="shop", enable_idempotence=False)  # a simpler request
     shop.send("orders", value, key=b"bob").result()
-    return sim, broker
+    sent = [event.what for event in sim.trace.of("sent") if event.node == "shop"]
+    return broker, sent[-1]
 
 
-sim, broker = sell(b"two teas")
-requests = sent(sim, "shop")
-print("The shop has sent:", ", ".join(requests))
-WireExplorer(requests["ProduceRequest"], field="value", title="An order on the wire")
+broker, request = sell(b"two teas")
+WireExplorer(request, field="value", title="An order on the wire")
 
 # %% [markdown]
-# [Metadata](glossary.ipynb#metadata) tells the shop which broker leads the partition. Produce
-# carries the order, in a [batch](glossary.ipynb#batch). Most of its fields belong to later
-# chapters, so look only at the marked bytes near the end. The key and the value appear unchanged,
-# because Kafka does not interpret them.
+# There they are, unchanged, because Kafka never interprets a key or a value. Anybody on the network
+# can read them too, unless you turn on encryption ([chapter 21](21_who_may_do_what.ipynb)).
 #
-# The value's length comes just before it, as a *varint*: a number in as few bytes as possible. One
-# byte holds 0 to 127, and two bytes reach 16,383. A length is doubled first, so that odd numbers
-# can stand for negative ones, such as -1 for null. This is called *zigzag*. The 8 bytes of `two
-# teas` therefore give 16, which is hexadecimal `10`.
+# A reader has to know where the value ends, so its length stands just before it. Four bytes for
+# each length would be a waste, when most records are small. So Kafka uses a *varint*, a number that
+# takes only as many bytes as it needs: one for 0 to 127, and two up to 16,383.
+#
+# You may have noticed that "two teas" has 8 bytes, but the byte before it says `10`, which is 16.
+# That is because a varint has no minus sign, and Kafka needs -1 to say "no value". So it doubles
+# every length, and keeps the odd numbers for the negative ones. This trick is called *zigzag*.
 
 # %%
-sim, _ = sell(b"." * 100)
-request = sent(sim, "shop")["ProduceRequest"]
-ask("03.varint", WireExplorer(request, field="value_length", title="A longer value"))
+_, longer = sell(b"." * 100)
+ask("03.varint", WireExplorer(longer, field="value_length", title="A longer value"))
 
 # %% [markdown]
 # ## What if a byte is damaged?
 #
-# A batch has a [checksum](glossary.ipynb#checksum), in the field `crc`. The broker computes it
-# again, and compares. With `ask=`, the explorer can *corrupt* a byte: it changes the byte, and
-# sends the request to a broker.
+# Somewhere between the shop and the broker, a faulty machine changes one byte, and two teas become
+# something else. Would anybody notice? You can try it. Each small box at the bottom of the next
+# picture is one byte, and a click damages it, and sends the request to a broker.
+#
+# 1. Click a box above the word **value**.
+# 2. Click the first box above **api**.
+# 3. Press **Corrupt every byte**.
 
 # %%
-sim, broker = sell(b"two teas")
-order = WireExplorer(sent(sim, "shop")["ProduceRequest"], ask=broker.ask, title="One wrong byte")
+broker, request = sell(b"two teas")
+order = WireExplorer(request, ask=broker.ask, title="One wrong byte")
 order
 
 # %% [markdown]
-# Each small box at the bottom is one byte.
+# A damaged value is refused with `CORRUPT_MESSAGE`, because the [batch](glossary.ipynb#batch)
+# carries a [checksum](glossary.ipynb#checksum), and the broker calculates it again. With a damaged
+# API key, the broker cannot even tell what you want, so it closes the connection.
 #
-# 1. Click a box above the word **value** to corrupt it. The broker answers `CORRUPT_MESSAGE`, and
-#    writes nothing.
-# 2. Click the first box above **api**. The broker cannot decode the request, so it closes the
-#    connection.
-# 3. Press **Corrupt every byte**. Some changes are not noticed at all.
-#
-# The checksum covers only the batch, from `attributes` to its end. The broker fills in the batch's
-# first offset, `base_offset`, which comes before that. So the producer's checksum stays valid on
-# the disk, and all the way to the consumer.
-#
-# ## What does a consumer ask for?
-#
-# A consumer asks for records with a [fetch](glossary.ipynb#fetch) request.
-
-# %%
-sim, _ = sell(b"two teas")
-billing = sim.consumer(client_id="billing", auto_offset_reset="earliest", fetch_max_wait_ms=500)
-billing.assign([("orders", 0)])
-billing.poll(timeout_ms=1_000)
-WireExplorer(sent(sim, "billing")["FetchRequest"], field="fetch_offset", title="Billing's fetch")
-
-# %% [markdown]
-# The marked bytes are `fetch_offset`, the consumer's [position](glossary.ipynb#position). If there
-# are no records yet, the broker waits up to `max_wait_ms` before it answers. So a new record is
-# delivered at once, and the consumer need not ask a thousand times per second.
-#
-# Brokers that keep a copy, the [followers](glossary.ipynb#follower), send the same request
-# ([chapter 06](06_replication.ipynb)).
+# But some changes are not noticed at all, because the checksum begins only at the field
+# `attributes`. That is on purpose. The broker has to write the batch's offset into `base_offset`,
+# which comes before it. So the producer's checksum stays valid on the disk, and protects the order
+# all the way to the consumer.
 
 # %% [markdown]
 # ## Exercises
@@ -316,9 +278,9 @@ check("03.3", zigzag)
 # %% [markdown]
 # ## Summary
 #
-# A frame is a size followed by a message. A request names its API, its version and a correlation
-# id, and the response repeats the id. Both sides use the newest version that both know. Records
-# travel in batches, each with a checksum. By default, nothing is encrypted
-# ([chapter 21](21_who_may_do_what.ipynb)).
+# Each message begins with its size. A request then names its API, its version and a correlation id,
+# and the response repeats that id. Both sides use the newest version that both know, so old and new
+# programs get along. Records travel in batches, whose checksum protects them from the producer to
+# the consumer.
 #
 # **Next:** [04 · The producer: how a request is made](04_the_producer.ipynb)

@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 04 · The producer: how a request is made
 #
-# `send` does not send. It puts the record into a [batch](glossary.ipynb#batch), where it waits for
-# others.
+# Your program calls `send`, and it returns at once. So is the order in Kafka? Not yet: it has not
+# even left your machine. Run the cell and press **replay**. Each dot is an order, so watch what it
+# waits for.
 
 # %%
 from minikafka.viz import Batching
@@ -22,16 +23,19 @@ from minikafka.viz import Batching
 Batching()
 
 # %% [markdown]
-# **You need:** chapter [01](01_the_log.ipynb). **Time:** 75 minutes, with a break.
+# **You need:** chapter [01](01_the_log.ipynb). **Time:** 70 minutes, with a break.
 #
-# Time runs from left to right, and each dot is a record. Press **replay** to watch the batches fill
-# and leave. Two settings decide when they leave, and we take them one at a time.
+# The producer works like a bus, and not like a taxi. It collects records in a
+# [batch](glossary.ipynb#batch), which leaves when it is full, or when its first passenger has
+# waited long enough. This chapter is about why that is a good idea, and about what happens to the
+# waiting orders when something goes wrong.
 #
-# ## Why does one record take so long?
+# ## Why does one order take so long?
 #
-# Our shop sends one order. `send` does not wait for it to be stored. It returns a
-# [future](glossary.ipynb#future): an object that will hold the outcome. Its `result()` waits for
-# the broker's answer, the [acknowledgement](glossary.ipynb#acknowledgement).
+# Because `send` returns before the work is done, it cannot give you the result. It gives you a
+# [future](glossary.ipynb#future), an object that will hold the result later, and the future's
+# `result()` waits for the broker's [acknowledgement](glossary.ipynb#acknowledgement). Let us send a
+# single tea, and see where its time goes.
 
 # %%
 import minikafka as mk
@@ -43,20 +47,15 @@ producer.send("orders", b"tea").result()
 Batching(sim, title="One order")
 
 # %% [markdown]
-# The trip to the broker and back takes only half a millisecond. Before that, the record *lingers*:
-# it waits for `linger.ms`, in case more records come. None came. (Kafka writes its settings with
-# dots. In Python, they have underscores.)
-#
-# The small print names one more wait. A producer's first `send` to a topic must ask which broker
-# has it. Later ones do not.
-#
-# Change `linger_ms` and run the cell again. Each picture in this chapter draws the run above it.
+# The trip to the broker and back takes half a millisecond, but the tea spends ten times as long at
+# the bus stop. It *lingers* for `linger.ms`, in case more orders come, and none came. That looks
+# like a waste, so why not set it to 0?
 #
 # ## Why wait at all?
 #
-# A batch travels in a [request](glossary.ipynb#request), which is one message to the broker. Each
-# request costs the broker work, however small it is. Now the shop takes an order every few
-# milliseconds. We run it twice, with different waits.
+# Each message to the broker is a [request](glossary.ipynb#request), and a request costs about the
+# same work whether it carries one tea or a hundred. With one order, that does not matter. But now
+# the shop takes an order every three milliseconds. Count the requests on each side.
 
 # %%
 from ipywidgets import HBox
@@ -76,11 +75,13 @@ def shop(gap_ms=3, **settings):
 HBox([Batching(shop(linger_ms=ms), title=f"linger.ms = {ms}") for ms in (0, 20)])
 
 # %% [markdown]
-# At this pace, and with `linger.ms` = 0, each order needs its own request. With 20, the orders that
-# arrive during the wait share one. The wait begins with a batch's **first** record, and later
-# records do not extend it.
+# Without a wait, twelve orders need twelve requests. With 20 ms, they need two, and no order waits
+# longer than that, because the time counts from a batch's **first** record. Large batches also save
+# bytes: `compression.type` compresses each batch as a whole, and a hundred similar orders shrink
+# far better than one.
 #
-# A careful programmer wants to know that each order is stored, and adds `result()` to the loop:
+# A careful colleague wants to be sure that each order is stored, and adds `result()` to the loop.
+# It seems harmless.
 
 # %%
 from minikafka.lab import ask
@@ -96,12 +97,9 @@ ask("04.careful", Batching(sim, title="result() after each send"))
 # %% [markdown]
 # ## What if orders come faster?
 #
-# A batch also has a size limit, `batch.size`. It is *full* when it has that size or the next record
-# does not fit, and then it leaves without waiting any longer. The default is 16 KiB. (A KiB is
-# 1,024 bytes, and a MiB is 1,024 KiB.) We make it tiny, so that a few orders fill it.
-#
-# `LiveChart` calls a function whenever you move a slider. **Move the slider both ways**, and
-# watch why the batches leave.
+# A full bus has no reason to wait. A batch is full at `batch.size`, which is 16 KiB by default, or
+# about 16,000 bytes. We make it so small that a few teas fill it. **Move the slider both ways**,
+# and watch why the batches leave.
 
 # %%
 from ipywidgets import IntSlider
@@ -110,165 +108,96 @@ from minikafka.lab import LiveChart
 
 
 def faster(gap_ms):
-    sim = shop(gap_ms, linger_ms=20, batch_size=115)
-    return Batching(sim, title=f"An order every {gap_ms} ms")
+    return Batching(shop(gap_ms, linger_ms=20, batch_size=115), title="Full, or out of time?")
 
 
-LiveChart(faster, gap_ms=IntSlider(3, min=1, max=12))
+LiveChart(faster, gap_ms=IntSlider(3, min=1, max=12, description="ms between orders"))
 
 # %% [markdown]
-# A batch leaves at whichever comes first: it is full, or its time is up. So `linger.ms` matters to
-# a quiet shop, and `batch.size` to a busy one. `flush()` and `close()` end the wait too.
+# In a busy shop the size decides, and in a quiet one the time does. So the busier you are, the less
+# `linger.ms` costs you. Each partition has batches of its own, by the way, and one request carries
+# those of all partitions on the same broker.
 #
-# Each partition has its own batches. One request takes a batch from each partition whose leader is
-# that broker:
-
-# %%
-sim = mk.Simulator(seed=4)
-sim.broker()
-sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
-producer = sim.producer(linger_ms=20)
-for partition in (0, 0, 1, 0, 1):
-    producer.send("orders", b"tea", partition=partition)
-    sim.run(4)
-sim.run(100)
-Batching(sim, title="Two partitions on one broker")
-
-# %% [markdown]
-# When one batch is ready, a request leaves anyway, so it takes any other waiting batch along.
-
-# %% [markdown]
 # ## Can waiting be faster?
 #
-# So far, the broker was very near. In `rush`, a message needs `distance_ms` to reach it, and an
-# order arrives every millisecond. We want each order's [latency](glossary.ipynb#latency): the time
-# from `send` to its acknowledgement. `sim.records()` has a row for each record, with that time and
-# much more.
+# You would think that `linger.ms` = 0 at least gives each order the lowest
+# [latency](glossary.ipynb#latency), the time from `send` to its acknowledgement. Let us move the
+# broker to another city, 10 ms away, and send an order every millisecond.
 
 
 # %%
-def rush(distance_ms, orders=60, **settings):
-    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=distance_ms * 1_000))
+def rush(orders=60, **settings):
+    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=10_000))
     sim.broker()
     producer = sim.producer(**settings)
     producer.partitions_for("orders")  # connect before the rush
     sim.run(500)
-    for ms in range(orders):
-        sim.call_later(ms, lambda: producer.send("orders", b"tea"))
+    for _ in range(orders):
+        producer.send("orders", b"tea")
+        sim.run(1)
     sim.run(2_000)
-    return sim, [row["latency_ms"] for row in sim.records()]
+    return sim
 
 
-sim, latencies = rush(distance_ms=10, orders=12, linger_ms=0)
-Batching(sim, title="A distant broker")
+Batching(rush(orders=12, linger_ms=0), title="A distant broker")
 
 # %% [markdown]
-# Even with `linger.ms` = 0, orders can wait. A producer lets only five requests await their answers
-# from one broker (`max.in.flight.requests.per.connection`). If the first five orders take all five
-# places, the others must wait for an acknowledgement. Each grey bar is such a request *in
-# flight*, and the large batch leaves as soon as the first bar ends.
+# The sixth order waits, although nobody told it to. A producer lets only five requests be on their
+# way to one broker at a time (`max.in.flight.requests.per.connection`), and these are the grey
+# bars. The first five teas took one each, so all the others are stuck until the first answer is
+# back.
 #
-# Would a little patience use those places better? We run the rush for several values of
-# `linger.ms`, and plot the latencies. Half of the orders stay within the *median*, and 99 % within
-# *p99*.
+# Would a little patience use those five places better? `sim.records()` has a row for each record,
+# with its latency, so we can try several waits and plot the slowest order of each run.
 
 # %%
-from statistics import median, quantiles
+from minikafka.viz import Chart
 
-from minikafka.viz.plots import Chart  # a plotly figure in the course's colours
+waits = [0, 1, 2, 3, 4, 6, 8, 10, 15, 20]
+slowest = [max(row["latency_ms"] for row in rush(linger_ms=ms).records()) for ms in waits]
 
-
-def p99(latencies):
-    return quantiles(latencies, n=100, method="inclusive")[98]
-
-
-def curve(distance_ms):
-    waits = [0, 1, 2, 3, 4, 6, 8, 10, 15, 20]
-    runs = [rush(distance_ms, linger_ms=ms)[1] for ms in waits]
-    chart = Chart(layout={"title": f"The broker is {distance_ms} ms away"})
-    for summary in (p99, median):
-        chart.add_scatter(x=waits, y=[round(summary(it), 1) for it in runs], name=summary.__name__)
-    return chart.update_layout(xaxis_title="linger.ms", yaxis_title="latency (ms)")
-
-
-LiveChart(curve, distance_ms=IntSlider(10, min=0, max=20, continuous_update=False))
+chart = Chart(layout={"xaxis_title": "linger.ms", "yaxis_title": "the slowest order (ms)"})
+chart.add_scatter(x=waits, y=slowest)
 
 # %% [markdown]
-# For a distant broker, the curves have a dip: **a short wait is faster than none**. It spreads the
-# five requests evenly over a round trip, so that no order finds all places taken. Beyond the dip,
-# you pay latency to save requests. Move the broker closer, and the dip moves towards 0.
-#
-# ## When does compression help?
-#
-# `compression.type` compresses each batch as a whole, with a method such as *gzip*. Compression
-# removes what repeats, so it needs several similar records in one batch. The producer's own
-# statistics tell us how many bytes it has sent.
-
-
-# %%
-def bytes_per_order(**settings):
-    sim = mk.Simulator(seed=4)
-    sim.broker()
-    with sim.producer(**settings) as producer:
-        for number in range(100):
-            producer.send("orders", b'{"order": %d, "item": "green tea", "paid": true}' % number)
-            sim.run(2)
-        producer.flush()
-        sent = producer.statistics().topics["orders"]
-    return round(sent.byte_total / sent.record_send_total)
-
-
-waits = [0, 5, 20, 100]
-chart = Chart(layout={"title": "Bytes per order", "legend_title": "compression.type"})
-for codec in ("none", "gzip"):
-    sizes = [bytes_per_order(linger_ms=ms, compression_type=codec) for ms in waits]
-    chart.add_bar(x=[f"linger.ms = {ms}" for ms in waits], y=sizes, text=sizes, name=codec)
-chart
-
-# %% [markdown]
-# When each order is alone in its batch, gzip finds nothing to remove, and only adds its own header.
-# Larger batches save twice: their records share the batch's header of 61 bytes, and they compress
-# well. The broker stores a batch compressed, so its disk and all consumers benefit too.
+# **A short wait is faster than none.** It spreads the five requests evenly over the round trip, so
+# no order finds all places taken. Beyond that dip, you pay with latency for fewer requests, as you
+# would expect.
 #
 # ## What if the broker is down?
 #
-# The producer keeps each batch until it is acknowledged, and tries again by itself. All these
-# batches share `buffer.memory`, which is 32 MiB by default. We give them very little, and kill the
-# broker for a while. (At `//`, the picture shortens a long time.)
+# The shop keeps selling, and `send` keeps accepting orders, because the producer holds each batch
+# until it is acknowledged, and tries again by itself. But that cannot go on for ever. All those
+# batches share `buffer.memory`, which is 32 MiB by default. We give them room for three batches,
+# and kill the broker for a moment.
 
 
 # %%
-def outage(down_ms, orders, **settings):
+def outage(down_ms, orders):
     sim = mk.Simulator(seed=4)
     broker = sim.broker()
-    producer = sim.producer(batch_size=1_000, buffer_memory=3_000, **settings)
+    producer = sim.producer(batch_size=1_000, buffer_memory=3_000)
     producer.send("orders", b"tea").result()
     broker.kill()
     sim.call_later(down_ms, broker.restart)
     for _ in range(orders):
         sim.run(20)
-        try:
-            producer.send("orders", b"a large order".ljust(400))
-        except mk.KafkaError as error:
-            print("send has not accepted an order:", error)
-    producer.flush()
+        producer.send("orders", b"a large order".ljust(400))
+    producer.flush()  # waits until no record is left in the producer
     return sim
 
 
-Batching(outage(down_ms=300, orders=8), title="The broker is down for a while")
+Batching(outage(down_ms=300, orders=8), title="The broker is down for a moment")
 
 # %% [markdown]
-# Each batch reserves `batch.size` bytes. When no memory is left for another one, `send` *blocks*:
-# it does not return until a batch has been acknowledged. This is called *back pressure*, and it
-# slows your program down to the broker's pace. After `max.block.ms`, one minute by default, `send`
-# gives up and raises `mk.KafkaError`. Try `down_ms=70_000`.
+# When the memory is used up, `send` *blocks*: it does not return until there is room again. That
+# slows your program down to the broker's pace, and is called *back pressure*. If there is still no
+# room after `max.block.ms`, which is one minute, `send` raises `mk.KafkaError`.
 #
-# A record that is larger than `max.request.size` (1 MiB) is refused at once, and trying again
-# cannot help.
-#
-# The producer numbers its batches, so its retries neither repeat nor reorder records. This is
-# [idempotence](glossary.ipynb#idempotence), which is on by default. But the producer tries only for
-# `delivery.timeout.ms`, which is two minutes by default.
+# This outage ended well, and every order arrived once and in order. The producer numbers its
+# batches, so that the broker can recognise a repeat; this is called
+# [idempotence](glossary.ipynb#idempotence). But the producer's patience ends after
+# `delivery.timeout.ms`, which is two minutes. What does your program see then?
 
 # %%
 ask("04.outage", Batching(outage(down_ms=180_000, orders=2), title="A long outage"))
@@ -276,18 +205,21 @@ ask("04.outage", Batching(outage(down_ms=180_000, orders=2), title="A long outag
 # %% [markdown]
 # ## Playground
 #
-# The shop's broker is in another city, 10 ms away. **Goal: a p99 under 30 ms, with at most 8
-# requests.** Try each slider alone first. Why is neither enough?
+# We are back in the rush, with 60 orders and a broker that is 10 ms away. **Goal: every order is
+# acknowledged within 30 ms, with at most 8 requests.** Try each slider alone first. Why is neither
+# enough?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: few requests, and a low latency.
 from minikafka.lab import goal
-from minikafka.lab.course.using import count_requests
 
 
 def playground(linger_ms, batch_size):
-    sim, latencies = rush(distance_ms=10, linger_ms=linger_ms, batch_size=batch_size)
-    slow_ms, requests = p99(latencies), count_requests(sim)
-    result = f"p99 is {slow_ms:.1f} ms, with {requests} requests."
+    sim = rush(linger_ms=linger_ms, batch_size=batch_size)
+    slow_ms = max(row["latency_ms"] for row in sim.records())
+    sent = [type(event.what.body).__name__ for event in sim.trace.of("sent")]
+    requests = sent.count("ProduceRequest")
+    result = f"the slowest order took {slow_ms:.1f} ms, with {requests} requests."
     return goal(slow_ms < 30 and requests <= 8, result, Batching(sim))
 
 
@@ -307,7 +239,7 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 30 minutes.
+# This is a good place to stop. The exercises come next, and then a producer that you can trust.
 
 # %% [markdown]
 # ## Exercises
@@ -341,9 +273,10 @@ show_rule("ready_after_ms", folded=True)
 # ### 2 · Goal: few requests, low latency
 #
 # A larger shop sends about 1,060 records in 100 ms. Each takes about 110 bytes in a batch. Its
-# broker is 2 ms away. Find settings that need **at most 10 requests** and keep **p99 under 20 ms**.
-# This time, calculate first: how many records and bytes must one batch hold? Leave some room,
-# because they arrive at random times.
+# broker is 2 ms away. Find settings that need **at most 10 requests** and keep **p99 under 20 ms**,
+# which means that 99 of 100 records are acknowledged within that time. This time, calculate first:
+# how many records and bytes must one batch hold? Leave some room, because they arrive at random
+# times.
 
 # %%
 settings = {"linger_ms": 5, "batch_size": 4_000}
@@ -407,17 +340,73 @@ check("04.3", send_all)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
+# ## At work
 #
-# - **Java's `send` returns a failed future** if a record is too large or memory runs out. Ours
-#   raises the error.
-# - **These times come from a simulator.** They show how settings compare. Measure your own brokers
-#   before you rely on a number.
+# confluent-kafka has no futures. You give `produce` a function, and the client calls it with the
+# outcome, but only while you are inside `poll` or `flush`. **Without that function, a lost order
+# makes no sound.**
+#
+# The cell also sets up a topic that survives the death of a broker. The usual recipe is **3, 2 and
+# `all`**: keep three copies, take orders only while at least two of them are up to date, and let
+# the producer wait for all of those. [Chapter 06](06_replication.ipynb) explains why. One of our
+# two orders is too large for this topic.
+
+# %%
+from minikafka.lab import real_brokers
+
+
+def report(error, record):
+    print(record.key(), error.name() if error else f"is stored at offset {record.offset()}")
+
+
+with real_brokers(3) as address:
+    from confluent_kafka import Producer
+    from confluent_kafka.admin import AdminClient, NewTopic
+
+    kafka = {"bootstrap.servers": address}
+    with AdminClient(kafka) as admin:
+        limits = {"min.insync.replicas": "2", "max.message.bytes": "1000"}
+        topic = NewTopic("orders", num_partitions=1, replication_factor=3, config=limits)
+        admin.create_topics([topic])["orders"].result()
+
+    careful = {"acks": "all", "enable.idempotence": True}
+    with Producer(kafka | careful, log_level=3) as producer:  # 3 logs only errors
+        for name, order in (b"ann", b"tea"), (b"bob", b"cake" * 500):
+            producer.produce("orders", order, key=name, on_delivery=report)
+            print("still waiting:", producer.flush(timeout=30))
+
+# %% [markdown]
+# `flush` says that nothing is waiting, both times, and only `report` knows that Bob gets no cake.
+# (The topic's limit, `max.message.bytes`, is about 1 MiB by default. The producer has a similar
+# one, so for larger records you must raise both.)
+#
+# We flushed after each order only to keep the output in order. In a service, call
+# `producer.poll(0)` after each `produce`, and `flush` before the program ends. Keep your own copy
+# of an order until its report has come, because a killed producer loses all that it still holds.
+#
+# Why did we spell out `acks` and `enable.idempotence`? Because the clients disagree, as this table
+# of their defaults shows. A dash means that there is no such setting.
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
+# | `acks` | all | all | all | **1** |
+# | `enable.idempotence` | on | **off** | on | **off** |
+# | `linger.ms` | 5 ms | 5 ms | 0 ms | 0 ms |
+# | `batch.size` | 16 KiB | 1 MB | 16 KiB | `max_batch_size`: 16 KiB |
+# | `delivery.timeout.ms` | 2 min | 5 min | 2 min | – |
+# | `buffer.memory` | 32 MiB | – | – | – |
+# | `max.block.ms` | 1 min | – | 1 min | – |
+# | `max.request.size` | 1 MiB | `message.max.bytes`: 1 MB | 1 MiB | 1 MiB |
+#
+# confluent-kafka never blocks. When 100,000 records are waiting, `produce` raises `BufferError`,
+# and you call `poll` and try again. Java's `send` blocks sooner than ours: if it reaches no broker
+# at all, it forgets where the topic is, and waits even with empty memory. When it gives up, it
+# returns a failed future instead of raising the error.
 #
 # ## Summary
 #
-# A batch collects records until `linger.ms` expires or it reaches `batch.size`. Large batches save
-# requests and bytes, but delay their first records. When `buffer.memory` is used up, `send` blocks.
-# To be sure that a record is stored, ask its future.
+# `send` only puts a record into a batch, which leaves when it is full or when `linger.ms` is over.
+# The producer retries by itself, but not for ever, so an order is safe only when its future or its
+# report says so. For a topic that matters, remember 3, 2 and `all`, and turn idempotence on.
 #
 # **Next:** [05 · The fetcher: how a record is read](05_the_fetcher.ipynb)

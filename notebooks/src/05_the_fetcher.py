@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 05 · The fetcher: how a record is read
 #
-# A broker never pushes records. The consumer asks for them with a [fetch](glossary.ipynb#fetch): a
-# request that can wait at the broker.
+# The billing service wants each order as soon as it arrives, but Kafka never calls anybody, so the
+# service has to ask. How can it hear of an order at once, without asking a thousand times a second?
+# Run the cell and press **replay**. Each dot is an order, and each box is one question.
 
 # %%
 from minikafka.viz import Fetching
@@ -22,17 +23,21 @@ from minikafka.viz import Fetching
 Fetching()
 
 # %% [markdown]
-# **You need:** chapter [04](04_the_producer.ipynb). **Time:** 80 minutes, with a break.
+# **You need:** chapter [04](04_the_producer.ipynb). **Time:** 75 minutes, with a break.
 #
-# The *fetcher* is the part of a consumer that sends these requests. Press **replay**. Time runs
-# from left to right, and each dot is a record that reaches the broker. Each blue box is one fetch,
-# and each record adds 200 bytes (B) to it. When a fetch returns, the consumer sends the next. Two
-# settings decide when it returns, and we take them one at a time.
+# Such a question is called a [fetch](glossary.ipynb#fetch), and the part of the consumer that asks
+# is the *fetcher*. The boxes are wide because the broker takes its time to answer, and we will come
+# back to that. But every fetch says, "Give me the records from this offset on", so first the
+# consumer has to choose an offset.
 #
-# ## What if there is nothing to read?
+# ## Where does a new consumer start?
 #
-# Two functions serve the whole chapter. `start` makes a broker and a shop, and `reader` makes
-# billing.
+# You have just written the billing service. The topic is full of orders, you start your program,
+# and it prints nothing. There is no error either. Nearly everybody meets this on their first day
+# with Kafka.
+#
+# Here are three orders that were written before billing started, and a cake that comes afterwards.
+# We try two values of the setting `auto.offset.reset`.
 
 # %%
 import minikafka as mk
@@ -40,276 +45,219 @@ import minikafka as mk
 ORDERS = ("orders", 0)  # a topic, and one of its partitions
 
 
-def start():
+def open_shop(*orders):
     sim = mk.Simulator(seed=5)
     sim.broker()
     sim.admin().create_topics([mk.NewTopic("orders")])
     shop = sim.producer(client_id="shop", linger_ms=0)
     shop.partitions_for("orders")  # connect before the first order
+    for order in orders:
+        shop.send("orders", order).result()
     return sim, shop
 
 
-def reader(sim, auto_offset_reset="earliest", **settings):
+def start_billing(sim, auto_offset_reset="earliest", **settings):
     billing = sim.consumer(client_id="billing", auto_offset_reset=auto_offset_reset, **settings)
     billing.assign([ORDERS])
     return billing
 
 
-# %% [markdown]
-# Billing calls `poll` while the log is still empty. The shop's first order comes later:
-# `sim.call_later` calls a function after that many milliseconds.
-
-# %%
-sim, shop = start()
-billing = reader(sim, fetch_max_wait_ms=500)  # Kafka's default
-sim.call_later(1_300, lambda: shop.send("orders", b"tea"))
-billing.poll(timeout_ms=5_000)
-Fetching(sim, title="Billing waits for an order")
-
-# %% [markdown]
-# A fetch that finds nothing waits at the broker. After `fetch.max.wait.ms`, it returns empty, and
-# the consumer asks again. But by default, **a new record ends the wait at once**. In a cluster, a
-# consumer fetches from each leader of its partitions at the same time. An idle consumer sends few
-# requests, and still gets each order without delay. Set `fetch_max_wait_ms=50`, and count the low,
-# empty boxes: the order comes no sooner, but it now takes 26 fetches.
-#
-# ## How much is enough?
-#
-# The broker responds as soon as it has `fetch.min.bytes`, which is 1 by default. If billing keeps
-# up, each batch then costs a fetch. `serve` sends orders at the given times, and notes each order's
-# [latency](glossary.ipynb#latency): here, the time from `send` until `poll` returns it.
-
-
-# %%
-def serve(times_ms, **settings):
-    sim, shop = start()
-    billing = reader(sim, **settings)
-    began = sim.now  # in microseconds
-    latencies = []
-    for ms in times_ms:
-        sim.call_later(ms, lambda: shop.send("orders", b"tea"))  # a batch of 71 bytes
-    while len(latencies) < len(times_ms):
-        for record in billing.poll(timeout_ms=1_000):
-            sent_ms = sorted(times_ms)[record.offset]  # offset 0 was sent first, and so on
-            latencies.append((sim.now - began) / 1_000 - sent_ms)
-    return sim, latencies
-
-
-# %% [markdown]
-# We serve the same orders twice:
-
 # %%
 from ipywidgets import HBox
 
-
-def six_orders(min_bytes):
-    sim, _ = serve([10, 20, 30, 40, 50, 60], fetch_min_bytes=min_bytes)
-    return Fetching(sim, title=f"fetch.min.bytes = {min_bytes}")
-
-
-HBox([six_orders(1), six_orders(200)])
-
-# %% [markdown]
-# With 200 bytes, three orders share a fetch, but the first of them waits for the last. A fetch
-# returns at whichever comes first: it has enough bytes, or it has been at the broker for
-# `fetch.max.wait.ms`.
-#
-# At night, the shop is quiet:
-
-# %%
-from minikafka.lab import ask
-
-sim, _ = serve([300], fetch_min_bytes=200, fetch_max_wait_ms=500)
-ask("05.night", Fetching(sim, title="One order at night"))
-
-# %% [markdown]
-# ## So which value is best?
-#
-# This is the producer's trade-off again: fewer requests cost latency. We try several values of
-# `fetch.min.bytes` on a steady stream of orders, and count the fetches that have returned. **Move
-# the slider**, and watch where the curves become flat.
-
-# %%
-from ipywidgets import IntSlider
-
-from minikafka.lab import LiveChart
-from minikafka.lab.course.using import count_fetches
-from minikafka.viz.plots import Chart
-
-
-def returned(sim):
-    return count_fetches(sim) - 1  # the last fetch still waits
-
-
-def curves(max_wait_ms):
-    sizes, times_ms = [1, 142, 213, 284, 426, 568, 852], range(5, 125, 5)
-    runs = [serve(times_ms, fetch_min_bytes=it, fetch_max_wait_ms=max_wait_ms) for it in sizes]
-    chart = Chart(layout={"title": f"{len(times_ms)} orders, fetch.max.wait.ms = {max_wait_ms}"})
-    fetches = [returned(sim) for sim, _ in runs]
-    slowest = [round(max(latencies)) for _, latencies in runs]
-    chart.add_scatter(x=sizes, y=fetches, name="fetches", yaxis="y2")
-    chart.add_scatter(x=sizes, y=slowest, name="longest latency")
-    chart.update_layout(yaxis2={"title": "fetches", "domain": [0.55, 1], "rangemode": "tozero"})
-    chart.update_layout(yaxis={"title": "latency (ms)", "domain": [0, 0.45]})
-    return chart.update_layout(xaxis_title="fetch.min.bytes")
-
-
-LiveChart(curves, max_wait_ms=IntSlider(20, min=10, max=70, step=10, continuous_update=False))
-
-# %% [markdown]
-# The first few hundred bytes save the most fetches. After that, you mainly add latency. Where the
-# curves are flat, the time is over before the bytes arrive. So set `fetch.max.wait.ms` to the delay
-# that you can accept.
-#
-# ## Does each poll send a fetch?
-#
-# Now the orders are already in the log when billing starts. Billing takes at most
-# `max.poll.records` at a time, which is 500 by default, and works on them. It stops when no record
-# has come for 200 ms.
-
-
-# %%
-def backlog(batches):
-    """A log with these batches. Each is a list of values."""
-    sim, _ = start()
-    shop = sim.producer(client_id="shop")
-    for batch in batches:
-        for value in batch:
-            shop.send("orders", value)
-        shop.flush()
-    return sim
-
-
-def work(sim, **settings):
-    billing = reader(sim, **settings)
-    while billing.poll(timeout_ms=200):
-        sim.run(10)  # the program works on the records
-    return sim
-
-
-six = [[b"tea"], [b"pie"], [b"jam"], [b"bun"], [b"egg"], [b"fig"]]
-Fetching(work(backlog(six), max_poll_records=2), title="A poll is not a fetch")
-
-# %% [markdown]
-# The fetch need not wait, so its box is thin. It brings all the records into the consumer's memory,
-# the lower row of boxes. `poll` hands them from there to your program, so **`max.poll.records` does
-# not change what is fetched**.
-#
-# ## How much can one fetch bring?
-#
-# A log can be far larger than the consumer's memory. So a response has at most
-# `max.partition.fetch.bytes` (1 MiB) from each partition, and `fetch.max.bytes` (50 MiB) in total.
-# **Move the slider** to try much smaller limits. (At `//`, the picture shortens a long time.)
-
-
-# %%
-def limited(max_bytes):
-    sim = work(backlog(six), max_partition_fetch_bytes=max_bytes)
-    return Fetching(sim, title=f"A limit of {max_bytes} bytes")
-
-
-LiveChart(limited, max_bytes=IntSlider(150, min=50, max=450, step=50))
-
-# %% [markdown]
-# When `poll` returns the last records of a fetch, the consumer sends the next one, which travels
-# while your program works.
-#
-# With a limit of 50 bytes, not even one batch fits, and billing still gets its orders. The broker
-# always sends the first batch of a response whole, however large it is. Otherwise, the consumer
-# would be stuck there for ever.
-
-# %%
-sim = backlog([[b"tea", b"pie", b"jam"], [b"bun", b"egg", b"fig"]])
-work(sim, max_partition_fetch_bytes=1, max_poll_records=1)
-ask("05.tiny", Fetching(sim, title="The smallest limits"))
-
-# %% [markdown]
-# ## Where does a new consumer start?
-#
-# A new consumer has no position, so `auto.offset.reset` chooses one. We have always said
-# `earliest`, but Kafka's default is `latest`. Here, some orders are in the log before billing
-# starts, and a cake comes afterwards. The pictures show billing just before its first `poll`.
-
-# %%
 from minikafka.viz import Offsets
 
 
 def first_start(reset):
-    sim = backlog([[b"tea"], [b"pie"], [b"jam"]])
-    billing = reader(sim, auto_offset_reset=reset)
+    sim, shop = open_shop(b"tea", b"pie", b"jam")
+    billing = start_billing(sim, auto_offset_reset=reset)
     billing.position(ORDERS)  # billing asks the broker where to start
-    sim.producer(client_id="shop").send("orders", b"cake").result()
+    shop.send("orders", b"cake").result()
     return Offsets(sim, title=reset)
 
 
 HBox([first_start("earliest"), first_start("latest")])
 
 # %% [markdown]
-# With `latest`, billing never sees the old orders, and gets no error.
+# With `latest`, billing starts at the end of the log, so it will get the cake, but never the three
+# older orders. **That is the default.** It suits a screen that shows what is happening right now. A
+# program that must see every order needs `earliest`, which is why we have always written that. A
+# third value, `none`, makes `poll` raise an error, so that you can decide yourself.
 #
-# | `auto.offset.reset` | the consumer starts |
-# |---|---|
-# | `latest` | at the end of the log |
-# | `earliest` | at the oldest record |
-# | `by_duration:PT1H` | one hour ago (`PT1H` means a period of time of 1 hour) |
-# | `none` | nowhere: `poll` raises an error |
-#
-# The setting applies whenever a consumer has no valid position. That also happens in a partition
-# that was just added, or when its position is *out of range*: the log does not have that offset.
-#
-# You can set the position yourself, with `seek(partition, offset)` or `seek_to_beginning()`. Here,
-# billing comes back after a long pause, and wants to continue where it stopped. But a topic keeps
-# records only for a while, its [retention](glossary.ipynb#retention), and the oldest ones are gone.
+# The name says "reset" because the setting applies whenever a consumer has no valid position, and
+# not only on its first day. Suppose that billing was down for a week, and wants to continue at
+# offset 1, which it asks for with `seek`. But a topic keeps its records only for a while, its
+# [retention](glossary.ipynb#retention), and the oldest ones are gone.
 
 # %%
-sim = backlog(six)
+from minikafka.lab import ask
+
+SIX = b"tea", b"pie", b"jam", b"bun", b"egg", b"fig"
+
+sim, shop = open_shop(*SIX)
 sim.admin().delete_records({ORDERS: 3})  # all records before this offset
-billing = reader(sim, auto_offset_reset="latest")
+billing = start_billing(sim, auto_offset_reset="latest")
 billing.seek(ORDERS, 1)
 billing.poll(timeout_ms=800)
 ask("05.pause", Offsets(sim, title="Billing comes back"))
 
 # %% [markdown]
-# In [chapter 09](09_groups.ipynb), Kafka will remember positions for you. A valid remembered
-# position wins over `auto.offset.reset`, so changing this setting does not make such a consumer
-# read again.
+# ## What if there is nothing to read?
 #
+# Billing has caught up, and wants the next order. How often should it ask? If it asks a thousand
+# times a second, nearly every answer is "nothing yet". If it asks once a second, a customer may
+# wait for that whole second.
+#
+# Kafka's way out is simple: when there is nothing to send, the broker does not answer yet. It holds
+# on to the fetch until an order comes. Here, that takes 1.3 seconds.
+
+# %%
+sim, shop = open_shop()
+billing = start_billing(sim, fetch_max_wait_ms=500)  # Kafka's default
+sim.call_later(1_300, lambda: shop.send("orders", b"tea"))
+billing.poll(timeout_ms=5_000)
+Fetching(sim, title="Billing waits for an order")
+
+# %% [markdown]
+# After `fetch.max.wait.ms`, the broker gives up and answers with nothing, so billing asks again.
+# But look at the last box: **the tea ends the wait at once**. People often lower this setting,
+# because they hope to get their orders sooner. Try 50: the tea comes no sooner, and it now takes 26
+# fetches instead of three.
+#
+# ## Is one order worth a trip?
+#
+# In a busy shop, that quick answer has a price. Each order ends a wait, so each costs a fetch of
+# its own, and the broker may have hundreds of such readers. So a consumer can say, "Do not answer
+# until you have `fetch.min.bytes` for me." The default is 1 byte. One of our teas takes 71, so let
+# us ask for 200.
+
+
+# %%
+def serve(times_ms, **settings):
+    sim, shop = open_shop()
+    billing = start_billing(sim, **settings)
+    for ms in times_ms:
+        sim.call_later(ms, lambda: shop.send("orders", b"tea"))
+    orders = []
+    while len(orders) < len(times_ms):
+        orders += billing.poll(timeout_ms=1_000)
+    return sim
+
+
+times_ms = [10, 20, 30, 40, 50, 60]
+runs = {size: serve(times_ms, fetch_min_bytes=size) for size in (1, 200)}
+HBox([Fetching(run, title=f"fetch.min.bytes = {size}") for size, run in runs.items()])
+
+# %% [markdown]
+# Now three orders share a fetch, but the first of them has to wait for the third. It is the
+# producer's bargain again: fewer requests for a longer wait. By day, that wait is short. But at
+# night, the third order may never come.
+
+# %%
+sim = serve([300], fetch_min_bytes=200, fetch_max_wait_ms=500)
+ask("05.night", Fetching(sim, title="One order at night"))
+
+# %% [markdown]
+# ## Does each poll send a fetch?
+#
+# Billing works slowly, so it wants only two orders at a time, and sets `max.poll.records` to 2. It
+# is natural to think that the consumer now asks the broker for two. Six orders are waiting, so
+# count the fetches.
+
+
+# %%
+def work(sim, **settings):
+    billing = start_billing(sim, **settings)
+    while billing.poll(timeout_ms=200):
+        sim.run(10)  # the program works on the records
+    return sim
+
+
+sim, shop = open_shop(*SIX)
+Fetching(work(sim, max_poll_records=2), title="Six orders, two at a time")
+
+# %% [markdown]
+# One fetch has brought all six. They wait in the consumer's memory, which is the lower row of
+# boxes, and `poll` hands them out from there. So **`max.poll.records` limits what your program gets
+# at once, and not what is fetched**.
+#
+# ## How much can one fetch bring?
+#
+# If billing is a million orders behind, it cannot take them all into its memory. That limit is
+# counted in bytes: a response has at most `max.partition.fetch.bytes` from each partition, which is
+# 1 MiB by default. We make it tiny. **Move the slider** down to 50, which is less than one order.
+# Does billing get stuck?
+
+# %%
+from ipywidgets import IntSlider
+
+from minikafka.lab import LiveChart
+
+
+def limited(max_partition_fetch_bytes):
+    sim, _ = open_shop(*SIX)
+    work(sim, max_partition_fetch_bytes=max_partition_fetch_bytes)
+    return Fetching(sim, title="A small limit")
+
+
+LiveChart(limited, max_partition_fetch_bytes=IntSlider(150, min=50, max=450, step=50))
+
+# %% [markdown]
+# It does not, because the broker always sends the first batch whole, however large it is.
+# Otherwise, one large order would block its partition for ever. You can also see that the consumer
+# thinks ahead: it sends the next fetch while your program still works on the last one.
+#
+# Now put both limits together.
+
+# %%
+sim, _ = open_shop()
+with sim.producer(client_id="shop") as shop:
+    for batch in SIX[:3], SIX[3:]:
+        for order in batch:
+            shop.send("orders", order)
+        shop.flush()  # ends the batch
+
+work(sim, max_partition_fetch_bytes=1, max_poll_records=1)
+ask("05.tiny", Fetching(sim, title="The smallest limits"))
+
+# %% [markdown]
 # ## Playground
 #
 # The shop has a rush of 13 orders, and one more comes later. **Goal: deliver every order within 40
 # ms, with at most 7 fetches.** Empty fetches count too.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: few fetches, and a short wait.
 from minikafka.lab import goal
 
 
-def playground(min_bytes, max_wait_ms):
-    times_ms = [*range(5, 70, 5), 190]
-    sim, latencies = serve(times_ms, fetch_min_bytes=min_bytes, fetch_max_wait_ms=max_wait_ms)
-    fetches = returned(sim)
-    slow_ms = max(latencies)
+def playground(**settings):
+    sim = serve([*range(5, 70, 5), 190], **settings)
+    sent = [type(event.what.body).__name__ for event in sim.trace.of("sent")]
+    fetches = sent.count("FetchRequest") - 1  # the last one still waits
+    slow_ms = max(row["latency_ms"] for row in sim.reads())
     result = f"billing needed {fetches} fetches, and the slowest order took {slow_ms:.1f} ms."
     return goal(fetches <= 7 and slow_ms <= 40, result, Fetching(sim))
 
 
 LiveChart(
     playground,
-    min_bytes=IntSlider(100, min=50, max=600, step=50),
-    max_wait_ms=IntSlider(150, min=10, max=150, step=5),
+    fetch_min_bytes=IntSlider(100, min=50, max=600, step=50),
+    fetch_max_wait_ms=IntSlider(150, min=10, max=150, step=5),
 )
 
 # %% [markdown]
 # <details><summary>One solution</summary>
 #
-# `min_bytes=400` and `max_wait_ms=35`. The bytes save fetches during the rush. The last orders
-# never reach that many bytes, so only the time limit delivers them. A much shorter limit wastes
-# fetches while the shop is quiet.
+# `fetch_min_bytes=400` and `fetch_max_wait_ms=35`. The bytes save fetches during the rush. The last
+# orders never reach that many bytes, so only the time limit delivers them. So set that limit to the
+# delay that you can accept, because a much shorter one only wastes fetches.
 # </details>
 
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 35 minutes.
+# This is a good place to stop. The exercises come next, and then a real consumer's first day.
 
 # %% [markdown]
 # ## Exercises
@@ -422,14 +370,50 @@ check("00.2", reread)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
+# ## At work
 #
-# - **Kafka's default consumer sends fetches only inside `poll`.** Ours also does so between polls.
+# Here is that first day with confluent-kafka. Its `poll` counts in seconds, and returns one of
+# three things: a record, `None` if nothing has come in time, or an error that looks like a record.
+# So always ask for `error()` before you read the value. We get all three, from a topic with one old
+# tea in it.
+
+# %%
+from minikafka.lab import real_brokers
+
+with real_brokers() as address:
+    from confluent_kafka import Consumer, Producer, TopicPartition
+
+    kafka = {"bootstrap.servers": address}
+    with Producer(kafka) as shop:
+        shop.produce("orders", b"tea")
+
+    for reset, seconds in ("earliest", 30), ("latest", 2), ("error", 30):
+        with Consumer(kafka | {"group.id": f"try-{reset}", "auto.offset.reset": reset}) as billing:
+            billing.assign([TopicPartition("orders", 0)])
+            record = billing.poll(timeout=seconds)
+            if record is None:
+                print(reset, "gets nothing")
+            elif record.error():
+                print(reset, "gets the error", record.error().name())
+            else:
+                print(reset, "gets", record.value())
+
+# %% [markdown]
+# This client says `error` where the others say `none`. And why did each try need its own
+# `group.id`? Because Kafka remembers a group's position, as [chapter 09](09_groups.ipynb) shows,
+# and a remembered position wins over `auto.offset.reset`. That is the second surprise of the first
+# day: you change the setting to `earliest`, and still get no old orders.
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
+# | `auto.offset.reset` | latest | latest | latest | latest |
+# | `fetch.max.wait.ms` | 500 ms | `fetch.wait.max.ms`: 500 ms | 500 ms | 500 ms |
+# | `max.poll.records` | 500 | – | 500 | no limit |
 #
 # ## Summary
 #
-# A fetch waits at the broker for `fetch.min.bytes`, but no longer than `fetch.max.wait.ms`. `poll`
-# returns fetched records, at most `max.poll.records` at a time. Without a valid position,
-# `auto.offset.reset` decides where a consumer starts.
+# Without a valid position, `auto.offset.reset` decides where a consumer starts, and its default
+# skips all that is already there. A fetch waits at the broker until it has `fetch.min.bytes`, but
+# no longer than `fetch.max.wait.ms`. `poll` then hands out the fetched records from memory.
 #
 # **Next:** [06 · Replication: in-sync replicas, the high watermark, acks](06_replication.ipynb)

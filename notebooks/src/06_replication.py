@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 06 · Replication: in-sync replicas, the high watermark, acks
 #
-# Machines fail, so Kafka keeps each partition on several brokers. Each copy is a
-# [replica](glossary.ipynb#replica).
+# A broker has told the shop, "I have your order", and a second later its disk breaks. To keep that
+# promise, Kafka needs copies on other machines. Run the cell, press **send an order**, and watch
+# what has to happen before the shop gets its answer.
 
 # %%
 from minikafka.viz import Replication
@@ -22,63 +23,49 @@ from minikafka.viz import Replication
 Replication()
 
 # %% [markdown]
-# **You need:** chapters [04](04_the_producer.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 80
+# **You need:** chapters [04](04_the_producer.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# One replica is the [leader](glossary.ipynb#leader), and the [followers](glossary.ipynb#follower)
-# copy its log. The leader never pushes a record to them. Press **send an order**, and watch four
-# things happen:
+# Each copy is a [replica](glossary.ipynb#replica). If all three took orders, they would soon
+# disagree about which came first, so the shop talks only to one, the
+# [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower) read its log as any
+# consumer would, with a [fetch](glossary.ipynb#fetch). When both have the order, it is
+# [committed](glossary.ipynb#committed-record), and only then does the shop get its
+# [acknowledgement](glossary.ipynb#acknowledgement).
 #
-# 1. The shop sends its order only to the leader.
-# 2. The followers [fetch](glossary.ipynb#fetch) it, as a consumer would: "I have tea. More?"
-# 3. When both have it, the order is [committed](glossary.ipynb#committed-record). The [high
-#    watermark](glossary.ipynb#high-watermark), which marks the end of the committed records, moves
-#    past it.
-# 4. Only then does the shop get its [acknowledgement](glossary.ipynb#acknowledgement).
+# ## How does the leader know who has an order?
 #
-# ## How long does a safe order take?
+# You might expect each follower to send a receipt, but it does not have to. Tea has offset 0, and
+# cake has offset 1. So when a follower asks for offset 2, the leader knows that it has both. The
+# picture writes that fetch as "I have cake. More?"
 #
-# We start a [cluster](glossary.ipynb#cluster): brokers that work together. It also has a
-# [controller](glossary.ipynb#controller), which chooses the leaders. The machines are called
-# `broker-1` to `broker-3`, and `controller-4`. The number of replicas is a topic's *replication
-# factor*. Usually, you write `replication_factor=3`. We list the three brokers instead. The first
-# in the list, broker 2, leads.
+# Let us build such a cluster. Besides three brokers, it has a
+# [controller](glossary.ipynb#controller), which chooses the leaders. We list the replicas
+# ourselves, so that we know who leads: the first one, broker 2.
 
 # %%
 import minikafka as mk
 
-network = mk.Link(latency_us=10_000)  # a message takes 10 ms
-
 
 def open_shop(acks="all", **settings):
-    sim = mk.Simulator(seed=6, network=network)
+    sim = mk.Simulator(seed=6, network=mk.Link(latency_us=10_000))  # a message takes 10 ms
     # fast_failover_enable=False: wait for a dead broker as long as Apache Kafka does
     brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **settings)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[2, 1, 3]])])
     shop = sim.producer(client_id="shop", acks=acks, linger_ms=0)
-    shop.send("orders", b"tea").result()  # the first order also finds the leader
+    shop.send("orders", b"tea").result()
     sim.run(200)
     return sim, {broker.node_id: broker for broker in brokers}, shop
 
 
-sim, brokers, shop = open_shop()
-shop.send("orders", b"cake").result()
-Replication(sim, title="One order, three replicas")
+def move_broker_3(sim, delay_ms):
+    sim.network.set_link("broker-2", "broker-3", mk.Link(latency_us=delay_ms * 1_000))
+    sim.network.set_link("broker-3", "broker-2", mk.Link(latency_us=delay_ms * 1_000))
+
 
 # %% [markdown]
-# The shop waits for four messages, one after another. The order travels to the leader, and then to
-# the followers, whose fetches were waiting there. Their *next* fetches travel to the leader, and
-# the acknowledgement travels to the shop.
-#
-# ## How does the leader know who has a record?
-#
-# A replica's [log end offset](glossary.ipynb#log-end-offset) is its next free offset. A follower
-# always fetches from there. Tea has offset 0, and cake has offset 1. So a follower that has tea and
-# cake asks for offset 2, which tells the leader that it has everything before 2. The picture writes
-# that as "I have cake. More?"
-#
-# To see this, we move broker 3 farther away, and stop the run early. **Move the slider** until the
-# high watermark moves.
+# We put broker 3 far away, send a cake, and stop the clock. **Move the slider** slowly to the
+# right, and find the moment when broker 3 has the cake, but the leader does not know it yet.
 
 # %%
 from ipywidgets import IntSlider
@@ -86,75 +73,38 @@ from ipywidgets import IntSlider
 from minikafka.lab import LiveChart
 
 
-def move_away(sim, delay_ms):
-    link = mk.Link(latency_us=delay_ms * 1_000)
-    sim.network.set_link("broker-2", "broker-3", link)
-    sim.network.set_link("broker-3", "broker-2", link)
-
-
 def moment(after_ms):
     sim, _, shop = open_shop()
-    move_away(sim, delay_ms=40)
+    move_broker_3(sim, delay_ms=40)
     shop.send("orders", b"cake")
     sim.run(after_ms)
     return Replication(sim, title=f"{after_ms} ms after the shop sent cake")
 
 
-LiveChart(moment, after_ms=IntSlider(25, min=15, max=105, step=10))
+LiveChart(moment, after_ms=IntSlider(25, min=15, max=105, step=10, description="ms"))
 
 # %% [markdown]
-# The high watermark is the smallest log end offset that the leader knows of. While broker 3 has
-# only tea, its log ends at 1. So the high watermark is 1, just before cake. With the delays above,
-# broker 3 has cake after 50 ms, but *the leader does not know that yet*. It hears so after 90 ms,
-# and the high watermark becomes 2.
+# Broker 3 has the cake after 50 ms, but its next fetch reaches the leader only after 90 ms. Then
+# the leader moves a mark past the cake. That mark is the [high
+# watermark](glossary.ipynb#high-watermark), and everything before it is committed.
 #
-# **Consumers read only below the high watermark.** A record beyond it would be gone if a follower
-# without it became the leader.
+# **Consumers may read only up to the high watermark.** Otherwise, billing could charge for a cake
+# that only the leader has, and if the leader died then, there would be a bill for an order that
+# does not exist.
 #
 # ## Must the shop wait for the followers?
 #
-# No. The producer's `acks` says whom it waits for:
+# So the slowest follower sets the pace, and the shop waits five times as long as the leader alone
+# would need. If that is too slow for you, the producer's `acks` lets you wait for less:
 #
-# | `acks` | the producer waits for | a record can be lost if |
+# | `acks` | the producer waits for | an order can be lost if |
 # |---|---|---|
+# | `all` | the high watermark | every replica that has it fails |
+# | `1` | the leader | the leader is replaced before the followers have copied it |
 # | `0` | nothing | anything goes wrong |
-# | `1` | the leader | the leader is replaced before the followers copy it |
-# | `all` (the default) | the high watermark | every replica that has it fails |
 #
-# With `0`, the leader sends no answer. Otherwise, it asks this rule first:
-
-# %%
-from minikafka.lab import show_rule
-
-show_rule("acknowledges")
-
-# %% [markdown]
-# What does the safety cost? We move broker 3 farther and farther away, and measure the shop's wait.
-
-# %%
-from minikafka.viz.plots import Chart
-
-
-def wait_ms(acks, delay_ms):
-    sim, _, shop = open_shop(acks)
-    move_away(sim, delay_ms)
-    began = sim.now  # in microseconds
-    shop.send("orders", b"cake").result()
-    return round((sim.now - began) / 1_000)
-
-
-delays = [1, 10, 20, 40, 60]
-chart = Chart(layout={"title": "How long the shop waits", "yaxis_rangemode": "tozero"})
-for acks in ("all", 1):
-    chart.add_scatter(x=delays, y=[wait_ms(acks, ms) for ms in delays], name=f"acks = {acks}")
-chart.update_layout(xaxis_title="delay to broker 3 (ms)", yaxis_title="latency (ms)")
-
-# %% [markdown]
-# With `acks=all`, the slower follower sets the pace. With `acks=1`, the shop does not notice the
-# followers at all.
-#
-# Next, we *pause* broker 3: it stands still, like an overloaded machine. A consumer, billing, reads
-# the orders.
+# The default is `all`, but `1` looks tempting. Does it also bring the order to the billing service
+# sooner? To find out, we *pause* broker 3, so that it stands still like an overloaded machine.
 
 # %%
 from minikafka.lab import ask
@@ -172,9 +122,9 @@ ask("06.billing", f"billing gets {orders}", Replication(sim, title="Broker 3 is 
 # %% [markdown]
 # ## What if a follower stays away?
 #
-# The leader cannot wait forever. It waits only for the *in-sync replicas*
-# ([ISR](glossary.ipynb#ISR)): itself, and the followers that keep up. So, more exactly, **a record
-# is committed when all in-sync replicas have it**.
+# We made three copies so that one machine may fail, and now one paused machine holds up the whole
+# shop. That cannot be right. Let us go back to `acks=all`, leave broker 3 paused, and see whether
+# the shop ever gets its answer.
 
 # %%
 sim, brokers, shop = open_shop()
@@ -183,23 +133,23 @@ shop.send("orders", b"cake").result()
 Replication(sim, title="A silent follower")
 
 # %% [markdown]
-# The shop waits until broker 3 has left the ISR. Later orders are fast again, but they have only
-# two copies. A follower leaves for one of two reasons:
+# It does, after several seconds, because Kafka stops counting on broker 3. The leader waits only
+# for itself and the followers that keep up, the *in-sync replicas*, or [ISR](glossary.ipynb#ISR)
+# for short. So "all" really means **all replicas that are in sync**. Later orders are fast again,
+# but they have only two copies.
 #
-# - **It is silent**, as here. Each broker sends the controller a sign of life, a
-#   [heartbeat](glossary.ipynb#heartbeat), every 2 s. After `broker.session.timeout.ms` (9 s)
-#   without one, the controller gives up on it. The last heartbeat came before the pause, so the
-#   shop waits a little less than that.
-# - **It is behind.** It has not caught up with the leader for `replica.lag.time.max.ms` (30 s).
-#
-# A follower that catches up joins the ISR again. To see that, add `brokers[3].resume()` and
-# `sim.run(5_000)` before the cell's last line.
+# A follower can lose its place in two ways. Each broker sends the controller a sign of life, a
+# [heartbeat](glossary.ipynb#heartbeat), and is dropped if none has come for
+# `broker.session.timeout.ms` (9 s), as happened here. Or it is alive, but has not caught up with
+# the leader for `replica.lag.time.max.ms` (30 s). Either way, it may come back: add
+# `brokers[3].resume()` and `sim.run(5_000)` before the cell's last line.
 #
 # ## What does acks=1 risk?
 #
-# Now the *leader* is cut off from the other brokers and the controller, but the shop can still
-# reach it. `sim.cut` blocks the messages between two machines. The controller misses the leader's
-# heartbeats, and chooses another leader from the ISR. **Try both values of `acks`.**
+# So far, only followers were in trouble. Now a network fault cuts the *leader* off from the other
+# servers, while the shop can still reach it. The controller misses its heartbeats, and makes one of
+# the followers the new leader. Meanwhile, the shop sells cake and pie. **Try both values of
+# `acks`.**
 
 # %%
 from ipywidgets import Dropdown
@@ -218,22 +168,21 @@ def cut_off(acks):
 LiveChart(cut_off, acks=Dropdown(options=[1, "all"]))
 
 # %% [markdown]
-# With `acks=1`, broker 2 acknowledges orders that no follower can copy. The shop forgets them, and
-# the new leader never gets them.
+# With `acks=1`, broker 2 cheerfully acknowledges two orders that nobody can copy. The shop forgets
+# them, the new leader has never heard of them, and no error appears anywhere. With `acks=all`,
+# broker 2 can promise nothing, so the shop keeps both orders, and sends them again to the new
+# leader. They are late, but they are there.
 #
-# With `acks=all`, broker 2 cannot commit, so it acknowledges nothing. The shop keeps the orders,
-# and sends them again when it finds the new leader. They are late, but none is lost. Our producer
-# looks for a new leader when an answer is 4 s late. Kafka's Java producer would first wait for
-# `request.timeout.ms` (30 s).
-#
-# Why does broker 2 not drop its followers, and commit alone? **Only the controller changes the
-# ISR.** A leader can only ask it for a change.
+# Why does broker 2 not drop its silent followers from the ISR, and commit alone? Because from where
+# it stands, it cannot tell who is cut off, they or itself. So **only the controller changes the
+# ISR**, and a leader can only ask for that.
 #
 # ## How small can the ISR become?
 #
-# If both followers leave, "all in-sync replicas" means the leader alone. `min.insync.replicas`
-# guards against that. With fewer in-sync replicas than this minimum, the leader refuses `acks=all`
-# requests, and the high watermark stops. **Move the slider to 1**, which is the default.
+# There is still a hole in `acks=all`. If both followers really die, the ISR shrinks to the leader,
+# and "all" means one machine again. The topic's `min.insync.replicas` closes that hole: with fewer
+# in-sync replicas than this, the leader refuses the order. **Move the slider to 1**, which is the
+# default.
 
 
 # %%
@@ -250,14 +199,16 @@ def alone(min_insync_replicas):
 LiveChart(alone, min_insync_replicas=IntSlider(2, min=1, max=3))
 
 # %% [markdown]
-# With 1, the acknowledged order depends on one machine. With more, the leader answers with the
-# error `NOT_ENOUGH_REPLICAS`. The producer tries again for two minutes, and then reports a timeout.
+# With 1, the shop is told that its cake is safe, although one more failure would lose it. With 2,
+# it gets the error `NOT_ENOUGH_REPLICAS`, and the producer keeps the cake and tries again. An
+# honest "not now" is better than a false "yes".
 #
-# In the next run, no broker fails, but one is far away.
+# This setting is often misunderstood, so test yourself. In the next run nothing fails, but broker 3
+# is far away.
 
 # %%
 sim, brokers, shop = open_shop(min_insync_replicas=2)
-move_away(sim, delay_ms=100)
+move_broker_3(sim, delay_ms=100)
 shop.send("orders", b"cake").result()
 
 ask("06.minimum", Replication(sim, title="A near follower and a distant one"))
@@ -268,12 +219,11 @@ ask("06.minimum", Replication(sim, title="A near follower and a distant one"))
 # How patient should the controller be? Broker 1 pauses for 3 s, and recovers. At the same time,
 # broker 3 dies. **Goal: cake is acknowledged within 6 s, and two brokers have it by then.** Find a
 # `broker.session.timeout.ms` that works. Then set it to 1,000, and make that safe with the other
-# slider. Here, the brokers send a heartbeat every 500 ms, so that a healthy one meets even the
-# shortest timeout.
+# slider. (These brokers send a heartbeat every 500 ms.)
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: one follower pauses, and the other dies.
 from minikafka.lab import goal
-from minikafka.lab.course.inside import offsets
 
 
 def playground(**settings):
@@ -281,11 +231,11 @@ def playground(**settings):
     brokers[1].pause()
     sim.call_later(3_000, brokers[1].resume)
     brokers[3].kill()
-    began, future = sim.now, shop.send("orders", b"cake")
-    if not sim.run_until(future.done, 12_000):
+    if not sim.run_until(shop.send("orders", b"cake").done, 12_000):
         return goal(False, "cake is still not acknowledged.", Replication(sim))
-    seconds = (sim.now - began) / 1e6
-    copies = sum(offsets(brokers[n], "orders")["end"] > 1 for n in (1, 2))  # cake has offset 1
+    seconds = sim.records()[-1]["latency_ms"] / 1_000
+    logs = [log for n in (1, 2) for log in brokers[n].statistics().partitions]
+    copies = sum(log.topic == "orders" and log.log_end_offset > 1 for log in logs)
     result = f"cake was acknowledged after {seconds:.1f} s, on {copies} of 3 brokers."
     return goal(seconds <= 6 and copies >= 2, result, Replication(sim))
 
@@ -308,7 +258,7 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 30 minutes.
+# This is a good place to stop. The exercises come next, and then three real brokers.
 
 # %% [markdown]
 # ## Exercises
@@ -325,8 +275,8 @@ from minikafka.lab import check, show_rule
 # The leader asks this rule for its new high watermark, which must never decrease. The check runs a
 # cluster with your rule, and breaks it in several short *stories*.
 #
-# - `log_end_offset` is the leader's own. `follower_end_offsets` looks like `{2: 7, 3: 5}`, with -1
-#   until a follower has fetched.
+# - `log_end_offset` is the next free offset in the leader's log. `follower_end_offsets` has those
+#   of the followers, such as `{2: 7, 3: 5}`, with -1 until a follower has fetched.
 # - `isr` holds broker ids, including the leader's. `min_isr` is `min.insync.replicas`. With a
 #   smaller ISR, the high watermark must not move.
 # - `joining` holds the followers that the leader has asked the controller to add to the ISR. The
@@ -405,11 +355,59 @@ check("06.3", sim)
 # Broker 2 is still in the ISR, so it may lead. The controller does not look for the longest log.
 # Broker 3 did copy cake, but must delete it to match its new leader.
 # </details>
+
+# %% [markdown]
+# ## At work
+#
+# You have three brokers and `acks=all`, so your orders are safe, are they not? Here are three real
+# brokers. We create `orders` properly, with 3 and 2. Somebody forgets to create `refunds`, and just
+# writes to it.
+
+# %%
+from minikafka.lab import real_brokers
+
+
+def report(error, record):
+    print(record.topic(), error or "has acknowledged the record")
+
+
+with real_brokers(3) as address:
+    from confluent_kafka import Producer
+    from confluent_kafka.admin import AdminClient, NewTopic
+
+    kafka = {"bootstrap.servers": address}
+    with AdminClient(kafka) as admin:
+        safe = {"replication_factor": 3, "config": {"min.insync.replicas": "2"}}
+        admin.create_topics([NewTopic("orders", num_partitions=1, **safe)])["orders"].result()
+
+    with Producer(kafka | {"acks": "all"}) as producer:
+        for topic in "orders", "refunds":
+            producer.produce(topic, b"tea", on_delivery=report)
+            producer.flush(timeout=30)
+            partition = producer.list_topics(topic, timeout=30).topics[topic].partitions[0]
+            print(f"  copies: {len(partition.replicas)}, in sync: {len(partition.isrs)}")
+
+# %% [markdown]
+# Both writes succeed, but the refund lives on a single disk. **A topic that is created by its first
+# record gets `default.replication.factor` copies, and that is 1.** Even a minimum of 2 would not
+# have warned you, because Kafka never demands more in-sync replicas than a partition has replicas.
+# So create your topics yourself, and look at them: `minikafka topics describe` and Kafka's
+# `kafka-topics.sh --describe` show the same numbers.
+#
+# Check your client too, because one of them waits only for the leader unless you ask:
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
+# | `acks` | all | all | all | **1** |
+#
+# And expect a longer pause than you saw when the leader was cut off. Our producer looks for a new
+# leader when an answer is 4 s late, but Java's first waits for `request.timeout.ms`, which is 30 s.
 #
 # ## Summary
 #
-# A record is committed when every in-sync replica has it. Then the high watermark passes it, and
-# the leader answers `acks=all`. A follower that is silent or behind leaves the ISR until it has
-# caught up. If too few are left, the leader refuses `acks=all` requests.
+# An order is committed when every in-sync replica has it. Only then may consumers read it, and only
+# then does `acks=all` get its answer. A follower that falls behind leaves the ISR, so that it
+# cannot hold up the shop, and `min.insync.replicas` says how few are too few. That is why the usual
+# recipe is 3, 2 and `all`: one broker may fail, and every acknowledged order is on two.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

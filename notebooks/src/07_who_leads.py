@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 07 · Who leads? Raft and KRaft
 #
-# The [controller](glossary.ipynb#controller) replaces a failed leader. But who replaces a failed
-# controller?
+# When a leader dies, the [controller](glossary.ipynb#controller) chooses a new one. But who chooses
+# when the controller dies? There is nobody above it, so a cluster has several controllers, and they
+# vote. Run the cell, press **kill the leader**, and watch until there is a new one.
 
 # %%
 from minikafka.viz import Election
@@ -22,37 +23,33 @@ from minikafka.viz import Election
 Election()
 
 # %% [markdown]
-# **You need:** chapter [06](06_replication.ipynb). **Time:** 75 minutes, with a break.
+# **You need:** chapter [06](06_replication.ipynb). **Time:** 65 minutes, with a break.
 #
-# A real cluster has several controllers, which form the [quorum](glossary.ipynb#quorum) and elect
-# their own leader. They are also called *voters*. Here are three, each on a machine, or *node*.
-# Press **kill the leader**, and watch until there is a new one. Then go through it at your own
-# pace, with **back** and **next step**.
+# That went quickly, so go through it again with **back** and **next step**. The three machines, or
+# *nodes*, are the controllers, and together they are called the [quorum](glossary.ipynb#quorum).
 #
-# 1. Each follower keeps asking the leader for news: it sends a *fetch*. The leader answers within
-#    half a second, even if it has none. Each answer resets that follower's timer of 2 s.
-# 2. When the leader is dead, no answers come. Node 2's timer runs out first, and it asks whether it
-#    could win: a [pre-vote](glossary.ipynb#pre-vote). Node 1 says no, because its own timer still
-#    runs.
-# 3. Then node 1's timer runs out, and node 2 says yes. Only now does node 1 become a
-#    [candidate](glossary.ipynb#candidate). It starts a new [term](glossary.ipynb#term), which is a
-#    numbered round of voting. It votes for itself, and asks for votes.
-# 4. Two of three votes are a **majority**: more than half. So node 1 leads. It is now the *active
-#    controller*.
+# Nobody tells the followers that their leader is dead. They keep asking it for news, and each
+# answer resets a timer of two seconds. When the answers stop, node 2's timer runs out first. It
+# does not start an election yet, but asks, "Would you vote for me?" This is a
+# [pre-vote](glossary.ipynb#pre-vote), and node 1 says no, because its own timer still runs.
 #
-# This algorithm is Raft, or [KRaft](glossary.ipynb#KRaft) in Kafka's version.
+# A moment later, node 1's timer runs out too, and node 2 says yes. Only now does node 1 become a
+# [candidate](glossary.ipynb#candidate). It starts a new [term](glossary.ipynb#term), which is a
+# numbered round of voting, votes for itself, and gets node 2's vote. Two of three are a majority,
+# so node 1 is now the *active controller*. This way of electing a leader is called Raft, and
+# Kafka's version of it is [KRaft](glossary.ipynb#KRaft).
 #
 # ## Why does a leader need a majority?
 #
-# We start our own quorum. Without `controllers=`, the first three brokers are also the controllers,
-# so "node 1" and `broker-1` are the same machine. This time, two nodes die.
+# It would be simpler to let whoever is left take over. So let us kill two of the three, and see
+# what the last one does. In this cluster, the three brokers are also the controllers.
 
 # %%
 import minikafka as mk
 
 
-def quorum(brokers=3, **settings):
-    sim = mk.Simulator(seed=3, network=mk.Link(latency_us=10_000))
+def quorum(brokers=3, seed=3, **settings):
+    sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
     nodes = sim.cluster(brokers, fast_failover_enable=False, **settings)
     leader = nodes.pop(sim.admin().describe_quorum().leader - 1)
     sim.run(2_000)
@@ -66,15 +63,17 @@ sim.run(4_000)
 Election(sim, title="Who is left to vote?")
 
 # %% [markdown]
-# The last node cannot know that the others are dead. Perhaps only its network is broken, and they
-# have a leader of their own. So it needs a majority of **all** controllers, dead or alive. Each
-# square is one vote that it needs. Remove the second `kill`, and the election succeeds.
+# It asks and asks, and never leads. That seems stubborn, but it cannot know that the others are
+# dead. Perhaps only its own cable is broken, and the other two have a leader already. Two active
+# controllers could give one partition two leaders, and then two different orders would get the same
+# offset.
 #
-# **Each node has one vote per term.** Any two majorities have a node in common, so a term never has
-# two winners.
+# So a winner needs more than half of **all** controllers, dead or alive, and each node has only one
+# vote in a term. Any two majorities have a node in common, so a term can never have two winners.
+# Remove the second `kill`, and the election succeeds.
 #
-# Without a majority, partitions keep their leaders, because records do not pass through the
-# controllers. But no failed leader can be replaced. We try again with one more controller.
+# Without a majority, the shop can still sell, because orders do not pass through the controllers.
+# But the next broker that fails will not be replaced. Would a fourth controller have helped?
 
 # %%
 from minikafka.lab import ask
@@ -89,101 +88,88 @@ ask("07.four", Election(sim, title="Four controllers"))
 # %% [markdown]
 # ## What if two nodes ask at once?
 #
-# `set_timeouts` makes the timers run out together, or in turn. If they run out together, both
-# followers become candidates at the same moment.
+# Both followers heard from the leader at about the same time, so their timers can also run out
+# together. Then each says yes to the other's pre-vote, and both become candidates. In this run,
+# that is what happens.
 
 # %%
-from ipywidgets import Checkbox
-
-from minikafka.lab import LiveChart
-from minikafka.simulator.faults import set_timeouts
-
-
-def timers(together):
-    sim, leader, _ = quorum()
-    set_timeouts(sim, is_spread=not together)
-    leader.kill()
-    sim.run(8_000)
-    return Election(sim, title="The timers run out " + ("together" if together else "in turn"))
-
-
-LiveChart(timers, together=Checkbox(True))
+sim, leader, others = quorum(seed=0)
+leader.kill()
+sim.run(8_000)
+Election(sim, title="Two candidates")
 
 # %% [markdown]
-# Each candidate has voted for itself, and must refuse the other. This is a *split vote*. Both try
-# again in the next term, with the same result. **Clear the checkbox**: one node asks first, and
-# wins.
-#
-# That is why a real node waits for a **random** time before it tries again.
+# Each has given its one vote to itself, so nobody wins that term. This is a *split vote*. If both
+# now waited for the same time and tried again, they would collide again, like two people who keep
+# stepping to the same side in a doorway. So each waits for a **random** time. One of them is first,
+# and gets the other's vote.
 #
 # ## Can any node win?
 #
-# The active controller writes each decision, such as a new topic, to the [metadata
-# log](glossary.ipynb#metadata), which the others fetch. A record there is
-# [committed](glossary.ipynb#committed-record) when a majority has it. So a follower can lack a
-# committed record. Here, one misses a new topic, and then the leader dies.
-
-# %%
-from minikafka.lab.course.inside import metadata_log, terms
-
-sim, leader, others = quorum()
-behind = others[0]
-sim.cut(leader.name, behind.name)
-sim.admin().create_topics([mk.NewTopic("menu")])
-for node in others:
-    print(f"node {node.node_id} has menu in its log:", "menu" in "".join(metadata_log(node)))
-set_timeouts(sim, is_spread=False)  # both ask at once, as before
-leader.kill()
-sim.run(6_000)
-Election(sim, title=f"Node {behind.node_id} has missed a record")
-
-# %% [markdown]
-# The list in the picture shows why this vote is not split. **A node refuses a candidate whose log
-# is behind its own**, in a pre-vote and in a vote. A majority has each committed record, so nobody
-# can win without it. (A timer shows more than 2 s here, because `set_timeouts` lengthens them.)
+# The active controller writes each decision, such as a new topic or a new leader, to the [metadata
+# log](glossary.ipynb#metadata), and the others copy it. A decision is
+# [committed](glossary.ipynb#committed-record) as soon as a majority has it, so one follower may not
+# have it yet. If that one won the next election, the cluster would forget something that it has
+# already done.
 #
-# This rule answers a pre-vote. It describes a log by a pair: the term in which its last record was
-# written, and its end offset. Python compares the terms first, and then the offsets. Kafka's code
-# says "epoch" for a term, and a [KIP](glossary.ipynb#KIP) is one of its design documents.
+# Here, node 1 is cut off for a while, and misses the new topic `menu`. Then the leader dies. Read
+# the list in the picture to see how node 1 fares when it is back.
 
 # %%
-from minikafka.lab import show_rule
-
-show_rule("grants_pre_vote")
+sim, leader, (behind, other) = quorum(seed=1)
+sim.cut(behind.name, leader.name)
+sim.cut(behind.name, other.name)
+sim.admin().create_topics([mk.NewTopic("menu")])
+leader.kill()
+sim.call_later(2_500, sim.heal)  # repairs all links
+sim.run(6_000)
+Election(sim, title="Node 1 has missed a record")
 
 # %% [markdown]
+# Node 1 asks, and is turned down, because **a node refuses a candidate whose log is behind its
+# own**. That one check is enough. A majority has each committed record, and a winner needs a
+# majority, so it always has to ask somebody who has the record.
+#
+# <details><summary>When exactly is a log behind?</summary>
+#
+# A node describes its log by a pair: the term in which its last record was written, and the offset
+# at which the log ends. The later term wins, and only for equal terms does the longer log win. That
+# is how Python compares pairs too. To read the code, run `from minikafka.lab import show_rule`, and
+# then `show_rule("grants_pre_vote")`.
+# </details>
+#
 # ## What if the leader is only cut off?
 #
-# The leader keeps running, but no message passes between it and the others. Their timers count from
-# its last answer, a little before the cut. **Move the slider** to run on for longer. The picture
-# stops at the last change.
+# A dead leader causes no more trouble, but one that is cut off still believes that it leads. The
+# others cannot tell the difference, so they elect a new one. We cut the leader's links for four
+# seconds. **Move the slider** one step at a time, and count the crowns.
 
 # %%
 from ipywidgets import IntSlider
+
+from minikafka.lab import LiveChart
 
 
 def cut_off(after_ms):
     sim, leader, others = quorum()
     for other in others:
         sim.cut(leader.name, other.name)
-    sim.call_later(4_000, sim.heal)  # repairs all links
-    title = f"The leader is cut off at {sim.now / 1e6:.2f} s"
+    sim.call_later(4_000, sim.heal)
     sim.run(after_ms)
-    return Election(sim, title=title)
+    return Election(sim, title="The leader is cut off")
 
 
-LiveChart(cut_off, after_ms=IntSlider(2_400, min=2_400, max=4_800, step=800))
+LiveChart(cut_off, after_ms=IntSlider(2_400, 2_400, 4_800, step=800, description="ms later"))
 
 # %% [markdown]
-# Our cut lasts 4 s, which is longer than the followers' timers. So for a moment, two nodes think
-# that they lead, in different terms. That is safe: the old leader can write records, but cannot
-# commit them, so none takes effect. After 3 s without a majority, it *resigns*: it stops leading.
+# For a moment, there are two leaders, which is just what we were afraid of. But the old one is
+# harmless. It can still write decisions into its own log, but without a majority it cannot commit
+# them, so none takes effect. After three seconds of that, it gives up by itself. When the links are
+# repaired, it hears of the new term, and **a node that sees a higher term always accepts it**, so
+# it becomes a follower.
 #
-# When the links are repaired, it hears of the new term. **A node that sees a higher term adopts
-# it**, and even a leader then steps down. As a follower, it deletes any records that the new leader
-# lacks.
-#
-# Now we cut off a *follower* instead, for long enough that its timer runs out several times.
+# That sounds dangerous in turn. Could a *follower* with a bad cable come back with a higher term,
+# and push a healthy leader aside?
 
 # %%
 sim, leader, others = quorum()
@@ -193,79 +179,61 @@ sim.run(6_000)
 sim.heal()
 sim.run(3_000)
 
-latest = f"The latest term is {max(terms(sim))}."
+latest = f"The latest term is {sim.admin().describe_quorum().leader_epoch}."
 ask("07.returns", latest, Election(sim, title="A follower returns"))
 
 # %% [markdown]
-# ## What does the active controller decide?
+# ## Why not vote for every partition?
 #
-# We create a topic, kill the leader of its partition, and read the end of the metadata log. The
-# picture is that of chapter 06, so its crown marks the *partition's* leader.
-
-# %%
-from minikafka.viz import Replication
-
-sim, leader, others = quorum()
-replicas = [node.node_id for node in (*others, leader)]
-sim.admin().create_topics([mk.NewTopic("orders", replicas=[replicas])])
-shop = sim.producer(client_id="shop")
-shop.send("orders", b"tea").result()
-others[0].kill()
-shop.send("orders", b"cake").result()
-print(*list(metadata_log(leader))[-5:], sep="\n")
-Replication(sim, title="The brokers follow the metadata log")
-
-# %% [markdown]
-# Each printed line is a record with its offset. Two create the topic and its partition. The third
-# reserves ids for producers. The fourth gives the partition a new ISR. If the dead broker was its
-# leader, it also names a new one: the first of its replicas that is alive and in sync. The last
-# marks the dead broker as [fenced](glossary.ipynb#fencing), which means that it may not lead. Every
-# broker fetches these records, and learns its role from them.
+# You have now met two kinds of leader, and they are easy to confuse:
 #
-# So Kafka has two kinds of leader. Each partition numbers its own leaders, with its *leader epoch*.
-# That number is independent of the controllers' term.
-#
-# | the leader | active controller | partition leader |
+# | the leader | the active controller | a partition's leader |
 # |---|---|---|
 # | is chosen by | a majority of the controllers | the active controller |
-# | is numbered by | the term | the [leader epoch](glossary.ipynb#leader-epoch) |
 # | commits a record when | a majority has it | all in-sync replicas have it |
+# | to survive two failures, needs | five copies | three copies |
+#
+# The last row is the reason for having both. The metadata is small, so five copies cost little.
+# Your orders may fill many disks, so they get the cheaper method, which works only because somebody
+# else decides who is in sync. Every broker reads the metadata log, and learns from it which
+# partitions it leads.
 #
 # ## Playground
 #
 # The followers' timer is `controller.quorum.fetch.timeout.ms`. In one run, the leader pauses for a
 # second, which is harmless. In another, it dies. **Goal: the pause causes no election, and the dead
-# leader is replaced within 3 s.** `terms` gives the winner of each term.
+# leader is replaced within 3 s.**
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: a leader that pauses, and one that dies.
 from minikafka.lab import goal
 
 
-def playground(timeout_ms):
-    sim, leader, _ = quorum(controller_quorum_fetch_timeout_ms=timeout_ms)
-    before = terms(sim)
+def playground(**settings):
+    sim, leader, _ = quorum(**settings)
+    before = len(sim.trace.of("quorum_role"))
     leader.pause()
     sim.call_later(1_000, leader.resume)
     sim.run(3_000)
-    if terms(sim) != before:
+    if any(it.what["role"] == "Candidate" for it in sim.trace.of("quorum_role")[before:]):
         return goal(False, "the pause caused an election.", Election(sim))
-    sim, leader, _ = quorum(controller_quorum_fetch_timeout_ms=timeout_ms)
+    sim, leader, _ = quorum(**settings)
     leader.kill()
     sim.run(3_000)
-    is_replaced = len(set(terms(sim).values()) - {"nobody"}) > 1
+    is_replaced = any(it.what["role"] == "Leader" for it in sim.trace.of("quorum_role")[before:])
     sim.run(5_000)
     result = f"the pause did no harm. The new leader came {'in time' if is_replaced else 'late'}."
     return goal(is_replaced, result, Election(sim))
 
 
-LiveChart(playground, timeout_ms=IntSlider(5_000, min=800, max=5_000, step=200))
+LiveChart(playground, controller_quorum_fetch_timeout_ms=IntSlider(5_000, 800, 5_000, step=200))
 
 # %% [markdown]
 # <details><summary>One solution</summary>
 #
-# `timeout_ms=2000`, which is Kafka's default. The timer must outlast the pause, plus the half
-# second for which a fetch may already have waited. Any more only delays the election after a real
-# failure.
+# `controller_quorum_fetch_timeout_ms=2000`, which is Kafka's default. The timer must outlast the
+# pause, plus the half second for which a follower may already have waited for news. Any more only
+# delays the election after a real failure.
 # </details>
 
 # %% [markdown]
@@ -285,9 +253,10 @@ from minikafka.lab import check, show_rule
 # %% [markdown]
 # ### 1 · Write the rule: vote
 #
-# A node asks this rule when a `candidate` wants its vote. The logs are pairs, as above. `voted_for`
-# is the node's choice in this term, or `None`. A candidate may ask twice. `knows_leader` says that
-# this term already has a winner, so there is nothing left to vote on.
+# A node asks this rule when a `candidate` wants its vote. Each log is a pair of its last record's
+# term and its end offset, so `<` tells you which is behind. `voted_for` is the node's choice in
+# this term, or `None`. A candidate may ask twice. `knows_leader` says that this term already has a
+# winner, so there is nothing left to vote on.
 
 
 # %%
@@ -304,14 +273,12 @@ show_rule("grants_vote", folded=True)
 # %% [markdown]
 # ### 2 · Goal: cause a split vote
 #
-# A split vote can also happen by chance. Each seed gives other random times. Which of the seeds 0
-# to 19 give a split vote? Write a loop, and pass one such run to the check. `winners` looks like
-# `{1: "node 1", 2: "node 3"}`, with `"nobody"` for a term without a winner.
+# How common is a split vote? Each seed gives other random times, so try the seeds 0 to 19 in a
+# loop, and pass a run with a split vote to the check. You can recognise one by its terms, because
+# an election that succeeds at once needs only one more. Kafka's tools call the term `leader_epoch`.
+
 
 # %%
-from minikafka.lab.course.inside import terms
-
-
 def election(seed):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
     nodes = sim.cluster(brokers=3, fast_failover_enable=False)
@@ -322,7 +289,7 @@ def election(seed):
 
 
 voting = election(seed=3)
-winners = terms(voting)
+term = voting.admin().describe_quorum().leader_epoch
 
 check("07.2", voting)
 
@@ -330,8 +297,9 @@ check("07.2", voting)
 # <details><summary>Answer</summary>
 #
 # ```python
-# splits = [seed for seed in range(20) if "nobody" in terms(election(seed)).values()]
-# voting = election(splits[0])
+# runs = [election(seed) for seed in range(20)]
+# splits = [sim for sim in runs if sim.admin().describe_quorum().leader_epoch > 2]
+# voting = splits[-1]
 # ```
 #
 # More than half of these runs split, because all our links are equally fast. Both followers get the
@@ -382,19 +350,16 @@ check("07.3", sim)
 # majority can appoint it. So restart the first leader. In production, controllers usually have
 # their own machines.
 # </details>
-#
-# ## Other designs
-#
-# - **In the Raft paper**, the leader sends heartbeats and records to its followers. In KRaft, the
-#   followers fetch, like those of a partition. A new leader only announces itself, so that they
-#   know where to fetch.
-# - **Before Kafka 4.0**, a separate system, ZooKeeper, could hold the metadata. A new controller
-#   first had to load all of it. With KRaft, it already has its own copy.
-#
+
+# %% [markdown]
 # ## Summary
 #
-# The controllers elect a leader by majority, with one vote each per term. Random timeouts end split
-# votes. The leader writes its decisions to the metadata log, and a majority commits them. A node
-# that lacks a committed record cannot win.
+# The controllers elect their leader by majority, with one vote each in a term, and random waits end
+# a split vote. The winner writes its decisions to the metadata log, where they count only when a
+# majority has them. So a leader that is cut off can do no harm, and a node that has missed a
+# decision cannot win.
+#
+# If you read older books, you will meet ZooKeeper, a separate system that held the metadata before
+# KRaft. Kafka 4.0 has removed it.
 #
 # **Next:** [08 · Failover: brokers die, records don’t](08_failover.ipynb)

@@ -13,7 +13,9 @@
 # %% [markdown]
 # # 08 · Failover: brokers die, records don’t
 #
-# In a [failover](glossary.ipynb#failover), another replica takes over from a failed leader.
+# Sooner or later, a leader dies in the middle of a sale, and another replica takes over. That is a
+# [failover](glossary.ipynb#failover). Which orders survive it? Run the cell, leave `acks` at 1, and
+# press **kill the leader**. Keep your eye on the orange pie, which only the leader has.
 
 # %%
 from minikafka.viz import Failover
@@ -24,21 +26,17 @@ Failover()
 # **You need:** chapters [06](06_replication.ipynb) and [07](07_who_leads.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# In this chapter, an orange record is one that only one broker has. Leave `acks` at 1, and press
-# **kill the leader**. It has acknowledged pie, so the shop has forgotten that order. But no
-# follower had fetched it yet, so it is lost.
+# The pie is lost. The leader had acknowledged it, so the shop forgot it, but no follower had
+# fetched it yet. Now try **cut off the leader**, which is even worse, because a leader that still
+# runs goes on acknowledging. Then choose `all`, and try both again.
 #
-# Now press **cut off the leader** instead. It still runs, and the shop can still reach it, so it
-# acknowledges soup too. A leader that is cut off can lose more than a dead one. Then choose `all`,
-# and try both again.
-#
-# **The new leader's log is the truth from then on.** An order that is not in it is gone, unless the
-# shop still has it and sends it again.
+# One rule explains all that you saw, and all that follows: **the new leader's log is the truth**.
+# An order that is not in it is gone, unless the shop still has it and sends it again.
 #
 # ## What does the shop notice?
 #
-# This is the shop of chapter 06, with the default `acks=all`. Here, broker 1 leads, and it dies
-# just as cake is sent.
+# From here on, the shop uses `acks=all`. Broker 1 leads, and we kill it at the worst moment, while
+# a cake is on its way there.
 
 # %%
 import minikafka as mk
@@ -63,42 +61,20 @@ sim.run(12_000)
 Failover(sim, title="The leader dies")
 
 # %% [markdown]
-# If the leader dies before it answers, as here after 5 ms, the shop notices only a delay. Tea is
-# safe, because every in-sync replica ([ISR](glossary.ipynb#ISR)) has it, and the new leader is one
-# of those. Cake is safe, because the producer keeps it until it is acknowledged. The producer asks
-# the other brokers who leads now, and sends it again: a *retry*.
+# The shop notices a delay, and nothing else. The tea is safe because every in-sync replica has it,
+# and the controller picks the new leader from those. The cake is safe because the producer still
+# has it. It asks the other brokers who leads now, and sends the cake again, which is called a
+# *retry*.
 #
-# Most of the delay is the controller's patience. By default, it waits for 9 s after a broker's last
-# [heartbeat](glossary.ipynb#heartbeat). Try `open_shop(broker_session_timeout_ms=3_000)`.
+# Nearly all of the delay is the controller's patience, because it waits for 9 s after a broker's
+# last [heartbeat](glossary.ipynb#heartbeat). The picture at the top had a shorter timeout, and you
+# can have one too: try `open_shop(broker_session_timeout_ms=3_000)`.
 #
-# ## What if a whole region fails?
-#
-# The machines in one region can fail together. Kafka's word for such a group is a
-# [rack](glossary.ipynb#rack). If you set each broker's `broker.rack` to its region, Kafka spreads a
-# partition's replicas over the regions. Here, regions `a` and `b` have two brokers each. In this
-# run, the controllers have no machines of their own. Brokers 1, 2 and 3 are also the controllers,
-# as in chapter 07.
-
-# %%
-from minikafka.lab import ask
-
-sim = mk.Simulator(seed=8)
-regions = ["a", "a", "b", "b"]
-brokers = sim.cluster(brokers=4, racks=regions, fast_failover_enable=False)
-sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3, 4]])])
-sim.producer(client_id="shop").send("orders", b"tea").result()
-failed = [broker for broker in brokers if regions[broker.node_id - 1] == "a"]
-for broker in failed:
-    broker.kill()
-sim.run(20_000)
-
-ask("08.region", Failover(sim, title="A region fails"))
-
-# %% [markdown]
 # ## Can a retry write an order twice?
 #
-# Back in our shop, the leader commits cake, but dies before its acknowledgement arrives. The shop
-# cannot know that cake is stored, so it sends cake again.
+# That retry was easy, because the cake had never arrived. But suppose that it did arrive, and was
+# copied, and only the answer got lost. For the shop, the two cases look exactly the same, so it
+# sends the cake again. Count the cakes, and then **tick the checkbox**.
 
 # %%
 from ipywidgets import Checkbox
@@ -106,8 +82,8 @@ from ipywidgets import Checkbox
 from minikafka.lab import LiveChart
 
 
-def retry(idempotence):
-    sim, brokers, shop = open_shop(idempotence=idempotence)
+def retry(enable_idempotence):
+    sim, brokers, shop = open_shop(idempotence=enable_idempotence)
     sim.cut("broker-1", "shop", both_ways=False)  # the leader's answers do not arrive
     future = shop.send("orders", b"cake")
     sim.run(100)  # long enough for the followers to copy cake
@@ -116,19 +92,21 @@ def retry(idempotence):
     return Failover(sim, title="The acknowledgement never arrives")
 
 
-LiveChart(retry, idempotence=Checkbox(False))
+LiveChart(retry, enable_idempotence=Checkbox(False))
 
 # %% [markdown]
-# If the new leader had already copied cake, it now has two, and ×2 marks the second. **Tick the
-# checkbox**, and the second cake disappears. With [idempotence](glossary.ipynb#idempotence), the
-# default, each [batch](glossary.ipynb#batch) carries its producer's id and a *sequence number*,
-# which counts the records that `send` has accepted for this partition. Both are in the log, so the
-# new leader recognises the repeat. It acknowledges the batch without writing it again. With the box
-# ticked, each record in the picture shows its number.
+# Without help, the customer pays for two cakes. The broker cannot simply drop a record that looks
+# like the last one, because somebody may really want two. So with
+# [idempotence](glossary.ipynb#idempotence), the producer numbers its records, and a retry carries
+# the same *sequence number* as the first try. The numbers are stored in the log, so even a new
+# leader can say, "I have that one already", and acknowledge it without writing it again.
 #
-# An impatient programmer does not wait for the producer's retry:
+# An impatient colleague trusts this so much that the program sends the cake again by itself, after
+# one second.
 
 # %%
+from minikafka.lab import ask
+
 sim, brokers, shop = open_shop(idempotence=True)
 sim.cut("broker-1", "shop", both_ways=False)
 future = shop.send("orders", b"cake")
@@ -143,9 +121,9 @@ ask("08.impatient", last, Failover(sim, title="The program sends cake again"))
 # %% [markdown]
 # ## What if the old leader returns?
 #
-# With `acks=1`, broker 1 takes cake while it is cut off from its followers, and dies. The new
-# leader gives the same offset to pie. Now two logs disagree. **Tick the checkbox** to bring broker
-# 1 back.
+# Just before it died, broker 1 wrote a cake at offset 1, which nobody copied. The new leader knows
+# nothing of it, and has given offset 1 to a pie. Both logs have the same length, and they tell
+# different stories. **Tick the checkbox** to bring broker 1 back.
 
 
 # %%
@@ -163,32 +141,32 @@ def old_leader(returns):
     return Failover(sim, title="Two orders for one offset")
 
 
-LiveChart(old_leader, returns=Checkbox(False))
+LiveChart(old_leader, returns=Checkbox(False, description="broker 1 returns"))
 
 # %% [markdown]
-# Broker 1 returns as a follower, and [truncates](glossary.ipynb#truncation) its log: it deletes the
-# end that the leader does not share.
+# Broker 1 deletes its cake, because the new leader's log is the truth. Cutting the end off a log is
+# called [truncation](glossary.ipynb#truncation). But how did broker 1 know that something was
+# wrong, without comparing every record?
 #
-# Both logs have the same length, so how does it know? Each new leader gets a higher number, the
-# [leader epoch](glossary.ipynb#leader-epoch), and writes it into each batch.
-# Untick the box to see where the logs differ: at offset 1, cake has epoch 0, and pie has epoch 1.
-#
-# Broker 1 fetches from offset 2, and adds, "My last record has epoch 0." The leader answers, "In my
-# log, epoch 0 ends before offset 1." So broker 1 deletes everything from offset 1 on, and fetches
-# pie.
+# Each new leader gets a higher number, the [leader epoch](glossary.ipynb#leader-epoch), and writes
+# it into its batches. The cake has epoch 0, and the pie has epoch 1. So broker 1 says, "I have two
+# records, and the last is from epoch 0." The leader answers, "In my log, epoch 0 has only one
+# record." Now broker 1 knows exactly where to cut.
 #
 # ## What if the last in-sync replica dies?
 #
-# Both followers die, and leave the ISR. Broker 1 acknowledges cake alone, and dies too. Then broker
-# 2 restarts, without cake.
+# This is the night that every operator fears. Both followers die, so broker 1 is the only replica
+# in sync, and it acknowledges a cake alone. Then it dies too. Broker 2 comes back first, but it has
+# never seen the cake.
 #
-# The controller can wait for broker 1. Or it can choose broker 2, although that is not in sync: an
-# [unclean election](glossary.ipynb#unclean-election). **Try both.**
+# The controller has two bad choices. It can wait for broker 1, while the shop stays closed. Or it
+# can let broker 2 lead, which is called an [unclean election](glossary.ipynb#unclean-election).
+# **Try both.**
 
 
 # %%
-def last_one(unclean):
-    sim, brokers, shop = open_shop(unclean_leader_election_enable=unclean)
+def last_one(unclean_leader_election_enable):
+    sim, brokers, shop = open_shop(unclean_leader_election_enable=unclean_leader_election_enable)
     brokers[2].kill()
     brokers[3].kill()
     shop.send("orders", b"cake").result()
@@ -199,60 +177,57 @@ def last_one(unclean):
     return Failover(sim, title="Wait for broker 1, or go on without it?")
 
 
-LiveChart(last_one, unclean=Checkbox(False))
+LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 
 # %% [markdown]
-# While the controller waits, cake is orange because it has only one copy. But it is committed, for
-# broker 1 was the whole ISR.
+# After an unclean election, the shop can sell its pie, but the cake is lost in spite of `acks=all`.
+# So **by default, Kafka waits**. That saves the cake only if it is still on broker 1's disk. If the
+# machine has lost power, the cake may be missing, and Kafka still takes this last leader, even with
+# unclean elections off. Whatever its disk has lost is then lost everywhere.
 #
-# **By default, Kafka waits.** Nothing is lost if broker 1's disk has cake, but the partition takes
-# no orders until broker 1 returns. After an unclean election, the shop can sell pie. But cake is
-# lost despite `acks=all`, and broker 1 will truncate it when it returns.
+# It is much better never to depend on one disk. With `min.insync.replicas` = 2, broker 1 would not
+# have acknowledged the cake alone.
 #
-# ## Can a replica outside the ISR be safe?
+# <details><summary>A second benefit of that minimum: eligible replicas</summary>
 #
-# With `min.insync.replicas` = 2, the lone leader would never have acknowledged cake. Nothing is
-# [committed](glossary.ipynb#committed-record) while the ISR is below that minimum.
+# While the ISR is below the minimum, nothing is committed. So a follower that drops out at that
+# point still has every committed record, however long it stays away. The controller remembers it as
+# [eligible](glossary.ipynb#eligible-replica), and lets it lead if no in-sync replica is left. New
+# clusters do this since Kafka 4.1.
 #
-# That has a second benefit. Here, broker 2 dies, and misses cake. Later, broker 3 is paused, and
-# leaves the ISR too. Then the leader dies, and broker 3 wakes up. Unclean elections are off.
+# There is one exception. Kafka cannot tell a killed broker from one that has lost power, and with
+# it some records. So after any stop that was not clean, a broker is no longer eligible.
+# </details>
+#
+# ## What if a whole region fails?
+#
+# Three copies help little if they all stand in the same building. So you tell each broker where it
+# is, with `broker.rack`, and Kafka spreads the replicas over those places. Here, regions `a` and
+# `b` have two brokers each, and all four have every order. Brokers 1, 2 and 3 are also the
+# controllers. That looks well prepared for the loss of a region.
 
 # %%
-from minikafka.lab.course.inside import metadata_log
+sim = mk.Simulator(seed=8)
+brokers = sim.cluster(brokers=4, racks=["a", "a", "b", "b"], fast_failover_enable=False)
+sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3, 4]])])
+sim.producer(client_id="shop").send("orders", b"tea").result()
+for broker in brokers[:2]:  # region a
+    broker.kill()
+sim.run(20_000)
 
-sim, brokers, shop = open_shop(min_insync_replicas=2)
-brokers[2].kill()
-shop.send("orders", b"cake")
-sim.run(12_000)  # broker 2 leaves the ISR
-brokers[3].pause()
-sim.run(12_000)  # only broker 1 is left in the ISR
-brokers[1].kill()
-brokers[3].resume()
-sim.run(15_000)
-controller = brokers[4]
-print(*(line for line in metadata_log(controller) if "PartitionChange" in line), sep="\n")
-Failover(sim, title="May broker 3 take over?")
+ask("08.region", Failover(sim, title="A region fails"))
 
 # %% [markdown]
-# The printed lines are the controller's decisions. In the second, broker 3 leaves the ISR. With a
-# minimum of 2, nothing could be committed after that. So broker 3 has every committed record,
-# however long it was away. The controller remembers it as
-# [eligible](glossary.ipynb#eligible-replica): it can take over in a clean election. Change the
-# minimum to 1, and nobody takes over: the leader is -1.
-#
-# Now replace `pause()` with `kill()`, and `resume()` with `restart()`. Nobody takes over. A broker
-# that did not stop cleanly may have lost records that had not reached its disk, so it is no longer
-# eligible when it returns. If no in-sync or eligible replica is left, the controller waits for the
-# *last leader*, which probably has the most records. Whatever that broker has lost is then gone.
-#
 # ## Playground
 #
-# The shop has a bad day. Broker 3 dies, and broker 2 loses its link to the leader. Then the leader
-# dies for good, and broker 3 restarts. We lower `replica.lag.time.max.ms` from 30 s to 2 s, so that
-# broker 2 leaves the ISR before the leader dies.
+# The shop has a bad day. Broker 3 dies, and broker 2 loses its link to the leader, so both leave
+# the ISR. The shop sends a cake. Then the leader dies for good, broker 3 restarts, and the shop
+# sends a pie. **Goal: billing reads tea, cake and pie, once each.** Which settings bring the
+# partition back, and which also keep the cake?
 
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The bad day. A short replica.lag.time.max.ms lets broker 2 leave the ISR in time.
 def bad_day(**settings):
     sim, brokers, shop = open_shop(replica_lag_time_max_ms=2_000, **settings)
     brokers[3].kill()
@@ -269,11 +244,8 @@ def bad_day(**settings):
     return sim, [record.value.decode() for record in billing.poll(2_000)]
 
 
-# %% [markdown]
-# **Goal: billing reads tea, cake and pie, once each.** Which settings bring the partition back, and
-# which also keep cake?
-
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: which settings save the bad day?
 from ipywidgets import Dropdown, IntSlider
 
 from minikafka.lab import goal
@@ -295,15 +267,17 @@ LiveChart(
 # %% [markdown]
 # <details><summary>One solution</summary>
 #
-# `acks="all"` and `min_insync_replicas=2`. The lone leader cannot acknowledge cake, so the shop
-# keeps it. Broker 2 is eligible, and takes over. An unclean election brings the partition back too,
-# but cannot save cake. A minimum of 3 commits nothing while one broker is down.
+# `acks="all"` and `min_insync_replicas=2`. The lone leader cannot acknowledge the cake, so the shop
+# keeps it. Broker 2 has missed nothing that was committed, so it is *eligible*, and takes over. An
+# unclean election brings the partition back too, but cannot save the cake. A minimum of 3 commits
+# nothing while one broker is down.
 # </details>
 
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 30 minutes.
+# This is a good place to stop. The exercises come next, and then the failover that you will meet
+# most often.
 
 # %% [markdown]
 # ## Exercises
@@ -386,8 +360,9 @@ check("08.2", sim)
 # ### 3 · Write the rule: choose the leader
 #
 # `preferences` lists the replicas, the most wanted first. Return one that is `alive`, or `None` to
-# wait. `last_leader` counts only when `isr` and `eligible` are both empty. Lose no committed
-# record, unless the topic `allows_unclean` elections and nothing else helps.
+# wait. The `eligible` replicas have left the `isr`, but have every committed record. `last_leader`
+# counts only when both are empty. Lose no committed record, unless the topic `allows_unclean`
+# elections and nothing else helps.
 
 
 # %%
@@ -402,26 +377,79 @@ check("08.3", rule=next_leader)
 show_rule("next_leader", folded=True)
 
 # %% [markdown]
-# ## What real Kafka does differently
+# ## At work
 #
-# - **Eligible replicas are new.** They came with Kafka 4.0, and new clusters use them by default
-#   since 4.1.
-# - **Kafka distrusts every broker that was killed.** We asked for that with
-#   `fast_failover_enable=False`. By default, minikafka keeps such a broker eligible if its machine
-#   has stayed up, because the operating system still has everything that the broker wrote.
-# - **Kafka always waits for the timeout of a crashed broker.** The same setting asks for that. By
-#   default, minikafka takes a shortcut. It does not wait for a node that `is_gone`, which means
-#   that its address refuses connections:
+# Most failovers are no accident. To install a new version, you stop and start the brokers one at a
+# time, which is called a *rolling restart*. A broker that is stopped cleanly first hands its
+# partitions over, so nobody has to wait for a timeout. Here is the first step of one, in the
+# simulator, where `close()` does what `kafka-server-stop.sh` does.
 
 # %%
-show_rule("max_silence_ms")
+import minikafka as mk
+from minikafka.viz import Failover
+
+sim = mk.Simulator(seed=8, network=mk.Link(latency_us=10_000))
+brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+shop = sim.producer(client_id="shop")
+shop.send("orders", b"tea").result()
+
+brokers[0].close()
+shop.send("orders", b"cake").result()
+brokers[0].restart()
+sim.run(5_000)
+print(f"The cake took {sim.records()[-1]['latency_ms']:.0f} ms.")
+Failover(sim, title="Broker 1 is restarted")
 
 # %% [markdown]
+# After a kill, the cake took nine seconds. Broker 1 is back now, but only as a follower, so after a
+# whole round, some brokers would lead far more than others. That is why the first replica in a
+# partition's list is its *preferred leader*. The controller gives the partition back to it within
+# five minutes, or at once if you run `minikafka elect` or Kafka's `kafka-leader-election.sh`.
+#
+# The mistake to avoid is stopping the next broker too soon. A broker that has started still has to
+# catch up, and if you stop another one meanwhile, only one replica is in sync. So before each step,
+# ask the real cluster:
+
+# %%
+from minikafka.lab import real_brokers
+
+with real_brokers(3) as address:
+    from confluent_kafka import Producer
+    from confluent_kafka.admin import AdminClient, NewTopic
+
+    kafka = {"bootstrap.servers": address}
+    with AdminClient(kafka) as admin:
+        topic = NewTopic("orders", num_partitions=2, replica_assignment=[[1, 2, 3], [2, 3, 1]])
+        admin.create_topics([topic])["orders"].result()
+        with Producer(kafka | {"enable.idempotence": True}, log_level=3) as producer:
+            producer.produce("orders", b"tea")
+
+        partitions = admin.list_topics(timeout=30).topics["orders"].partitions.values()
+        for it in partitions:
+            print(f"partition {it.id}: leader {it.leader}, in sync {sorted(it.isrs)}")
+        print("safe to stop one:", all(len(it.isrs) == len(it.replicas) for it in partitions))
+
+# %% [markdown]
+# `kafka-topics.sh --describe --under-replicated-partitions` asks the same question, and you go on
+# when it prints nothing.
+#
+# Even a clean restart makes producers retry, so notice that we asked for idempotence. Two of the
+# Python clients would otherwise give you the second cake:
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
+# | `enable.idempotence` | on | **off** | on | **off** |
+#
+# If you try a kill on real minikafka brokers, you will find the failover much quicker than in this
+# chapter. They notice at once that a process is gone, and trust its disk if its machine has stayed
+# up. `fast_failover_enable=False` makes them behave like Apache Kafka.
+#
 # ## Summary
 #
-# The next leader is an in-sync or eligible replica, so it has every committed record. The producer
-# sends the unacknowledged records again, and the old leader truncates what the new one lacks. An
-# unclean election ends an outage sooner, but can lose records. So can the last leader, if no
-# in-sync or eligible replica is left.
+# After a failover, the new leader's log is the truth. It has every committed record, as long as an
+# in-sync or eligible replica is left. The producer sends the rest again, idempotence keeps those
+# retries from counting twice, and the old leader cuts off what the new one lacks. If no such
+# replica is left, you can only wait or lose records, and sometimes both.
 #
 # **Next:** [09 · Groups: who reads what](09_groups.ipynb)

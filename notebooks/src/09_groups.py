@@ -13,8 +13,9 @@
 # %% [markdown]
 # # 09 · Groups: who reads what
 #
-# A shop gets more orders than one consumer can bill. So several consumers form a
-# [group](glossary.ipynb#group).
+# One billing service can no longer keep up with the shop, so you start three. How do they share the
+# orders, and who takes over when one of them dies? Run the cell, and try its buttons: first stop a
+# consumer, and then kill one. Watch how long its orders wait.
 
 # %%
 from minikafka.viz import Groups
@@ -22,30 +23,28 @@ from minikafka.viz import Groups
 Groups()
 
 # %% [markdown]
-# **You need:** chapters [01](01_the_log.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 85
+# **You need:** chapters [01](01_the_log.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 95
 # minutes, with a break.
 #
-# The consumers are the group's [members](glossary.ipynb#member), and they share the topic's
-# partitions. **A partition has at most one owner in a group**, so its records are processed in
-# order. A function, the *assignor*, decides who owns what. The default one, *range*, gives each
-# member some neighbouring partitions.
-#
-# A line joins each partition to its owner, and each record has the colour of the member that has
-# read it. The lanes below show the owners over time: C has just joined. Try the buttons: stop a
-# member, and kill one. After a kill, the hatched time without a reader is much longer. This chapter
-# shows why.
+# If all three read everything, each customer would pay three times. So they form a
+# [group](glossary.ipynb#group), and Kafka gives each partition to one of its
+# [members](glossary.ipynb#member), the partition's *owner*. In the picture, a line joins each
+# partition to its owner, and a record takes the colour of the member that has read it. The lanes
+# below show the owners over time, and they are hatched while nobody reads. After a kill, that lasts
+# much longer than after a stop, and you will soon see why.
 #
 # ## Where does the next owner continue?
 #
-# A position lives in a consumer's memory, and dies with it. So a member *commits*: it tells a
-# broker the offset of the next record to read. That broker, the group's
-# [coordinator](glossary.ipynb#coordinator), stores this [committed
-# offset](glossary.ipynb#committed-offset). (It is not the same as a committed *record* in
-# replication.)
+# Member A bills two orders and stops, and B takes over. B has to begin with the third order, but
+# only A knew that, because a position lives in a consumer's memory.
 #
-# Consumers with the same `group_id` are one group. They call `subscribe` instead of `assign`, and
-# the group chooses their partitions. We turn automatic commits off, so that you see each one. A
-# polls once, commits and stops. Then B starts.
+# So A leaves a note before it goes. It *commits*: it tells a broker which offset comes next. That
+# broker is the group's [coordinator](glossary.ipynb#coordinator), and the note is the [committed
+# offset](glossary.ipynb#committed-offset). (Chapter 06 used the same word for a record that is
+# safely copied. That is a different thing.)
+#
+# To join a group, a consumer names it in `group_id`, and calls `subscribe` instead of `assign`. For
+# now, we turn automatic commits off, so that you see each commit in the code.
 
 # %%
 import minikafka as mk
@@ -53,17 +52,21 @@ import minikafka as mk
 ORDERS = [b"tea", b"cake", b"soup", b"pie", b"bun", b"jam"]
 BILLING = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
 
-sim = mk.Simulator(seed=9)
-sim.broker()
-with sim.producer() as producer:
-    for order in ORDERS:
-        producer.send("orders", order)
 
-a = sim.consumer(client_id="A", max_poll_records=2, **BILLING)
-a.subscribe("orders")
-a.poll(timeout_ms=10_000)
-a.commit()
-a.close()
+def six_orders():
+    sim = mk.Simulator(seed=9)
+    sim.broker()
+    with sim.producer(client_id="shop") as shop:
+        for order in ORDERS:
+            shop.send("orders", order)
+    return sim
+
+
+sim = six_orders()
+with sim.consumer(client_id="A", max_poll_records=2, **BILLING) as a:
+    a.subscribe("orders")
+    a.poll(timeout_ms=10_000)
+    a.commit()
 
 b = sim.consumer(client_id="B", max_poll_records=3, **BILLING)
 b.subscribe("orders")
@@ -71,31 +74,72 @@ b.poll(timeout_ms=10_000)
 Groups(sim, title="B continues after A")
 
 # %% [markdown]
-# B begins at A's committed offset, the flag. The *group lag* counts from the flag to the end of the
-# log, so it includes what B has read but not committed. B had to wait for three seconds: an empty
-# group gives more members that much time to join.
+# B begins at the flag, which is A's committed offset. Remove `a.commit()`, and B gets the tea and
+# the cake again, because without a committed offset it falls back on `auto.offset.reset`. Each
+# group has its own flags, so a group called `audit` would still get all six orders. (B's wait of
+# three seconds is normal. An empty group waits that long, in case more members are about to start.)
 #
-# Remove `a.commit()`, and B reads A's records again: `auto.offset.reset` decides only when the
-# group has no valid committed offset. Another group, such as `audit`, has its own committed
-# offsets, so it reads everything too. This is the consumer's rule:
-
-# %%
-from minikafka.lab import show_rule
-
-show_rule("starting_point")
-
-# %% [markdown]
-# ## What happens when a member joins?
+# ## Commit first, or work first?
 #
-# Members work at the same time, so each needs its own process. `sim.process` runs an `async`
-# function as one. Its `app` creates the usual clients, and you write `await` before each call that
-# may wait. First the shop, which sends to each partition in turn:
+# A finished its work before it left. But a program can crash at any line, and that leaves you with
+# a choice: do you commit before you write the bills, or after?
+#
+# Let us commit first. Each bill is a record in the topic `bills`, and A crashes just after it has
+# billed the bun.
 
 # %%
 from minikafka.viz import Offsets
 
 
-def shop(partitions=3, gap_ms=1_500):
+def bill(sim, name, commit_first, crash_after=None):
+    with sim.consumer(client_id=name, max_poll_records=3, **BILLING) as member:
+        producer = sim.producer(client_id="billing")
+        member.subscribe("orders")
+        while records := member.poll(timeout_ms=10_000):
+            if commit_first:
+                member.commit()
+            for record in records:
+                producer.send("bills", record.value).result()
+                if record.value == crash_after:
+                    return  # the crash
+            member.commit()
+
+
+sim = six_orders()
+bill(sim, "A", commit_first=True, crash_after=b"bun")
+bill(sim, "B", commit_first=True)
+Offsets(sim, title="Does each order have a bill?")
+
+# %% [markdown]
+# Count them: there are six orders, but only five bills. Somebody got their jam for free. A fetched
+# pie, bun and jam together, and told Kafka at once that all three were done. Then it crashed after
+# the bun. B has no reason to doubt that commit, so it starts after the jam, and no error ever
+# appears. This is called *at most once*: nobody pays twice, but now and then somebody does not pay
+# at all.
+#
+# So let us do the work first, and commit afterwards.
+
+# %%
+from minikafka.lab import ask
+
+sim = six_orders()
+bill(sim, "A", commit_first=False, crash_after=b"bun")
+bill(sim, "B", commit_first=False)
+ask("09.last", Offsets(sim, topic="bills", title="The bills"))
+
+# %% [markdown]
+# ## What happens when a member joins?
+#
+# So far, B began when A had ended. In real life they run side by side, and B wants a partition that
+# A is reading right now. If B simply took it, both would bill the same orders for a while.
+#
+# To watch that, we need programs that run at the same time. `sim.process` runs an `async` function
+# as a program of its own, and you write `await` before each call that may wait. One such program is
+# the shop, and the others run the usual loop: poll, work, commit.
+
+
+# %%
+def open_shop(partitions=3, gap_ms=1_500):
     async def sell(app):
         producer = app.producer()
         for number in range(1_000):
@@ -109,29 +153,20 @@ def shop(partitions=3, gap_ms=1_500):
     return sim
 
 
-sim = shop()
-sim.run(7_000)
-Offsets(sim, title="Orders, and nobody to bill them")
-
-# %% [markdown]
-# A member runs the usual loop: poll, work, commit. We start A, and B a little later.
-
-
 # %%
 def join(sim, name, work_ms=100, **settings):
-    async def bill(app):
+    async def serve(app):
         consumer = app.consumer(**BILLING, **settings)
         consumer.subscribe("orders")
         while True:
-            records = await consumer.poll(timeout_ms=500)
-            if records:
-                await app.sleep(work_ms * len(records))
+            if records := await consumer.poll(timeout_ms=500):
+                await app.sleep(work_ms * len(records))  # the work
                 consumer.commit_async()  # commits without waiting for the answer
 
-    return sim.process(bill, name)
+    return sim.process(serve, name)
 
 
-sim = shop()
+sim = open_shop()
 join(sim, "A")
 sim.run(7_000)
 join(sim, "B")
@@ -139,23 +174,15 @@ sim.run(8_000)
 Groups(sim, title="B joins")
 
 # %% [markdown]
-# If a member joins while others read, the group shares out its partitions again. This is a
-# [rebalance](glossary.ipynb#rebalance); press **step** to follow it. No partition may have two
-# owners, so A first gives up (*revokes*) everything, even what it will get back. Kafka's default
-# protocol is therefore called *eager*.
+# The coordinator takes no risk. It has A give up *all* its partitions, even those that A will get
+# back; Kafka says that they are *revoked*. Only when nobody owns anything are the partitions shared
+# out again, by a function called the *assignor*. This is a [rebalance](glossary.ipynb#rebalance),
+# and you can follow it with **step**.
 #
-# When all members have joined again, one of them runs the assignor, and the coordinator passes the
-# result on. Kafka's log messages call each such result a [generation](glossary.ipynb#generation).
-
-# %% [markdown]
-# ## Do more members always help?
-#
-# The shop expects more orders, so it starts more members.
+# That worked well, and the shop expects a busy day. So why not start a few more members?
 
 # %%
-from minikafka.lab import ask
-
-sim = shop(partitions=3)
+sim = open_shop(partitions=3)
 for name in "ABCDE":
     join(sim, name)
 sim.run(9_000)
@@ -165,13 +192,13 @@ ask("09.crowd", Groups(sim, title="A larger group"))
 # %% [markdown]
 # ## How does the group notice a dead member?
 #
-# `close()` tells the coordinator that a member leaves. A killed process cannot do that. So each
-# member sends a [heartbeat](glossary.ipynb#heartbeat) every three seconds: a small request that
-# says "I am alive". The answer also tells it when a rebalance has begun.
+# A member that calls `close()` tells the coordinator that it leaves. A killed one just falls
+# silent, and silence is hard to judge: the member may be dead, or its network may be back in a
+# second. So each member says "I am alive" every three seconds, in a small request called a
+# [heartbeat](glossary.ipynb#heartbeat). The coordinator gives up on it only when it has heard none
+# for `session.timeout.ms`, and then *expels* it from the group.
 #
-# A silent member might be back soon, so the coordinator waits for `session.timeout.ms` before it
-# removes (*expels*) it. The default is 45 seconds. **Move the slider**, and watch how long B's
-# partition has no reader.
+# The default is 45 seconds. **Move the slider** there, and watch the orders that wait for B.
 
 # %%
 from ipywidgets import IntSlider
@@ -179,143 +206,102 @@ from ipywidgets import IntSlider
 from minikafka.lab import LiveChart
 
 
-def killed(timeout_s):
-    sim = shop(partitions=2, gap_ms=4_000)
+def killed(session_timeout_ms):
+    sim = open_shop(partitions=2, gap_ms=4_000)
     join(sim, "A")
-    b = join(sim, "B", session_timeout_ms=timeout_s * 1_000)
+    b = join(sim, "B", session_timeout_ms=session_timeout_ms)
     sim.run(10_000)
     b.kill()
     sim.run(50_000)
     return Groups(sim, title="B is killed")
 
 
-LiveChart(killed, timeout_s=IntSlider(10, min=6, max=45))
+LiveChart(killed, session_timeout_ms=IntSlider(10_000, min=6_000, max=45_000, step=1_000))
 
 # %% [markdown]
-# ## Who stops during a rebalance?
+# ## Does a quick restart help?
 #
-# In production, a killed program is started again at once. The new process joins as a new member,
-# C, and that begins a rebalance. A rebalance waits for all members, and the dead B still counts as
-# one. Look at the partitions of A, which is healthy:
-
-
-# %%
-def replaced(title, **settings):
-    sim = shop(gap_ms=3_000)
-    join(sim, "A", **settings)
-    b = join(sim, "B", **settings)
-    sim.run(17_000)
-    b.kill()
-    join(sim, "C", **settings)
-    sim.run(30_000)  # B's session has not timed out yet
-    return Groups(sim, title=title)
-
-
-replaced("The eager protocol")
-
-# %% [markdown]
-# A has given up everything, and waits until B's session times out. Until then, **one dead member
-# stops the whole group**, and the uncoloured, unread orders pile up in every partition.
+# At work, a killed program is started again within seconds, so you might expect a short pause. But
+# the coordinator takes the new process for a stranger, C, and begins a rebalance. A rebalance waits
+# for all members, and the dead B still counts as one.
 #
-# Two newer protocols revoke only the partitions that move. **Choose each of them**, and see who
-# reads.
+# Look at the partitions of A, which has done nothing wrong. Then **choose the other two
+# protocols**, and see who reads.
 
 # %%
 from ipywidgets import Dropdown
 
 PROTOCOLS = {
+    "eager": {},
     "cooperative": {"partition_assignment_strategy": "cooperative-sticky"},
     "consumer": {"group_protocol": "consumer"},
 }
-LiveChart(
-    lambda protocol: replaced(f"The {protocol} protocol", **PROTOCOLS[protocol]),
-    protocol=Dropdown(options=list(PROTOCOLS)),
-)
+
+
+def replaced(protocol):
+    sim = open_shop(gap_ms=3_000)
+    join(sim, "A", **PROTOCOLS[protocol])
+    b = join(sim, "B", **PROTOCOLS[protocol])
+    sim.run(17_000)
+    b.kill()
+    join(sim, "C", **PROTOCOLS[protocol])
+    sim.run(30_000)  # B's session has not timed out yet
+    return Groups(sim, title=f"The {protocol} protocol")
+
+
+LiveChart(replaced, protocol=Dropdown(options=list(PROTOCOLS)))
 
 # %% [markdown]
-# With the *cooperative* protocol, a move takes two rounds: one to revoke, and one to assign. The
-# first still waits for B, so C gets nothing until then. But A keeps reading. (Ours also keeps
-# committing. Kafka's Java consumer refuses to commit until the rebalance ends.)
+# The default protocol is called *eager*, because A gives up everything at once. It then waits for a
+# member that will never come, so **one dead member stops the whole group**.
 #
-# With the *consumer* protocol (KIP-848 in the picture), the coordinator runs the assignor itself,
-# and each partition waits only for its old owner. So C can take one over from A, while B's
-# partition waits.
+# The two newer protocols revoke only the partitions that have to move, so A keeps billing. With the
+# *cooperative* one, C still has to wait until B is expelled. With the *consumer* protocol, which
+# the picture calls KIP-848, each partition waits only for its own last owner, so C can take one
+# over from A at once.
+#
+# <details><summary>Before you switch to one of them</summary>
+#
+# With the cooperative protocol, Kafka's Java consumer keeps reading during such a rebalance, but
+# refuses to commit until it ends. The consumer protocol needs Kafka 4.0 or newer. With it, the
+# broker sets the heartbeat and the session timeout, so the client must not. Kafka plans to retire
+# the other two, which together are called the *classic* protocol.
+# </details>
 #
 # ## What if a member is alive, but stuck?
 #
-# The consumer sends its heartbeats in the background, even if your program hangs. So there is a
-# second limit: the program must call `poll` at least every `max.poll.interval.ms`. The default is
-# five minutes, for up to 500 records (`max.poll.records`). We shorten it, and make B slow.
+# A consumer sends its heartbeats in the background, so they go on even while your program hangs on
+# a slow database. Such a member could keep its partitions for ever. That is why there is a second
+# limit: your program must call `poll` at least every `max.poll.interval.ms`. The default is five
+# minutes. We make it five seconds, and let B take six for each order.
 
 # %%
-sim = shop(partitions=2)
+sim = open_shop(partitions=2)
 join(sim, "A")
 join(sim, "B", work_ms=6_000, max_poll_interval_ms=5_000)
 sim.run(14_000)
 Groups(sim, title="B is slow")
 
 # %% [markdown]
-# If one poll's work takes longer than the limit, B's consumer leaves the group. B's program does
-# not know that yet, and goes on with the records that A now reads too, so they have both colours.
-# Its commit will fail, its next `poll` will join again, and the cycle can repeat for ever.
+# B's consumer has left the group, but B's program does not know that, because it is still busy. It
+# goes on billing orders that A now bills too, so they have both colours. Then its commit fails, its
+# next `poll` joins again, and the same thing can happen all day. If a group rebalances again and
+# again, first ask how long the work for one `poll` takes.
 #
-# ## Commit first, or work first?
-#
-# Could we avoid such repeats by committing *before* the work? In this program, the work is a bill,
-# which goes to the topic `bills`. A crashes after it has billed the bun, and B takes over.
-
-
-# %%
-def work(member, producer, commit_first, crash_after):
-    member.subscribe("orders")
-    while records := member.poll(timeout_ms=10_000):
-        if commit_first:
-            member.commit()
-        for record in records:
-            producer.send("bills", record.value).result()
-            if record.value == crash_after:
-                return  # the crash
-        member.commit()
-
-
-# %%
-def crash(commit_first):
-    sim = mk.Simulator(seed=9)
-    sim.broker()
-    producer = sim.producer()
-    for order in ORDERS:
-        producer.send("orders", order).result()
-    for name, crash_after in ("A", b"bun"), ("B", None):
-        with sim.consumer(client_id=name, max_poll_records=3, **BILLING) as member:
-            work(member, producer, commit_first, crash_after)
-    return sim
-
-
-Offsets(crash(commit_first=True), title="Does each order have a bill?")
-
-# %% [markdown]
-# With three records in a poll, A has committed the jam, but never billed it, and B starts after it.
-# If you commit first, each order is billed **at most once**. If you commit last, each is billed
-# **at least once**:
-
-# %%
-ask("09.last", Offsets(crash(commit_first=False), topic="bills", title="The bills"))
-
-# %% [markdown]
 # ## Playground
 #
 # A's machine freezes for 8 seconds, and recovers. Later, B is killed. **Goal: the group never
-# expels A, and expels B within 10 seconds of its death.** Remember that the timeout counts from a
-# member's last heartbeat. The simulator's `trace` lists all events of a run, so it tells us who was
-# expelled.
+# expels A, and expels B within 10 seconds of its death.** Both send a heartbeat every second. The
+# next cell is collapsed, but you run it like any other.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The playground: A freezes, and B is killed.
 from minikafka.lab import goal
 
 
-def playground(timeout_s):
-    sim = shop(partitions=2, gap_ms=4_000)
-    times = {"session_timeout_ms": timeout_s * 1_000, "heartbeat_interval_ms": 1_000}
+def playground(session_timeout_ms):
+    sim = open_shop(partitions=2, gap_ms=4_000)
+    times = {"session_timeout_ms": session_timeout_ms, "heartbeat_interval_ms": 1_000}
     a, b = join(sim, "A", **times), join(sim, "B", **times)
     sim.call_later(8_500, a.pause)
     sim.call_later(16_500, a.resume)
@@ -325,25 +311,25 @@ def playground(timeout_s):
         return goal(False, "the group expelled A.", Groups(sim, until_ms=expelled_ms + 1))
     b.kill()
     died = sim.now  # in microseconds
-    sim.run(timeout_s * 1_000 + 3_000)
+    sim.run(session_timeout_ms + 3_000)
     waited_s = (sim.trace.of("member_left")[0].time - died) / 1e6
     return goal(waited_s <= 10, f"A stayed. B was expelled after {waited_s:.1f} s.", Groups(sim))
 
 
-LiveChart(playground, timeout_s=IntSlider(20, min=6, max=20))
+LiveChart(playground, session_timeout_ms=IntSlider(20_000, min=6_000, max=20_000, step=1_000))
 
 # %% [markdown]
 # <details><summary>One solution</summary>
 #
-# `timeout_s=10`. A's silence is its freeze plus the time since its last heartbeat. The coordinator
-# cannot tell a frozen member from a dead one. So if you give a frozen member more time, you also
-# wait longer for a dead one.
+# `session_timeout_ms=10000`. The timeout has to cover A's freeze, plus the time since its last
+# heartbeat. The coordinator cannot tell a frozen member from a dead one, so every second of
+# patience with A is also a second of waiting for B.
 # </details>
 
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises take about 35 minutes.
+# This is a good place to stop. The exercises come next, and then the same group with a real client.
 
 # %% [markdown]
 # ## Exercises
@@ -451,20 +437,158 @@ check("09.4", steps)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
+# ## At work
 #
-# - **Eager and cooperative are two forms of the *classic* protocol**, which Kafka plans to retire
-#   (KIP-1274) in favour of the consumer protocol (KIP-848). A [KIP](glossary.ipynb#KIP) is a
-#   numbered proposal to change Kafka.
-# - **Since version 4.2, Kafka also has *share groups*** (KIP-932). Their members take records from
-#   the same partition, and acknowledge each one. The price is that records are no longer processed
-#   in order. minikafka has none.
+# A real consumer does not wait for you to call `commit`: by default, it commits by itself every
+# five seconds. That sounds safe, but it depends on *when* the client does it. Here, confluent-kafka
+# hands us a tea, and we take our time over its bill. (We shorten the five seconds.)
+
+# %%
+import time
+
+from minikafka.lab import real_brokers
+
+with real_brokers() as address:
+    from confluent_kafka import Consumer, Producer
+
+    kafka = {"bootstrap.servers": address}
+    with Producer(kafka) as shop:
+        shop.produce("orders", b"tea")
+
+    group = kafka | {"group.id": "billing", "auto.offset.reset": "earliest"}
+    with Consumer(group | {"auto.commit.interval.ms": 100}) as billing:
+        billing.subscribe(["orders"])
+        print("working on offset", billing.poll(timeout=30).offset())
+        time.sleep(2)  # the bill is not written yet
+        print("committed offset:", billing.committed(billing.assignment())[0].offset)
+
+# %% [markdown]
+# The tea has no bill, and Kafka already believes that it is done. If the program died now, this
+# would be the free jam again. **confluent-kafka and aiokafka commit on a timer, even while you work
+# on a record.** Java's consumer, kafka-python and ours commit only inside `poll` and `close`. That
+# is safe if you finish every record before either call, which an exception can prevent.
+#
+# With aiokafka, turn `enable_auto_commit` off, and commit after the work. confluent-kafka has a
+# neater way. Its timer commits only the offsets that it has *stored* in its memory, and you can
+# take over the storing. This is a loop that you can take to work:
+
+# %%
+SAFE = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.offset.store": False}
+
+
+def serve(billing, write_bill):
+    billing.subscribe(["orders"], on_revoke=lambda *_: print("  gives up its partitions"))
+    while True:
+        record = billing.poll(timeout=1)
+        if record is None:  # nothing has arrived
+            continue
+        if record.error():
+            raise RuntimeError(record.error())
+        write_bill(record.value())
+        billing.store_offsets(record)  # only now may this order be committed
+
+
+# %% [markdown]
+# Let us try it on a bad day. A cannot write the bill for the soup, so it ends with an exception. B
+# takes over, and later fails on the bun.
+
+# %%
+from contextlib import suppress
+
+
+def write_bill(order):
+    if order == fails_on:
+        raise ConnectionError("the database is down")
+    print("  bills", order.decode())
+
+
+with real_brokers() as address:
+    from confluent_kafka import Consumer, Producer
+
+    kafka = {"bootstrap.servers": address}
+    with Producer(kafka) as shop:
+        for order in b"tea", b"cake", b"soup", b"pie", b"bun":
+            shop.produce("orders", order)
+
+    for name, fails_on in ("A", b"soup"), ("B", b"bun"):
+        print(name, "will fail on", fails_on.decode())
+        with suppress(ConnectionError), Consumer(kafka | SAFE) as billing:
+            serve(billing, write_bill)
+
+# %% [markdown]
+# B begins exactly at the soup, although A ran for less than five seconds. That is because the
+# client also commits when a partition is revoked, in a rebalance or in `close`. If you commit by
+# hand instead, `on_revoke` is your last chance to do so, or the next owner repeats all your work
+# since the last commit. A member that is killed gets no such chance, so your bills must still
+# survive a repeat.
+#
+# Two more defaults differ between the clients. A dash means that there is no such setting.
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
+# | `session.timeout.ms` | 45 s | 45 s | 45 s | 10 s |
+# | `group.protocol` | classic | classic | – | – |
+#
+# ### A restart that stops nobody
+#
+# The last two runs need a restart and a long wait, so they are in the simulator, and use the
+# functions from the start of this chapter.
+#
+# Remember the restarted B, who was taken for a stranger and stopped the whole group. You can give
+# each member a name that outlives its process, `group.instance.id`. It is then a *static* member:
+# if it comes back within the session timeout, it gets its old partitions, without a rebalance.
+
+# %%
+sim = open_shop(gap_ms=3_000)
+join(sim, "A", group_instance_id="billing-1")
+b = join(sim, "B", group_instance_id="billing-2")
+sim.run(17_000)
+b.kill()
+sim.run(3_000)
+b.restart()
+sim.run(15_000)
+Groups(sim, title="B comes back under its old name")
+
+# %% [markdown]
+# A never notices. The price is that a static member does not leave the group when it closes, so if
+# it is gone for good, its partitions wait for the whole timeout.
+#
+# ### A holiday that costs orders
+#
+# Kafka does not keep committed offsets for ever. When a group has had no members for
+# `offsets.retention.minutes`, which is a broker's setting and seven days by default, it forgets
+# them. Here, billing takes eight days off, and comes back with the default `auto.offset.reset`.
+
+# %%
+sim = six_orders()
+with sim.consumer(client_id="A", max_poll_records=2, **BILLING) as a:
+    a.subscribe("orders")
+    a.poll(timeout_ms=10_000)
+    a.commit()
+
+sim.admin().alter_configs({("topic", "orders"): {"retention.ms": -1}})  # keep the orders
+sim.run(8 * 24 * 3_600_000)
+b = sim.consumer(client_id="B", group_id="billing")
+b.subscribe("orders")
+b.poll(timeout_ms=10_000)
+Offsets(sim, title="Eight days later")
+
+# %% [markdown]
+# Four orders are still in the log, and B skips them without an error. With `earliest`, it would
+# have billed the first two again instead, which is usually the smaller harm.
+#
+# <details><summary>What if you need more workers than partitions?</summary>
+#
+# Since version 4.2, Kafka also has *share groups*, which behave like a queue. Their members take
+# records from the same partition, and acknowledge each one, so the order of the records is lost.
+# minikafka does not have them.
+# </details>
 #
 # ## Summary
 #
-# Each partition has one owner. If its heartbeats or polls stop, another member continues at the
-# committed offset. Commit after the work, so that no record is skipped, and expect some to come
-# twice.
+# A group gives each partition one owner. When that member leaves, dies or stops polling, another
+# one continues at the committed offset. So commit after the work (*at least once*), find out when
+# your client commits by itself, and expect some orders to come twice.
 #
 # This is the end of the course. The further chapters add one subject each, and in [Build
 # Kafka](from_scratch/1_segments.ipynb), you write a Kafka of your own.

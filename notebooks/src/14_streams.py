@@ -136,8 +136,9 @@ for moment, state in history:
 
 # %% [markdown]
 # The changelog is an ordinary topic. Here, one transaction writes the changelog, the output and the
-# input's offsets, so no word is counted twice. An instance reads the changelog only to restore a
-# store, so its position then stays behind.
+# input's offsets, because we asked for `exactly_once_v2`. So no word is counted twice; by default,
+# a crash can count one again. An instance reads the changelog only to restore a store, so its
+# position then stays behind.
 
 # %%
 Offsets(sim, topic="count-words-changelog", title="The changelog of the counts")

@@ -241,7 +241,9 @@ print("A normal client has created", found)
 said, heard[-4:]
 
 # %% [markdown]
-# The broker did not allocate two gigabytes, because a frame's buffer grows only as bytes arrive.
+# The broker did not allocate two gigabytes, because it refuses any frame above
+# `socket.request.max.bytes`.
+#
 # The second warning is missing from the list: the broker logs each kind at most once per minute, so
 # that a client cannot fill the disk with warnings. `minikafka fuzz --live` repeats this experiment
 # a hundred thousand times.
@@ -406,8 +408,8 @@ check("20.3", keep)
 #     )
 # ```
 #
-# The broker's config is the default for all topics. The topic's config has the same name without
-# the `log.` prefix.
+# The broker's config is the default for all topics. Here, the topic's config has the same name
+# without `log.`, but several others have different names.
 # </details>
 #
 # ### 4 · The weak topic

@@ -17,8 +17,8 @@
 #
 # ### acknowledgement
 #
-# The broker's answer that it has a record. The config `acks` says how many replicas must have it
-# first.
+# The broker's answer that it has a record. `acks` says whom the producer waits for: nobody, the
+# leader, or all in-sync replicas.
 # *확인 응답 (ack)*
 #
 # ### act

@@ -46,6 +46,9 @@
 # | `min.insync.replicas` | 1 | With 2 of 3 copies, `acks=all` refuses to write to a single copy. |
 # | `auto.offset.reset` | latest | A new group skips old records. With `earliest`, it reads them. |
 #
+# These are the defaults of Apache Kafka and its Java client. Python's clients batch differently,
+# and aiokafka's `acks` is 1. A topic has a single copy by default, so ask for three.
+#
 # ## Try it at home
 #
 # ```python

@@ -185,8 +185,8 @@ Batching()
 # <details class="notes"><summary>Notes: 6 minutes</summary>
 #
 # Ask everybody to get the twelve records into as few batches as they can, and to read the longest
-# wait. Fewer batches are less work for the broker, and waiting is their price. Kafka's defaults are
-# 5 ms and 16 KiB.
+# wait. Fewer batches are less work for the broker, and waiting is their price. The defaults of
+# Java's producer are 5 ms and 16 KiB.
 # </details>
 
 # %% [markdown]
@@ -245,8 +245,8 @@ Failover()
 # <details class="notes"><summary>Notes: 7 minutes</summary>
 #
 # Cut off the leader with `acks=1`, and read the names of the lost orders. Repeat it with
-# `acks=all`, the default. The leader now acknowledges nothing while it is alone, so the shop sends
-# those orders again.
+# `acks=all`, which is the default in most clients, but not in aiokafka. The leader now acknowledges
+# nothing while it is alone, so the shop sends those orders again.
 # </details>
 
 # %% [markdown]

@@ -382,12 +382,21 @@ def test_a_learners_function_outlives_the_kernel(
     page.close()
 
 
+CHART = """from ipywidgets import IntSlider
+from minikafka.lab import LiveChart
+from minikafka.viz import Chart
+
+def load(partitions):
+    title = f"Each partition gets {1_000 // partitions} orders"
+    return Chart(layout={"title": title}).add_bar(y=[1_000 // partitions] * partitions)
+
+LiveChart(load, partitions=IntSlider(2, min=1, max=4))"""
+
+
 def move_a_slider(session: Session) -> None:
-    """The reader copies chapter 01's cell into the open notebook. Its saved figure stays hidden."""
+    """The reader puts a chart under a slider into the notebook. Its saved figure stays hidden."""
     page = session.page
-    cells = json.loads((ROOT / "notebooks/01_the_log.ipynb").read_text(encoding="utf-8"))["cells"]
-    (copied,) = (text for cell in cells if "def load(" in (text := "".join(cell["source"])))
-    page.evaluate(EDIT, ['check("10.2"', copied])
+    page.evaluate(EDIT, ['check("10.2"', CHART])
     session.command("notebook:run-cell")
     page.evaluate(SHOW, "def load(")
     cell = page.locator(".jp-CodeCell", has_text="def load(")

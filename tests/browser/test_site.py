@@ -292,7 +292,8 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert page.locator("pre.error").all_inner_texts() == []
     assert page.locator("#status").inner_text().startswith("Ready.")
     assert logs.inner_text() == native
-    assert not page.locator("[data-status=skipped]").count()
+    at_work = page.locator("[data-status=skipped]")
+    assert at_work.count() == 1 and "1 b'cake'" in at_work.locator(".outputs").inner_text()
 
     card = page.locator(".mk-card")
     assert_closed(card)

@@ -97,7 +97,9 @@ def test_a_batch_above_the_limit_is_still_fetched() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("settings", [(50, 35), (400, 10), (400, 150)])
 def test_the_playground_needs_both_sliders_and_counts_as_its_picture_does(settings: Any) -> None:
-    banner, view = variables("05")["playground"](*settings).children
+    min_bytes, wait_ms = settings
+    playground = variables("05")["playground"]
+    banner, view = playground(fetch_min_bytes=min_bytes, fetch_max_wait_ms=wait_ms).children
     assert "not met" in banner.value
     assert f"needed {view.scene['total']['fetches']} fetches" in banner.value
 

@@ -10,7 +10,7 @@ import pytest
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.engine.producer.producer import Producer
 from minikafka.lab.course.exercises import check
-from tests.lab.test_inside import variables
+from tests.lab.test_inside import script, variables
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,11 @@ def test_a_failure_is_drawn_where_it_happens() -> None:
 
 @pytest.mark.slow
 def test_billing_reads_one_partition_after_the_other() -> None:
-    orders = [variables("01")["letters"](count).film["order"] for count in (1, 2, 3)]
+    work, _, picture = script("01").split("# %%")[2].strip().rpartition("\n")
+    orders = []
+    for count in 1, 2, 3:
+        exec(work.replace("partitions = 2", f"partitions = {count}"), names := {})
+        orders.append(eval(picture, names).film["order"])
     got = [" ".join(each["record"][1] for each in order) for order in orders]
     assert got == ["", "a c e g b d f h", "a d g b e h c f"]  # an unchanged order is not drawn
 

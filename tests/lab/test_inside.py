@@ -122,8 +122,6 @@ def test_the_corrupt_bytes_of_chapter_03() -> None:
         ("06", "cut_off", "all", "Only then came the acknowledgement"),
         ("06", "alone", 1, "Only then came the acknowledgement"),
         ("06", "alone", 2, "refused “cake”"),
-        ("07", "timers", True, "term 3, and has 1 of 3 votes"),
-        ("07", "timers", False, "won term 2"),
         ("07", "cut_off", 2_400, "still thinks that it leads"),
         ("07", "cut_off", 3_200, "no longer leads"),
         ("07", "cut_off", 4_800, "is now a follower"),
@@ -149,12 +147,14 @@ def test_a_control_does_what_the_text_says(
         ("07", "Who is left", "others[0].kill()", "", "won term 2"),
         ("07", "Who is left", "others[0].kill()", "", "3. node 3 would vote for node 2"),
         ("08", '"The leader dies', "run(5)", "run(50)", "broker 2 took over"),
-        ("08", "May broker 3", "replicas=2", "replicas=3", "“cake” is not acknowledged"),
+        ("07", "Two candidates", "", "", "Nobody won term 2. Node 2 won term 3"),
+        ("07", "has missed a", "", "", "was cut off from node 1"),
         ("07", "has missed a", "", "", "your log is behind"),
         ("08", '"The leader dies', "", "", "over after 8."),
         ("08", '"The leader dies', "shop()", "shop(broker_session_timeout_ms=3_000)", "after 2."),
-        ("08", "May broker 3", "", "", "broker 3 took over after"),
-        ("08", "May broker 3", "replicas=2", "replicas=1", "nobody has taken over"),
+        ("02", "def power_failure", "({})", '({"flush.messages": 1})', "offsets 0–7 in"),
+        ("05", "Billing waits", "wait_ms=500", "wait_ms=50", "with 26 fetches"),
+        ("09", "B continues", "a.commit()", "pass", "again"),
     ],
 )
 def test_a_cell_and_its_suggested_edit_show_what_the_text_says(
@@ -169,17 +169,30 @@ def test_a_cell_and_its_suggested_edit_show_what_the_text_says(
     assert words in view.text() + view.svg(900)
 
 
+def last_changes(away: str, back: str) -> list[str]:
+    """Broker 2 dies, broker 3 goes away, the leader dies, and broker 3 comes back."""
+    sim, brokers, shop = variables("08")["open_shop"](min_insync_replicas=2)
+    brokers[2].kill()
+    shop.send("orders", b"cake")
+    sim.run(12_000)
+    getattr(brokers[3], away)()
+    sim.run(12_000)
+    brokers[1].kill()
+    getattr(brokers[3], back)()
+    sim.run(15_000)
+    return [line for line in inside.metadata_log(brokers[4]) if "PartitionChange" in line]
+
+
 @pytest.mark.slow
-def test_the_metadata_log_names_an_eligible_replica_and_no_unchanged_leader() -> None:
-    lines = [it for it in inside.metadata_log(variables("08")["controller"]) if "PartitionC" in it]
+def test_a_paused_broker_stays_eligible_and_takes_over() -> None:
+    lines = last_changes("pause", "resume")
     assert lines[1].endswith("{'isr': [1], 'eligible_leader_replicas': [3]}")
+    assert lines[-1].endswith("'leader': 3}")
 
 
 @pytest.mark.slow
-def test_a_killed_broker_3_is_no_longer_eligible(capsys: pytest.CaptureFixture[str]) -> None:
-    (cell,) = [each for each in script("08").split("# %%") if "May broker 3" in each]
-    exec(cell.replace("pause()", "kill()").replace("resume()", "restart()"), dict(variables("08")))
-    *_, returned, last = capsys.readouterr().out.splitlines()
+def test_a_killed_broker_is_no_longer_eligible() -> None:
+    *_, returned, last = last_changes("kill", "restart")
     assert returned.endswith("{'eligible_leader_replicas': []}") and last.endswith("'leader': -1}")
 
 

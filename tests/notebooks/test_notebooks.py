@@ -110,7 +110,8 @@ def test_a_notebook_has_at_most_three_cards_and_they_are_its_own(path: Path) -> 
 @each_notebook
 def test_a_stored_card_is_text_with_a_folded_answer_that_its_run_proves(path: Path) -> None:
     for cell in cells(path):
-        assert "jupyter" not in cell["metadata"], "Run All would unfold a hidden output"
+        collapsed = cell["metadata"].get("jupyter", {}).keys()
+        assert collapsed <= {"source_hidden"}, "Run All would unfold a hidden output"
         for name in ASK.findall(source(cell)):
             (card,) = cell["outputs"]
             assert card["data"].keys() == {"text/html", "text/plain"} and not cell["metadata"]
@@ -143,9 +144,23 @@ def test_a_stored_exercise_says_your_turn(path: Path) -> None:
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
 def test_the_course_keeps_its_instruments_behind_more(chapter: Chapter) -> None:
-    allowed = VIEWS | ({"WireExplorer"} if chapter.number == "03" else set())
+    allowed = VIEWS | {"Chart", {"00": "Pipelines", "03": "WireExplorer"}.get(chapter.number)}
     text = (ROOT / "notebooks" / chapter.file).read_text(encoding="utf-8")
     assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed
+
+
+@pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
+def test_the_course_shows_public_code_and_collapses_only_its_playgrounds(chapter: Chapter) -> None:
+    section = ""
+    for cell in cells(ROOT / "notebooks" / chapter.file):
+        code = source(cell)
+        if cell["cell_type"] == "markdown":
+            section = [section, *re.findall(r"(?m)^## (.*)", code)][-1]
+            continue
+        imported = re.findall(r"(?:from|import) (minikafka[\w.]*)", code)
+        assert set(imported) <= {"minikafka", "minikafka.viz", "minikafka.lab"}
+        assert not re.search("# (noqa|fmt|type):?", code)
+        assert ("jupyter" in cell["metadata"]) == (section == "Playground")
 
 
 @pytest.mark.slow
@@ -193,7 +208,7 @@ def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) ->
     timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
     top = " ".join(" ".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)[:3])).split())
     found = re.search(r"\*\*You need:\*\*(.*?)\*\*Time:\*\* (\d+) minutes", top)
-    assert found and int(found[2]) == timings.length_of(chapter).minutes
+    assert found and int(found[2]) == chapter.minutes == timings.length_of(chapter).minutes
     longest = max(each.minutes for each in timings.sittings_of(chapter))
     assert longest <= 60, "a sitting fits into an hour"
     earlier = [each.file for each in IN_READING_ORDER[: IN_READING_ORDER.index(chapter)]]
@@ -239,7 +254,8 @@ def test_each_cell_of_the_contents_page_runs_alone() -> None:
             shown.append(eval(expression, names))
     opening, table, progress = shown
     assert isinstance(opening, Failover) and isinstance(progress, ProgressView)
-    assert "09_groups.ipynb" in table._repr_markdown_()
+    row = f"(09_groups.ipynb) | {CHAPTERS[9].question} | {CHAPTERS[9].minutes} |"
+    assert row in table._repr_markdown_()
 
 
 def text_of(cell: dict[str, Any]) -> str:
@@ -263,6 +279,8 @@ def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
     world: dict[str, Any] = {}
     exercises = []
     for i, cell in enumerate(all_cells[heading:], heading):  # "The exercises need only this cell"
+        if source(cell).startswith("## At work"):
+            break
         if cell["cell_type"] == "code":
             work, is_exercise, call = source(cell).rpartition("check(")
             exec(work if is_exercise else call, world)
@@ -287,11 +305,9 @@ def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
 
 
 @each_chapter
-def test_a_chapter_shows_rules_and_spells_out_its_faults(chapter: Chapter) -> None:
+def test_a_chapter_spells_out_its_faults(chapter: Chapter) -> None:
     text = "\n".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)))
-    if chapter.number != "00":
-        assert "show_rule(" in text or chapter.number == "03"
-        assert not re.search(r'"\d+[a-z][\d-]*"', text)
+    assert not re.search(r'"\d+[a-z][\d-]*"', text)
 
 
 @each_notebook

@@ -23,6 +23,7 @@ from typing import Any, NoReturn
 
 SOCKET_MODULES = {"aiokafka", "confluent_kafka", "kafka", "trustme"}
 SOCKET_MODULES |= {"minikafka.engine.launch.serve", "minikafka.engine.launch.running"}
+SOCKET_MODULES |= {"minikafka.testing"}
 
 
 class NeedsSockets(BaseException):

@@ -240,6 +240,9 @@ class _Page:
         key = hashlib.sha256(identity.encode()).hexdigest()[:12]
         self.sources.append(cell.source)
         source = f'<pre class="code" tabindex="0"><code>{code(cell.source)}</code></pre>'
+        if cell.metadata.get("jupyter", {}).get("source_hidden"):
+            summary = WORDS[self.place.language]["collapsed"]
+            source = f"<details><summary>{summary}</summary>{source}</details>"
         if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
         kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"

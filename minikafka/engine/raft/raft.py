@@ -33,6 +33,9 @@ and state.py holds what they share. rules/raft.py decides votes and commits.
 ARCHITECTURE.md explains where KRaft departs from the Raft paper. See Kafka's KafkaRaftClient,
 KIP-595 (quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
 
+Differs: a candidate that has lost tries again after a random backoff. In Kafka 4.3, it waits until
+its election timeout ends.
+
 Not done: responses always give the address of the leader's first listener, whichever listener the
 request used.
 """

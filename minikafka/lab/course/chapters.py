@@ -10,7 +10,6 @@ match the notebooks, and each chapter's exercises are derived from its checks.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import zip_longest
 from typing import Any
 
 from minikafka.lab.course import progress
@@ -20,13 +19,13 @@ from minikafka.lab.course.scratch import READING_ORDER
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """One notebook. `about` describes it, and `skills` completes the sentence "you can …"."""
+    """One notebook. tools/timings.py estimates its `minutes`, and a test compares them."""
 
     number: str
     file: str
     title: str
-    about: str
-    skills: str
+    question: str
+    minutes: int
 
     @property
     def exercises(self) -> list[str]:
@@ -45,148 +44,134 @@ CHAPTERS = [
         "00",
         "00_the_whole_game.ipynb",
         "The whole game",
-        "A shop writes orders, two consumers read them at their own pace, and a broker dies.",
-        "write records and read them, and explain offset, position and lag.",
+        "Why does Kafka exist, and how do I use it?",
+        35,
     ),
     Chapter(
         "01",
         "01_the_log.ipynb",
         "The log: topics, partitions, offsets, ordering",
-        "Which ordering is guaranteed and which is not, how a key maps to a partition, and what it "
-        "costs to add partitions later.",
-        "choose a key, compute its partition by hand, and say what breaks when a topic grows.",
+        "Which records stay in order?",
+        60,
     ),
     Chapter(
         "02",
         "02_segments_and_indexes.ipynb",
         "Segments and indexes: what is on the disk",
-        "A partition’s directory: how segments roll and expire, how indexes find a record, and "
-        "what survives a power failure.",
-        "find an offset or a time by hand, and say when a record is deleted or lost.",
+        "Why is a log fast, and when is a record deleted?",
+        80,
     ),
     Chapter(
         "03",
         "03_the_wire.ipynb",
         "The wire: bytes become a conversation",
-        "Optional. Frames, versions and correlation ids; a produce request, byte by byte.",
-        "read a frame byte by byte, and say why an old client and a new broker understand "
-        "each other.",
+        "What do a client and a broker say to each other?",
+        50,
     ),
     Chapter(
         "04",
         "04_the_producer.ipynb",
         "The producer: how a request is made",
-        "Why a batch leaves, how waiting helps, and what happens when send fails.",
-        "choose linger.ms and batch.size for a goal, and say why send blocks.",
+        "When is the record that I have sent really safe?",
+        70,
     ),
     Chapter(
         "05",
         "05_the_fetcher.ipynb",
         "The fetcher: how a record is read",
-        "Where a consumer starts, why a fetch waits at the broker, and how poll fits in.",
-        "choose fetch.min.bytes and fetch.max.wait.ms, and explain the risk of an offset reset.",
+        "Where does a consumer start, and how does it wait?",
+        75,
     ),
     Chapter(
         "06",
         "06_replication.ipynb",
         "Replication: in-sync replicas, the high watermark, acks",
-        "Three brokers keep the same log. You kill, pause and cut off one of them, and see what an "
-        "acknowledgement guarantees.",
-        "choose acks and min.insync.replicas, and say who waits for a slow follower.",
+        "What does an acknowledgement promise?",
+        75,
     ),
     Chapter(
         "07",
         "07_who_leads.ipynb",
         "Who leads? Raft and KRaft",
-        "Three controllers elect an active controller. It chooses the leaders of all partitions, "
-        "and writes its decisions to a log.",
-        "follow an election vote by vote, and say what an isolated leader can still do.",
+        "Who decides, when any machine can fail?",
+        65,
     ),
     Chapter(
         "08",
         "08_failover.ipynb",
         "Failover: brokers die, records don’t",
-        "A crash, a repeated order, an election that loses records, and the loss of a region.",
-        "say who may lead, what an acknowledgement promises, and what an unclean election costs.",
+        "Which records survive the death of a leader?",
+        75,
     ),
     Chapter(
         "09",
         "09_groups.ipynb",
         "Groups: who reads what",
-        "Consumers share a topic. Members join, crash and poll too slowly, under three rebalance "
-        "protocols.",
-        "commit so that no record is skipped, and say when more members stop helping.",
+        "How do consumers share the work, and lose none of it?",
+        95,
     ),
     Chapter(
         "10",
         "10_compaction.ipynb",
         "Compaction: a log that remembers keys",
-        "The cleaner keeps the last record for each key. You watch it work, delete a key, and make "
-        "a consumer miss the deletion.",
-        "build a table from a log, and choose how soon old values and tombstones disappear.",
+        "How can a log keep only the latest value of each key?",
+        45,
     ),
     Chapter(
         "11",
         "11_the_laboratory.ipynb",
         "The laboratory: search, measure, and rerun old bugs",
-        "A search invents faults for your own story and rules, a sweep compares settings, and a "
-        "museum shows bugs that Kafka once had.",
-        "find and shrink a failing schedule, keep it as a test, and measure what a setting costs.",
+        "How do I find a bug that needs bad luck?",
+        45,
     ),
     Chapter(
         "12",
         "12_exactly_once.ipynb",
         "Exactly once: programs and transactions",
-        "Your own loop is killed. It loses records, then repeats them, and with a transaction does "
-        "neither.",
-        "commit output and offsets together, fence a zombie, and say what is not guaranteed.",
+        "Can a killed program neither lose nor repeat a record?",
+        70,
     ),
     Chapter(
         "13",
         "13_connect.ipynb",
         "Connect: any system to any system",
-        "A row travels between two databases and over HTTP. The worker is killed, polling misses "
-        "changes, and a second region takes over.",
-        "keep an exact copy of a table, use an outbox, and say what a region’s failover loses.",
+        "How does a row get from one database to another?",
+        50,
     ),
     Chapter(
         "14",
         "14_streams.ipynb",
         "Streams: tables, state and time",
-        "Two instances count words. One is killed, and its counts return. A record is too late.",
-        "count and join with state that survives a kill, and say when a window closes.",
+        "How do I count and join records as they arrive?",
+        40,
     ),
     Chapter(
         "15",
         "15_a_service_that_survives.ipynb",
         "A service that survives",
-        "An aiokafka service meets kills, bad records, a database outage and a new schema. You "
-        "mend it step by step.",
-        "write a service that loses and repeats no work, test it under faults, and choose its key.",
+        "What does my service need to survive a bad day?",
+        50,
     ),
     Chapter(
         "16",
         "16_on_call.ipynb",
         "On call",
-        "Eight incidents begin with a complaint and an alarm. You find each cause, and apply a "
-        "remedy.",
-        "tell causes with the same symptom apart, and mend a system without losing records.",
+        "The alarm rings. What is wrong, and what helps?",
+        60,
     ),
     Chapter(
         "20",
         "20_looking_after_a_broker.ipynb",
         "Looking after a broker",
-        "You change configs at run time, and deal with a client that is too fast, a power failure "
-        "and malformed requests.",
-        "throttle a client, say what is lost in a crash, and read a broker’s log messages.",
+        "How do I keep a running broker healthy?",
+        55,
     ),
     Chapter(
         "21",
         "21_who_may_do_what.ipynb",
         "Who may do what",
-        "You find a password on the wire. SCRAM hides it, TLS hides the records too, and ACLs "
-        "limit each user.",
-        "say what an eavesdropper learns, and give a user just the permissions that a task needs.",
+        "Who can read my records, and who may?",
+        50,
     ),
 ]
 
@@ -195,65 +180,65 @@ LESSONS = [
         "B1",
         "from_scratch/1_segments.ipynb",
         "Segments: a log that survives",
-        "You append batches to files, find an offset, and recover after a power failure.",
-        "write a log in Kafka's file format, and say what a flush promises.",
+        "How does a file survive a power failure?",
+        55,
     ),
     Chapter(
         "B2",
         "from_scratch/2_broker.ipynb",
         "The broker: many requests, one thread",
-        "You write a broker's loop, its writes and its reads. A real client uses it.",
-        "follow a record from a request to the disk, and back.",
+        "How does one thread serve many clients?",
+        75,
     ),
     Chapter(
         "B3",
         "from_scratch/3_batching.ipynb",
         "Batching: a producer",
-        "Your producer collects records, waits for more, and retries without writing twice.",
-        "build an idempotent producer, and say when a batch leaves.",
+        "How does a producer retry without writing twice?",
+        55,
     ),
     Chapter(
         "B4",
         "from_scratch/4_fetcher.ipynb",
         "The fetcher: a consumer that waits",
-        "A fetch waits at your broker until records come, and your consumer keeps its position.",
-        "build long polling, and say where a position moves.",
+        "How does a fetch wait for records?",
+        90,
     ),
     Chapter(
         "B5",
         "from_scratch/5_coordinator.ipynb",
         "The coordinator: sharing the work",
-        "Two consumers share the partitions. One dies, and the other takes over.",
-        "build a rebalance, and say why it is a barrier.",
+        "How do consumers agree on who reads what?",
+        105,
     ),
     Chapter(
         "B6",
         "from_scratch/6_partitions.ipynb",
         "Partitions: three copies",
-        "Followers fetch, truncate and report their progress, and a high watermark rises.",
-        "build replication, and say when a follower is in sync.",
+        "How do three copies stay the same?",
+        140,
     ),
     Chapter(
         "B7",
         "from_scratch/7_raft.ipynb",
         "Raft: electing the controller",
-        "Your brokers vote. A leader is cut off, and the others replace it.",
-        "build an election, and say what a voter must store.",
+        "How do machines elect one leader?",
+        130,
     ),
     Chapter(
         "B8",
         "from_scratch/8_failover.ipynb",
         "Failover: no order is lost",
-        "Your controller replaces a dead leader. A search tests your Kafka, and you export it.",
-        "run your own Kafka as three processes, and say why a record survives.",
+        "Does your own Kafka lose an order?",
+        105,
     ),
 ]
 """The notebooks in which a reader builds the tiny Kafka (scratch/)."""
 
 IN_READING_ORDER = CHAPTERS + LESSONS
-PATHS = "00 01 02 03 04 05 06 07 08 09", "10 11 12 13 14 15 16 20 21", "B1 B2 B3 B4 B5 B6 B7 B8"
-PARTS = {"00": "The course", "10": "Going further", "B1": "Build Kafka"}
-"""The name of each path, by the number of its first chapter."""
+HEADINGS = {"00": "The course", "10": "Going further", "B1": "Build Kafka"}
+"""The name of each path, by the number of its first chapter, and the names of the other columns."""
+HEADINGS |= {"question": "the question", "minutes": "minutes"}
 
 
 class _Contents:
@@ -263,17 +248,19 @@ class _Contents:
         return f"Contents({len(IN_READING_ORDER)} chapters)"
 
     def _repr_markdown_(self) -> str:
-        return table_of(IN_READING_ORDER, PARTS)
+        return table_of(IN_READING_ORDER, HEADINGS)
 
 
-def table_of(chapters: list[Chapter], parts: dict[str, str]) -> str:
-    """A Markdown table with a column for each path. A link's tooltip describes its chapter."""
-    links = {}
+def table_of(chapters: list[Chapter], headings: dict[str, str]) -> str:
+    """A Markdown table for each path, with each chapter's link, question and time."""
+    lines = []
     for it in chapters:
-        title = it.title.partition(":")[0]
-        links[it.number] = f'[{it.number} · {title}]({it.file} "{it.about}")'
-    columns = [[parts[path[:2]], ":--", *(links[it] for it in path.split())] for path in PATHS]
-    return "\n".join(f"| {' | '.join(row)} |" for row in zip_longest(*columns, fillvalue=""))
+        if it.number in headings:
+            names = (headings[name] for name in (it.number, "question", "minutes"))
+            lines += ["", f"| {' | '.join(names)} |", "|:--|:--|--:|"]
+        link = f"[{it.number} · {it.title.partition(':')[0]}]({it.file})"
+        lines.append(f"| {link} | {it.question} | {it.minutes} |")
+    return "\n".join(lines[1:])
 
 
 def contents() -> _Contents:

@@ -1,4 +1,4 @@
-"""The measurements that the chapters make, so that their cells stay short."""
+"""Measurements that readers' copies of earlier chapters import."""
 
 from __future__ import annotations
 

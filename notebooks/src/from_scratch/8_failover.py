@@ -127,7 +127,8 @@ lose_the_leader(broken)
 
 # %% [markdown]
 # Broker 3 has cut its log to match the new leader, and three acknowledged orders are lost. Kafka
-# calls this an *unclean election*, and forbids it by default.
+# calls this an *unclean election*, and by default it waits instead. Only if all replicas that were
+# in sync have crashed does it take the last leader, whatever that has lost.
 #
 # In your function, `self` is the controller's `Failover` object. `alive` is a dict whose keys are
 # the ids of the live brokers. Always change an ISR with `with_isr`, and not with `replace`. It also

@@ -1,0 +1,119 @@
+"""The cells that use a real client: without that client, and on Apache Kafka."""
+
+import json
+import linecache
+import subprocess
+import sys
+from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+import minikafka as mk
+from minikafka import lab
+from minikafka.bench.cluster_servers import ApacheNode, Cluster
+from minikafka.bench.servers import ApacheKafka, Unavailable, kafka_libraries
+from minikafka.lab.course.chapters import CHAPTERS
+from tests.engine.broker.judge import wait_until
+
+NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
+FILES = [chapter.file for chapter in CHAPTERS[:10] if chapter.number not in ("03", "07")]
+NOTICE = "This cell needs confluent-kafka, which is not installed. With it, you would see:\n"
+
+
+def cells_at_work(file):
+    """The code and the stored output of each cell after the heading, except the simulator's."""
+    cells = json.loads((NOTEBOOKS / file).read_bytes())["cells"]
+    (start,) = (i for i, cell in enumerate(cells) if "## At work" in "".join(cell["source"]))
+    found = [
+        (code, "".join(line for output in cell["outputs"] for line in output["text"]))
+        for cell in cells[start:]
+        if cell["cell_type"] == "code" and "sim." not in (code := "".join(cell["source"]))
+    ]
+    assert any("with real_brokers(" in code and output for code, output in found)
+    return found
+
+
+def run(code, names, monkeypatch):
+    """Run a cell as a kernel does, which keeps its source for tracebacks."""
+    monkeypatch.setitem(linecache.cache, "<cell>", (0, None, code.splitlines(True), "<cell>"))
+    exec(compile(code, "<cell>", "exec"), names)
+
+
+@pytest.fixture
+def without_client(monkeypatch):
+    for name in [it for it in sys.modules if it.startswith("confluent_kafka.")]:
+        monkeypatch.delitem(sys.modules, name)
+    monkeypatch.setitem(sys.modules, "confluent_kafka", None)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", FILES)
+def test_a_laptop_without_the_client_shows_the_recorded_output(
+    file, without_client, monkeypatch, capsys
+):
+    names = {}
+    for code, stored in cells_at_work(file):
+        run(code, names, monkeypatch)
+        assert capsys.readouterr().out == (stored and NOTICE + stored)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new"), [("tea", "pie"), ("confluent_kafka", "misspelt")])
+def test_a_changed_cell_gets_its_error_and_no_recorded_output(
+    old, new, without_client, monkeypatch, capsys
+):
+    ((code, _),) = cells_at_work(FILES[0])
+    with pytest.raises(ModuleNotFoundError):
+        run(code.replace(old, new), {}, monkeypatch)
+    assert capsys.readouterr().out == ""
+
+
+@pytest.mark.slow
+def test_a_cell_that_fails_leaves_no_process(monkeypatch):
+    started, start = [], subprocess.Popen.__init__
+    monkeypatch.setattr(
+        subprocess.Popen, "__init__", lambda it, *a, **k: started.append(it) or start(it, *a, **k)
+    )
+    with pytest.raises(KeyboardInterrupt), lab.real_brokers(3):
+        raise KeyboardInterrupt
+    assert [process.returncode for process in started] == [0]
+
+
+@pytest.mark.slow
+@pytest.mark.sample(where=lambda file: file[:2] in ("06", "09"))
+@pytest.mark.parametrize("file", FILES)
+def test_apache_kafka_gives_the_same_output(file, tmp_path, monkeypatch, capsys):
+    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    try:
+        kafka_libraries()
+    except Unavailable as error:
+        pytest.skip(str(error))
+    folders = (tmp_path / str(number) for number in count())
+
+    @contextmanager
+    def apache_kafka(brokers=1):
+        folder = next(folders)
+        servers = ApacheKafka(folder)
+        if brokers > 1:
+            kafkas_defaults = {"default_replication_factor": "1", "min_insync_replicas": "1"}
+            servers = Cluster(folder, [ApacheNode] * brokers, **kafkas_defaults)
+        try:
+            servers.start()
+            wait_for_brokers(servers.address, brokers)
+            yield servers.address
+        finally:
+            servers.kill()
+
+    monkeypatch.setitem(vars(lab), "real_brokers", apache_kafka)
+    names = {}
+    for code, stored in cells_at_work(file):
+        run(code, names, monkeypatch)
+        assert capsys.readouterr().out == stored
+
+
+def wait_for_brokers(address, brokers):
+    """A node answers before the others have joined."""
+    with mk.Admin(address) as admin:
+        wait_until(lambda: len(admin.describe_cluster().brokers) == brokers)

@@ -1,0 +1,110 @@
+"""The chapters' tables of defaults agree with the installed clients.
+
+A cell is a value, "`another.name`: value", or a dash if the client has no such setting.
+"""
+
+import asyncio
+import ctypes
+import inspect
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from importlib.metadata import files
+from pathlib import Path
+
+import pytest
+
+from minikafka.bench.servers import Unavailable, java
+from minikafka.rules.batching import partition_of_key
+
+HERE = Path(__file__).parent
+CLIENTS = "Java", "confluent-kafka", "kafka-python", "aiokafka"
+TABLE = re.compile(rf"(?m)^# \| setting \| {' . '.join(CLIENTS)} \|\n.*\n((?:# \|.*\n)+)")
+ROWS = [
+    [cell.strip(" *") for cell in line.split("|")[1:-1]]
+    for path in sorted(HERE.parents[1].glob("notebooks/src/*.py"))
+    for table in TABLE.findall(path.read_text(encoding="utf-8"))
+    for line in table.splitlines()
+]
+UNITS = {"ms": 1, "s": 1_000, "min": 60_000, "KiB": 2**10, "MiB": 2**20, "MB": 10**6}
+SPELLINGS = {"on": "true", "off": "false", "-1": "all", "largest": "latest", "no limit": "none"}
+
+
+def plain(value):
+    text = str(value)
+    number, _, unit = text.partition(" ")
+    if unit in UNITS:
+        return str(int(number) * UNITS[unit])
+    return SPELLINGS.get(text, text.lower())
+
+
+def java_defaults():
+    try:
+        command = java(str(HERE / "Defaults.java"), options=["-XX:TieredStopAtLevel=1"])
+    except Unavailable as error:
+        pytest.skip(str(error))
+    lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+    return dict(line.split("=", 1) for line in lines)
+
+
+def librdkafka_defaults():
+    """confluent-kafka has no call for these, so we ask the C library in its wheel."""
+    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    (path,) = (it for it in files("confluent-kafka") if re.match(r"librdkafka[-.]", it.name))
+    library, found = ctypes.CDLL(str(path.locate())), {}
+    for kind in "rd_kafka_conf", "rd_kafka_topic_conf":
+        new, get = getattr(library, f"{kind}_new"), getattr(library, f"{kind}_get")
+        new.restype = ctypes.c_void_p
+        configs = ctypes.c_void_p(new())
+        for name in re.findall(r"`([\w.]+)`", str(ROWS)):
+            value, size = ctypes.create_string_buffer(100), ctypes.c_size_t(100)
+            if get(configs, name.encode(), value, ctypes.byref(size)) == 0:
+                found[name] = value.value.decode()
+    return found
+
+
+def kafka_python_defaults():
+    kafka = pytest.importorskip("kafka", reason="needs kafka-python")
+    return kafka.KafkaProducer.DEFAULT_CONFIG | kafka.KafkaConsumer.DEFAULT_CONFIG
+
+
+def aiokafka_defaults():
+    aiokafka = pytest.importorskip("aiokafka", reason="needs aiokafka")
+
+    async def acks():  # its signature has only a placeholder
+        producer = aiokafka.AIOKafkaProducer()
+        await producer.stop()
+        return producer._sender._acks
+
+    kinds = aiokafka.AIOKafkaProducer, aiokafka.AIOKafkaConsumer
+    parameters = (it for kind in kinds for it in inspect.signature(kind).parameters.values())
+    with ThreadPoolExecutor() as pool:  # a browser's event loop may be running in this thread
+        return {it.name: it.default for it in parameters} | {
+            "acks": pool.submit(asyncio.run, acks()).result()
+        }
+
+
+DEFAULTS = java_defaults, librdkafka_defaults, kafka_python_defaults, aiokafka_defaults
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("client", CLIENTS)
+def test_a_column_has_the_defaults_of_its_client(client):
+    column = CLIENTS.index(client)
+    defaults = {name.replace("_", "."): value for name, value in DEFAULTS[column]().items()}
+    assert len(ROWS) >= 15
+    for setting, *cells in ROWS:
+        other_name, _, value = cells[column].rpartition(": ")
+        name, other_name = (it.strip("`").replace("_", ".") for it in (setting, other_name))
+        assert (name in defaults) == (value != "–" and not other_name), name
+        if value != "–":
+            assert plain(defaults[other_name or name]) == plain(value), name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("defaults", [kafka_python_defaults, aiokafka_defaults])
+def test_the_other_python_clients_hash_a_key_as_java_does(defaults):
+    """Chapter 01 says so."""
+    partitioner = defaults()["partitioner"]
+    for key in b"bob", b"carol", b"erin", b"frank":
+        assert partitioner(key, [0, 1, 2], [0, 1, 2]) == partition_of_key(key, 3)
