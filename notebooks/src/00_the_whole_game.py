@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 00 · The whole game
 #
-# A shop takes orders all day. The billing service needs each of them at once, and the audit service
-# wants them when it has time. Kafka stands between them, so that nobody has to wait for anybody
-# else.
+# A shop takes orders all day. The billing service needs each order immediately, and the audit
+# service reads them when it has time. Kafka stands between the shop and these services, so that
+# nobody has to wait for anybody else.
 #
 # Click the cell below, and press `Shift`+`Enter`. (On the website, press **Run this chapter
 # here**.) Then use the buttons: send some orders, and let only billing read them.
@@ -26,24 +26,24 @@ from minikafka.viz import Offsets
 Offsets()
 
 # %% [markdown]
-# **You need:** basic Python. **Time:** 35 minutes.
+# **You need:** basic Python. **Time:** 40 minutes.
 #
 # What you see is most of Kafka. It keeps the orders in a [log](glossary.ipynb#log), a list that
 # grows only at its end. Each entry is a [record](glossary.ipynb#record), and its number is its
 # [offset](glossary.ipynb#offset). Each reader has a bookmark in the log, its
-# [position](glossary.ipynb#position), which is the offset that it will read next. If you send
-# faster than it reads, it falls behind, and the number of records that it still has to read is its
+# [position](glossary.ipynb#position), which is the offset that it will read next. If the shop
+# writes faster than a reader reads, the unread records pile up. Their number is the reader's
 # [lag](glossary.ipynb#lag).
 #
 # ## Why not just call the billing service?
 #
 # The shop could do that, and many shops begin that way. But then the shop has to wait whenever
-# billing is slow, and it needs a plan for when billing is down. Soon audit wants the orders too,
-# and then the search page. A company with four systems that write data, and five that need it, ends
-# up with 4 × 5 links, and each of them can break.
+# billing is slow, and it needs a plan for when billing is down. Soon other services want the orders
+# too, such as search and mail. A company with four systems that write data, and five that need it,
+# needs 4 × 5 links. Each link is a small program that somebody has to write, and that can break.
 #
 # With a log in the middle, each system talks only to the log, and 4 + 5 links are enough. Press
-# **Break search** and then **play**, and compare who suffers on each side.
+# **Break search** and then ▶, and compare the numbers on the two sides.
 
 # %%
 from minikafka.viz import Pipelines
@@ -59,7 +59,8 @@ Pipelines(caption="A simplified model, not Kafka")
 # You need a Kafka server, which is called a [broker](glossary.ipynb#broker). Ours runs in a
 # simulator inside this notebook, so you can break it as often as you like, and the same `seed`
 # always gives the same run. The shop uses a [producer](glossary.ipynb#producer) to write to a
-# [topic](glossary.ipynb#topic), which is a log with a name, such as `orders`.
+# [topic](glossary.ipynb#topic), which is a name for records of one kind, such as `orders`. If the
+# topic does not exist yet, the first `send` creates it.
 #
 # **Add an order to the last line**, and run the cell. The picture draws your own run.
 
@@ -83,8 +84,9 @@ Offsets(shop(b"tea", b"cake", b"soup"), title="The log")
 # shop does care whether it has arrived, so `result()` waits for the broker's answer, the
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
-# In every picture, **replay** and **step** tell the run from its beginning. **more** opens details
-# that you do not need yet.
+# In pictures like this one, **replay** and **step** tell the run from its beginning. **more** opens
+# details that you do not need yet. And if you do not know which picture to draw, end a cell with
+# the simulator itself, as in `shop(b"tea")`, to get an overview.
 #
 # ## How do I read it?
 #
@@ -105,9 +107,9 @@ read(sim, "billing", at_most=1)
 Offsets(sim, title="Billing reads")
 
 # %% [markdown]
-# Billing has taken the tea, and its position has moved on. If you know message queues, this looks
-# familiar: in a queue, a worker takes a message, and then it is gone. So what is left for audit, if
-# billing has been there first? Run the cell, and make a guess.
+# Billing has read the tea, and its position has moved on. You may know message queues, in which a
+# message is deleted when a worker has handled it. Is Kafka such a queue? Let billing read
+# everything, and then let audit try. Run the cell, and answer its question.
 
 # %%
 from minikafka.lab import ask
@@ -129,9 +131,10 @@ ask("00.audit", Offsets(sim), audited)
 # a topic can have several logs, its [partitions](glossary.ipynb#partition), which can live on
 # different brokers and have different readers.
 #
-# But Ann's second order should not overtake her first. That is what a record's
-# [key](glossary.ipynb#key) is for, because records with the same key go to the same partition. We
-# create the topic with an *admin* client, and use the customer as the key.
+# But now two orders of one customer could go to different partitions, and the second could be read
+# before the first. To prevent that, you give each record a [key](glossary.ipynb#key), because
+# records with the same key go to the same partition. Our key is the customer. An *admin*, the
+# client that manages topics, creates the two partitions.
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -148,13 +151,14 @@ Offsets(sim, title="One key, one partition")
 #
 # ## What if a broker dies?
 #
-# Now everything depends on Kafka, so it had better survive a broken machine. Several brokers form a
-# [cluster](glossary.ipynb#cluster), and can each keep a copy of a partition. One of them, the
-# [leader](glossary.ipynb#leader), takes the writes, and the [followers](glossary.ipynb#follower)
-# copy them.
+# Now everything depends on Kafka, so Kafka must keep working when a machine breaks. Several brokers
+# form a [cluster](glossary.ipynb#cluster), and can each keep a copy of a partition. One of them,
+# the [leader](glossary.ipynb#leader), takes the writes, and the
+# [followers](glossary.ipynb#follower) copy them.
 #
-# You have to ask for that. **By default, a topic has a single copy**, and so had the one that our
-# first `send` created. This time we ask for three, and kill the leader between two orders.
+# You have to ask for those copies. **By default, there is only one**, also in the topic that our
+# first `send` created. This time we ask for three, with `replication_factor`, and kill the leader
+# between two orders.
 
 # %%
 from minikafka.viz import Failover
@@ -174,12 +178,11 @@ Failover(sim, title="The leader dies")
 
 # %% [markdown]
 # Both orders are safe, and the shop's code did nothing to save them. The tea was already on all
-# three brokers when it was acknowledged. The cake waited in the producer, until a server called the
-# [controller](glossary.ipynb#controller) had missed the leader for about ten seconds, and let a
-# follower take over. Then the producer found the new leader by itself.
+# three brokers when it was acknowledged. The cake had to wait in the producer.
 #
-# When you change a run and are not sure what has happened, end a cell with just `sim`. You get an
-# overview, which also says which picture to draw next.
+# Press **replay** to see why. One server, the [controller](glossary.ipynb#controller), watches the
+# brokers. When it had heard nothing from the leader for about ten seconds, it made a follower the
+# new leader. The producer found that one by itself, and sent the cake there.
 #
 # ## Exercises
 #
@@ -207,7 +210,8 @@ check("00.1", (log_end, position, lag))
 #
 # You have no simulator at work, so let us do it for real. `real_brokers` starts a minikafka broker
 # on a real port of your machine, and the client is confluent-kafka, which many Python teams use.
-# With Apache Kafka, only the address changes.
+# With Apache Kafka, only the address changes. (This client demands a `group.id`, which chapter 09
+# explains.)
 
 # %%
 from minikafka.lab import real_brokers
@@ -230,13 +234,12 @@ with real_brokers() as address:  # such as "127.0.0.1:9092"
 # %% [markdown]
 # A client uses `bootstrap.servers` only to ask, "Which brokers are there?" From then on, it
 # connects to the addresses in the answer, which come from each broker's setting
-# `advertised.listeners`. Remember this for the day when you run Kafka in Docker. If a client
-# connects, but cannot send anything, the broker probably advertises a name that only its container
-# knows.
+# `advertised.listeners`. So if a client can connect, but cannot send anything, look at that setting
+# first. In Docker, it often has a name that works only inside the container.
 #
 # Kafka writes its settings with dots, as here, and our clients write underscores. **The names and
 # defaults in this course are those of Apache Kafka 4.3 and its Java client.** The Python clients
-# differ in ways that can cost you orders, so the chapters end with a look at confluent-kafka,
+# differ in ways that can lose orders, so most chapters end with a look at confluent-kafka,
 # kafka-python and aiokafka.
 #
 # <details><summary>The same from a terminal</summary>
@@ -262,8 +265,8 @@ with real_brokers() as address:  # such as "127.0.0.1:9092"
 # ## Summary
 #
 # That is the whole game. Producers append records to partitions, and a key keeps related records in
-# order. Reading removes nothing, so each consumer goes at its own pace. If you ask for copies, a
-# broker may die. Each of the next chapters takes one of these promises, and finds out where it
-# ends.
+# order. Reading removes nothing, so each consumer goes at its own pace. With copies, your records
+# survive when a broker dies. Each of the next chapters looks at one of these promises, and shows
+# when Kafka cannot keep it.
 #
 # **Next:** [01 · The log: topics, partitions, offsets, ordering](01_the_log.ipynb)

@@ -14,8 +14,9 @@
 # # 01 · The log: topics, partitions, offsets, ordering
 #
 # Carol orders a cake, and cancels it a moment later. If the kitchen hears these two things in the
-# wrong order, it bakes a cake that nobody wants. Can that happen with Kafka? Run the cell, which
-# writes eight letters to two partitions, and follow the lines to see what a reader gets.
+# wrong order, it bakes a cake that nobody wants. Can that happen with Kafka? To find out, run the
+# cell. It sends eight records, a to h, to two partitions, and the picture compares what was sent
+# with what was read.
 
 # %%
 import minikafka as mk
@@ -36,26 +37,26 @@ Offsets(sim, title="In which order does billing read?")
 # %% [markdown]
 # **You need:** chapter [00](00_the_whole_game.ipynb). **Time:** 60 minutes, with a break.
 #
-# The shop wrote a, b, c, d, but billing got a, c, e, g. Nothing is broken. Each
-# [partition](glossary.ipynb#partition) is a log of its own, with its own offset 0, so nothing tells
-# billing how to merge the two. This consumer reads partition 0 first, and another might mix them
-# differently. **Kafka keeps the order within a partition, and nowhere else.**
+# Billing got all eight, but in another sequence: a, c, e, g, and only then b, d, f, h. Nothing is
+# broken. Each [partition](glossary.ipynb#partition) is a log of its own, with its own offset 0, so
+# nothing tells billing how to merge the two. This consumer reads partition 0 first, and another
+# might mix them differently. **Kafka keeps the order within a partition, and nowhere else.**
 #
 # Each record also has a *timestamp*, and you might think of sorting by it. But it comes from the
 # sender's clock, and the clocks of two machines rarely agree.
 #
-# Set `partitions = 1`, and the problem is gone. So is the reason for partitions, though: one broker
-# has to store all orders, and one program has to bill them.
+# Set `partitions = 1`, and the problem is gone. But then you lose the benefit of partitions,
+# because one broker has to store all orders, and one program has to bill them.
 #
 # ## Which records must stay in order?
 #
-# Luckily, you seldom need one order for everything. It does not matter whether Bob's payment comes
-# before Carol's, as long as Bob's own payments stay in line. So you give each record a
+# Luckily, not all records need to stay in sequence. It does not matter whether Bob's payment comes
+# before Carol's, as long as Bob's own payments are read as he made them. So you give each record a
 # [key](glossary.ipynb#key), and the producer sends all records with the same key to the same
 # partition.
 #
-# Bob pays money into his account at the shop, and spends it. His balance is 100, 30, 80 and 20, so
-# it is never negative. Billing adds up the amounts in the order in which it gets them.
+# Bob has an account at the shop. He pays in 100, spends 70, pays in 50 and spends 60, so his
+# balance goes 100, 30, 80, 20, and is never negative. Billing adds up the amounts as it gets them.
 
 
 # %%
@@ -79,8 +80,9 @@ sim, amounts = pay(keys=[b"bob", b"bob", b"bob", b"bob"])
 Offsets(sim, title="The key is the customer")
 
 # %% [markdown]
-# All four payments are in one partition, so billing sees what really happened. The other partition
-# is empty, because it is still waiting for other customers.
+# All four payments are in one partition, so billing sees what really happened. **Give the same key
+# to records that must stay in order.** The other partition is empty for now, and other customers
+# will fill it.
 #
 # A colleague dislikes that empty partition, and uses the kind of payment as the key instead. The
 # load is now perfectly even. What could go wrong?
@@ -116,13 +118,15 @@ Offsets(sim, title="Five customers, three partitions")
 
 # %% [markdown]
 # Several customers can share a partition, but no customer has two. A record without a key has no
-# hash, so it may go anywhere.
+# hash, so it may go anywhere: the producer stays with one partition for about 16,000 bytes, and
+# then picks again.
 #
 # ## Do the partitions get equal work?
 #
 # Nobody has planned who shares a partition, so it is a matter of luck. With eight customers and
-# eight partitions, you might hope for one each. **Add customers** until the work is about even.
-# Then let Bob, who runs a hotel, place half of all orders.
+# eight partitions, you might hope for one each. `LiveChart` runs a function again whenever you move
+# a slider. **Move the first slider** to add customers, until the work is about even. Then use the
+# second to let Bob, who owns a hotel, place half of all orders.
 
 # %%
 from ipywidgets import IntSlider, SelectionSlider
@@ -143,15 +147,15 @@ customers = SelectionSlider(options=[8, 20, 100, 400])
 LiveChart(load, customers=customers, from_bob=IntSlider(0, max=200, step=50, description="Bob's"))
 
 # %% [markdown]
-# A hash spreads many keys well, and a few keys badly. And it can do nothing about Bob, who is a
-# [hot key](glossary.ipynb#hot-key): all his orders have to go to one partition, so its reader works
-# hardest, however many partitions you add.
+# With only eight customers, two partitions get nothing, and two get double. With hundreds, the work
+# is about even. But no hash can help with Bob, who is a [hot key](glossary.ipynb#hot-key): all his
+# orders have to go to one partition, so its reader works hardest, however many partitions you add.
 #
 # ## What if the topic grows?
 #
 # One day, two partitions are too few, so you add a third while the shop is open. Kafka allows that,
-# although you can never remove it again. Just before the change, Carol orders her cake, and just
-# after it, she cancels.
+# although you can never remove it again. Carol orders her cake before the change, and cancels it a
+# few minutes later.
 
 # %%
 sim, shop = open_shop(partitions=2)
@@ -166,8 +170,8 @@ Offsets(sim, title="Before and after the topic grows")
 # 2. **Her key has moved, and her old records have stayed.** If the reader of partition 0 is a
 # little behind, the kitchen hears the cancellation first, and then bakes the cake after all.
 #
-# Was Carol just unlucky? We write a thousand customers before and after the change. `sim.records()`
-# is a table with a row for each record, so it tells us where they went.
+# Was Carol just unlucky? Each of a thousand customers orders once before the change, and once after
+# it. `sim.records()` is a table with a row for each record, so it tells us where their orders went.
 
 # %%
 sim, shop = open_shop(partitions=2)
@@ -180,8 +184,9 @@ for key in keys:
     shop.send("orders", b"new", key=key)
 shop.flush()
 
-moved = len({(row["key"], row["partition"]) for row in sim.records()}) - len(keys)
-ask("01.growth", f"{moved} of {len(keys):,} keys have moved.")
+went_to = [row["partition"] for row in sim.records()]
+moved = sum(went_to[i] != went_to[1_000 + i] for i in range(1_000))
+ask("01.growth", f"{moved} of 1,000 keys have moved.")
 
 # %% [markdown]
 # So if order matters, create enough partitions from the start: at least one for each consumer that
@@ -275,8 +280,8 @@ check("01.1", partition_for)
 # dictionary with `taxi`, `trip` and `what` ("starts" or "ends"). All events for one taxi must stay
 # in order, and the load should be spread over more than one partition. Write `send`.
 #
-# For records without a key, this check's producer picks a partition again after only 100 bytes. So
-# a few events spread out as they would over a long day.
+# Without a key, a producer changes its partition after about 16,000 bytes. In this check, it does
+# so after only 100, so that you see the effect with a few events.
 
 
 # %%
@@ -331,9 +336,9 @@ check("01.3", place)
 # ## At work
 #
 # A real order is more than the word "tea", but Kafka still carries only bytes. So you need a
-# *serializer*, which turns your object into bytes, and its opposite in every reader. JSON is the
-# usual first choice. The broker never checks the format, so it helps to name it in a *header*: a
-# small label that travels beside the key and the value.
+# *serializer*, which turns your object into bytes, and every reader needs a *deserializer*, which
+# turns them back. JSON is the usual first choice. The broker never checks the format, so it helps
+# to name it in a *header*: a small label that travels beside the key and the value.
 
 # %%
 import json
@@ -354,9 +359,10 @@ with real_brokers() as address:
         print(record.key(), json.loads(record.value()), record.headers())
 
 # %% [markdown]
-# The hash sees only bytes too, so `b"carol"` and `b"Carol"` are two different customers. And there
-# is a nastier trap. Earlier, with three partitions, Bob went to partition 0, and Carol and Erin to
-# 2. Let us ask confluent-kafka, first with its default, and then with one more setting.
+# The hash sees only bytes too, so `b"carol"` and `b"Carol"` are two different customers. The client
+# that you choose matters as well. Earlier, with three partitions, Bob went to partition 0, and
+# Carol and Erin to 2. Let us ask confluent-kafka, first with its default, and then with one more
+# setting.
 
 
 # %%
@@ -380,8 +386,9 @@ with real_brokers() as address:
                 shop.flush()
 
 # %% [markdown]
-# **By default, confluent-kafka uses another hash than Java, kafka-python and aiokafka do.** If a
-# Python program and a Java program write to the same topic, one customer's orders end up in two
+# **By default, confluent-kafka uses another hash than Java, kafka-python and aiokafka do.** It is
+# built on the C library librdkafka, and many clients in other languages share its default. If such
+# a client and a Java program write to the same topic, one customer's orders can go to two
 # partitions, and nobody gets an error. With `partitioner` set to `murmur2_random`, they all agree.
 #
 # ## Summary

@@ -25,10 +25,11 @@ Segments()
 # %% [markdown]
 # **You need:** chapter [01](01_the_log.ipynb). **Time:** 80 minutes, with a break.
 #
-# Each row is a file. Your second record did not fit, so the broker began a new one. Cutting the
-# beginning off one huge file would be hard, but deleting a small file is easy. So a partition is a
-# folder of such files, which are called [segments](glossary.ipynb#segment), and each is named after
-# its first offset.
+# Each row is a file. When a record does not fit into the last one, the broker begins a new file.
+# (The arrows show the search for an offset, which we will come to.) Cutting the beginning off one
+# huge file would be hard, but deleting a small file is easy. So a partition is a folder of such
+# files, which are called [segments](glossary.ipynb#segment), and each is named after its first
+# offset.
 #
 # ## Why is a log fast?
 #
@@ -54,10 +55,10 @@ shop.send("orders", b"soup").result()
 Segments(sim, title="The first file")
 
 # %% [markdown]
-# It does almost nothing, and that is the secret. Each box is a [batch](glossary.ipynb#batch): some
-# records that the producer has packed together, behind a header that says how long the batch is and
-# which offsets it holds. The broker checks the batch, and adds it to the end of the file. That is
-# fast for three reasons:
+# The broker does almost nothing, and that is why it is fast. Each box is a
+# [batch](glossary.ipynb#batch): some records that the producer has packed together, behind a header
+# that says how long the batch is and which offsets it holds. The broker checks the batch, and adds
+# it to the end of the file. That is fast for three reasons:
 #
 # - **It only appends.** A database has to find the right place for each row. A log always writes at
 #   the end, which is what disks do best.
@@ -73,8 +74,8 @@ Segments(sim, title="The first file")
 # and a quiet shop would need years for that. So a segment also has an age limit, `segment.ms`,
 # which is seven days by default.
 #
-# We sell a tea every ten minutes, and allow 25. Before you run the cell: how many teas will each
-# file get?
+# We set it to 25 minutes, and sell a tea every ten minutes. Before you run the cell: how many teas
+# will each file get?
 
 # %%
 MINUTE = 60_000  # in milliseconds
@@ -92,13 +93,15 @@ sim, broker = sell(11, {"segment.ms": 25 * MINUTE}, gap_ms=10 * MINUTE)
 Segments(sim, title="A tea every ten minutes")
 
 # %% [markdown]
-# Three. The third tea comes when the file is 20 minutes old, and joins it. The fourth comes after
-# 30 minutes, so it begins a new file. Notice that nothing happens at minute 25, because
-# `segment.ms` has no timer. The broker looks at the age only when the next batch arrives.
+# Each file gets three, and the lane at the top shows the time that it covers. The third tea comes
+# when the file is 20 minutes old, and joins it. The fourth comes after 30 minutes, so it begins a
+# new file. Notice that nothing happens at minute 25, because `segment.ms` has no timer. The broker
+# looks at the age only when the next batch arrives.
 #
 # minikafka makes each such decision in a short function, which we call a
 # [rule](glossary.ipynb#rule). This is the code that has just run, and in the exercises you will
-# replace a rule with your own.
+# replace a rule with your own. Its last line has the size and the age, and a rare third reason: the
+# segment's index, which comes next, is full.
 
 # %%
 from minikafka.lab import show_rule
@@ -112,10 +115,11 @@ show_rule("rolls")
 # broker which one to open. But batches can have any size, so it cannot calculate where in that file
 # offset 13 is, and reading a whole gigabyte would take far too long.
 #
-# It could note the place of every record, but that list would be huge as well. So it does what a
-# dictionary does with the words at the top of each page. About every `index.interval.bytes`, it
-# notes one offset and its place, in the segment's [index](glossary.ipynb#index). **Choose an
-# offset**, and then make the interval larger.
+# It could note the place of every record, but that list would be huge as well. So it notes only a
+# few, as a phone book shows only one name at the top of each page. After about every 4,096 bytes
+# (`index.interval.bytes`), it adds an entry to the segment's [index](glossary.ipynb#index): an
+# offset, and the byte at which its batch begins. Our files are tiny, so our interval is too.
+# **Choose an offset**, and then make the interval larger.
 
 # %%
 from ipywidgets import IntSlider
@@ -137,8 +141,8 @@ LiveChart(find, offset=IntSlider(13, max=26), index_interval_bytes=interval)
 # %% [markdown]
 # The broker picks the file, jumps to the last index entry that is not beyond your offset, and walks
 # from batch to batch for the rest of the way. A larger interval makes the index smaller, and the
-# walk longer. With the default of 4,096 bytes, the walk stays short however large the log becomes.
-# A second index does the same for times, so a consumer can also ask for "yesterday at noon".
+# walk longer. With the default, the walk stays short however large the log becomes. A second index
+# does the same for times, so a consumer can also ask for "yesterday at noon".
 #
 # So far, each batch in the search had one record. What if the offset is in the middle of a batch?
 
@@ -159,11 +163,12 @@ ask("02.response", view)
 # ## When is a record deleted?
 #
 # The broker cannot wait until everybody has read a record, because it does not know who may still
-# come. So it goes by age. A topic keeps its records for `retention.ms`, and then deletes them, read
-# or not. This [retention](glossary.ipynb#retention) is seven days by default.
+# come. So it deletes records by age, even if nobody has read them. That age, the topic's
+# [retention](glossary.ipynb#retention), is `retention.ms`, and it is seven days by default. Every
+# five minutes, the broker looks for something to delete.
 #
-# We set it to one hour. **Move the slider** to let the time pass, and look for a tea that is older
-# than an hour, but still there.
+# We set it to one hour. The picture begins after 130 minutes, and shows teas that are older than an
+# hour, but still there. **Move the slider both ways** to find out when they go.
 
 
 # %%
@@ -192,7 +197,7 @@ ask("02.day", Segments(sim, title="At the end of the day"))
 #
 # Now comes the price of not waiting for the disk. The broker
 # [acknowledges](glossary.ipynb#acknowledgement) eight orders, so the shop believes that they are
-# safe. Then somebody pulls the plug.
+# safe. Then its machine loses power.
 
 
 # %%
@@ -207,18 +212,20 @@ def power_failure(configs):
 power_failure({})
 
 # %% [markdown]
-# **Acknowledged orders are gone.** The broker had handed them to the operating system, which keeps
-# new bytes in memory, and copies them to the disk a little later. Press **replay** to see which
-# orders were still waiting for that.
+# **Three acknowledged orders are gone.** The broker had handed them to the operating system, which
+# keeps new bytes in memory, and copies them to the disk a little later. Press **replay** to see
+# which orders were still waiting for that.
 #
-# One batch was only half written, and that is dangerous, because a reader could take it for a real
-# order. So each batch carries a [checksum](glossary.ipynb#checksum), a number that is calculated
-# from its bytes. After a crash, the broker calculates these numbers again, and cuts the log off at
-# the first batch that does not match.
+# One batch is *torn*, which means that only a part of it has reached the disk. That is dangerous,
+# because a reader could think that it is a complete order. So each batch carries a
+# [checksum](glossary.ipynb#checksum), a number that is calculated from its bytes. After a crash,
+# the broker calculates these numbers again, and cuts the log off at the first batch that does not
+# match.
 #
 # You can make the broker wait for the disk before each answer: try
-# `power_failure({"flush.messages": 1})`. Nothing is lost then, but every write is slow. So most
-# teams instead keep copies on three machines, which are unlikely to lose power together ([chapter
+# `power_failure({"flush.messages": 1})`. (The producer's `flush()` is a different thing, and has
+# nothing to do with the disk.) Nothing is lost then, but every write is slow. So most teams instead
+# keep copies on three machines, which are unlikely to lose power together ([chapter
 # 06](06_replication.ipynb)).
 #
 # Programs die far more often than machines do. `kill` ends the broker's program at once, but leaves
@@ -234,8 +241,9 @@ ask("02.killed", Segments(sim, title="After the restart"))
 # %% [markdown]
 # ## Playground
 #
-# An age limit does not protect the disk from a very busy day, so there is also `retention.bytes`.
-# The broker deletes the oldest file if the *other* files have at least that many bytes.
+# An age limit does not protect the disk from a very busy day, so you can also limit each
+# partition's size, with `retention.bytes`. The broker then deletes the oldest file, but only if at
+# least that many bytes remain afterwards.
 #
 # Our disk is tiny, and an order takes 71 bytes. **Goal: always keep the last 10 orders, in at most
 # 1,100 bytes and at most 4 files.** The picture shows the log at its largest, and its purple part
@@ -291,7 +299,7 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then retention on a real broker.
+# This is a good place to stop. The exercises come next, and then retention with a real client.
 
 # %% [markdown]
 # ## Exercises
@@ -402,33 +410,38 @@ check("00.3", write)
 # ## At work
 #
 # Somebody has promised that orders are forgotten after an hour, and you want to know whether that
-# is true. An admin client shows a topic's configs, including the defaults that nobody has set. It
-# can also change them while the topic is in use.
+# is true. An admin client shows a topic's configs, including the defaults that nobody has set. Here
+# are two topics with the same retention, and only `refunds` has its own `segment.ms`.
 
 # %%
 from minikafka.lab import real_brokers
+
+HOUR = 3_600_000
 
 with real_brokers() as address:
     from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
     with AdminClient({"bootstrap.servers": address}) as admin:
-        topic = NewTopic("orders", num_partitions=1, config={"retention.ms": "3600000"})
-        admin.create_topics([topic])["orders"].result()
-        admin.list_topics("orders", timeout=30)
+        one_hour = {"retention.ms": str(HOUR)}
+        topics = {"orders": one_hour, "refunds": one_hour | {"segment.ms": str(HOUR)}}
+        for name, given in topics.items():
+            admin.create_topics([NewTopic(name, num_partitions=1, config=given)])[name].result()
+            admin.list_topics(name, timeout=30)
 
-        orders = ConfigResource("topic", "orders")
-        found = admin.describe_configs([orders])[orders].result()
-        for name in "retention.ms", "segment.ms":
-            print(name, "=", int(found[name].value) // 3_600_000, "h")
+            topic = ConfigResource("topic", name)
+            found = admin.describe_configs([topic])[topic].result()
+            hours = {key: int(found[key].value) // HOUR for key in ("retention.ms", "segment.ms")}
+            print(name, "in hours:", hours)
 
 # %% [markdown]
-# So the promise is not kept: while orders keep coming, one can stay for 168 hours and one more.
-# Only if the shop falls silent for an hour does retention close the active file by itself, and
-# delete it.
+# An order can stay for 169 hours: 168 until its file is closed, and one more until the file is
+# deleted. (The broker closes a file without a new batch only when all its records have expired.) A
+# refund is gone after about two hours, so promise no less than that.
 #
 # Remember, too, that an order's age comes from its timestamp, which the producer sets. If you load
-# last year's orders with their original times, they can be deleted within minutes. In the other
-# direction, the broker protects itself, and refuses a timestamp that is more than an hour ahead.
+# last year's orders with their original times, they can be deleted within minutes. A timestamp in
+# the future would keep a file too long, so the broker refuses one that is more than an hour ahead
+# of its own clock.
 #
 # <details><summary>Look into a real segment</summary>
 #
@@ -444,8 +457,8 @@ with real_brokers() as address:
 #
 # A partition is a folder of segments, and the broker only ever appends to the last one. A small
 # index leads to any offset. Retention deletes whole files, so a record can live much longer than
-# `retention.ms`. And because the broker does not wait for the disk, a single one can lose
-# acknowledged records in a power failure.
+# `retention.ms`. And because the broker does not wait for the disk, a topic with only one copy can
+# lose acknowledged records in a power failure.
 #
 # The next chapter is optional. You can also go straight to [chapter 04](04_the_producer.ipynb).
 #

@@ -28,16 +28,17 @@ WireExplorer(smallest, field="correlation_id", title="Which bytes say what?")
 # **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
 # 50 minutes. This chapter is optional, because no other one needs it.
 #
-# Each byte is written as two *hexadecimal* digits, which count in sixteens: `0a` is 10, `10` is 16,
-# and `12` is 18. `int32` means a whole number of 32 bits, which is four bytes. Every one of these
-# five fields solves a problem, so let us meet the problems.
+# The bytes are on the left, in *hexadecimal* (base 16), so `0a` means ten and `12` means eighteen.
+# Each row begins with the number of its first byte, and an orange line marks bytes that can be read
+# as text. On the right, `int32` means a whole number of four bytes. This request has five fields,
+# from `size` to `client_id`. Let us see why each is needed.
 #
 # ## What must a request say?
 #
 # A network connection is a plain stream of bytes, without any gaps between messages. One message
 # may arrive in three pieces, and two may arrive as one. So how does the broker know where a request
-# ends? The client tells it first: each message begins with its **size**, and the two together are a
-# [frame](glossary.ipynb#frame).
+# ends? The client sends the **size** first. It counts the bytes that follow, so here it says 10.
+# The size and the message together are a [frame](glossary.ipynb#frame).
 #
 # Next, the broker has to know what you want. Kafka calls each type of request an *API*, and gives
 # it a number, the **API key**. Ours is 18, ApiVersions, which asks, "Which requests do you
@@ -45,18 +46,24 @@ WireExplorer(smallest, field="correlation_id", title="Which bytes say what?")
 #
 # A busy client sends many requests without waiting for the answers, so it puts a number of its
 # choice into each, and the answer repeats it. That is the **correlation id**. Last comes the
-# client's name, the **client id**, with its length in front. Here the length is -1 (`ff ff`), which
-# means that there is no name.
+# **client id**, a name that tells the broker's operator who is asking. Its length stands in front
+# of it, and here that is -1 (`ff ff`), which means "no name". Together, these fields are the
+# *header*. The details of a request follow in its *body*, but this one needs none.
 #
-# That is little enough to build by hand. Python's `struct.pack` turns numbers into bytes: `h` makes
-# two, `i` makes four, and `>` puts the highest byte first. **Change the 256**, and watch its bytes.
+# | field | size | API key | version | correlation id | client id |
+# |---|---|---|---|---|---|
+# | bytes | 4 | 2 | 2 | 4 | 2, and the name |
+#
+# This request is so small that you can build it yourself. Python's `struct.pack` turns numbers into
+# bytes: `h` makes two, `i` makes four, and `>` puts the highest byte first. **Change the 256**, and
+# watch its bytes.
 
 # %%
 import struct
 
 
 def api_versions(correlation_id, version=0, name=b""):
-    message = struct.pack(">hhih", 18, version, correlation_id, len(name)) + name
+    message = struct.pack(">hhih", 18, version, correlation_id, len(name) or -1) + name
     return struct.pack(">i", len(message)) + message
 
 
@@ -107,13 +114,14 @@ show_answer(api_versions(7))
 show_answer(api_versions(8, version=99))
 
 # %% [markdown]
-# The broker does not hang up. It answers in version 0, which every client can read. Error 35 means
-# "unsupported version", and the list tells the client which versions of this one question would
-# work, so it can ask again.
+# The broker does not close the connection. It answers in version 0, which every client can read.
+# Error 35 means "unsupported version", and the list tells the client which versions of this one
+# question would work, so it can ask again.
 #
 # ## How does an order travel?
 #
-# You would not want to pack a whole order by hand, so we let a producer do it, and take its request
+# After ApiVersions, a producer sends Metadata, which asks where the topic is, and then Produce,
+# which carries the order. You would not want to pack that by hand, so we take a producer's request
 # from the simulator's `trace`, the list of everything that has happened. Most of the fields belong
 # to later chapters. Look for Bob and his two teas, near the end.
 
@@ -141,8 +149,9 @@ WireExplorer(request, field="value", title="An order on the wire")
 # takes only as many bytes as it needs: one for 0 to 127, and two up to 16,383.
 #
 # You may have noticed that "two teas" has 8 bytes, but the byte before it says `10`, which is 16.
-# That is because a varint has no minus sign, and Kafka needs -1 to say "no value". So it doubles
-# every length, and keeps the odd numbers for the negative ones. This trick is called *zigzag*.
+# That is because a varint has no minus sign, and Kafka needs -1 to say "no value". So it stores 0,
+# 1, 2 as 0, 2, 4, and uses the odd numbers for negative values: -1 is stored as 1. This trick is
+# called *zigzag*.
 
 # %%
 _, longer = sell(b"." * 100)
@@ -166,13 +175,14 @@ order
 
 # %% [markdown]
 # A damaged value is refused with `CORRUPT_MESSAGE`, because the [batch](glossary.ipynb#batch)
-# carries a [checksum](glossary.ipynb#checksum), and the broker calculates it again. With a damaged
-# API key, the broker cannot even tell what you want, so it closes the connection.
+# carries a [checksum](glossary.ipynb#checksum), in the field `crc`, and the broker calculates it
+# again. With a damaged API key, the broker cannot even tell what you want, so it closes the
+# connection.
 #
-# But some changes are not noticed at all, because the checksum begins only at the field
-# `attributes`. That is on purpose. The broker has to write the batch's offset into `base_offset`,
-# which comes before it. So the producer's checksum stays valid on the disk, and protects the order
-# all the way to the consumer.
+# But some changes are not noticed at all, because the checksum covers only the bytes after `crc`.
+# That is on purpose. The broker must fill in the batch's first offset, `base_offset`, and if the
+# checksum covered that field, it would then be wrong. As it is, the producer's checksum stays valid
+# on the disk, and protects the order all the way to the consumer.
 
 # %% [markdown]
 # ## Exercises
@@ -280,7 +290,7 @@ check("03.3", zigzag)
 #
 # Each message begins with its size. A request then names its API, its version and a correlation id,
 # and the response repeats that id. Both sides use the newest version that both know, so old and new
-# programs get along. Records travel in batches, whose checksum protects them from the producer to
-# the consumer.
+# programs can work together. Records travel in batches, whose checksum protects them from the
+# producer to the consumer.
 #
 # **Next:** [04 · The producer: how a request is made](04_the_producer.ipynb)

@@ -13,7 +13,7 @@
 # %% [markdown]
 # # 04 · The producer: how a request is made
 #
-# Your program calls `send`, and it returns at once. So is the order in Kafka? Not yet: it has not
+# Your program calls `send`, and it returns at once. Has Kafka stored your order now? No, it has not
 # even left your machine. Run the cell and press **replay**. Each dot is an order, so watch what it
 # waits for.
 
@@ -48,14 +48,16 @@ Batching(sim, title="One order")
 
 # %% [markdown]
 # The trip to the broker and back takes half a millisecond, but the tea spends ten times as long at
-# the bus stop. It *lingers* for `linger.ms`, in case more orders come, and none came. That looks
-# like a waste, so why not set it to 0?
+# the bus stop. It *lingers* for `linger.ms`, in case more orders come, and none came. (The small
+# print names another wait, which only a producer's very first `send` has, while it asks where the
+# topic is.) Lingering looks like a waste, so why not set it to 0?
 #
 # ## Why wait at all?
 #
 # Each message to the broker is a [request](glossary.ipynb#request), and a request costs about the
 # same work whether it carries one tea or a hundred. With one order, that does not matter. But now
-# the shop takes an order every three milliseconds. Count the requests on each side.
+# the shop takes an order every three milliseconds. Each arrow in the pictures is a request, so
+# count them on each side.
 
 # %%
 from ipywidgets import HBox
@@ -75,10 +77,12 @@ def shop(gap_ms=3, **settings):
 HBox([Batching(shop(linger_ms=ms), title=f"linger.ms = {ms}") for ms in (0, 20)])
 
 # %% [markdown]
-# Without a wait, twelve orders need twelve requests. With 20 ms, they need two, and no order waits
-# longer than that, because the time counts from a batch's **first** record. Large batches also save
-# bytes: `compression.type` compresses each batch as a whole, and a hundred similar orders shrink
-# far better than one.
+# Without a wait, twelve orders need twelve requests. With a wait of 20 ms, they need only two. No
+# order waits longer than 20 ms, because the time counts from a batch's **first** record.
+#
+# Large batches also save bytes. If you set `compression.type`, for example to `gzip`, each batch is
+# compressed as a whole. Compression removes what repeats, so it can shrink a batch of similar
+# orders to a fraction of its size, but it makes a single small order larger.
 #
 # A careful colleague wants to be sure that each order is stored, and adds `result()` to the loop.
 # It seems harmless.
@@ -97,9 +101,9 @@ ask("04.careful", Batching(sim, title="result() after each send"))
 # %% [markdown]
 # ## What if orders come faster?
 #
-# A full bus has no reason to wait. A batch is full at `batch.size`, which is 16 KiB by default, or
-# about 16,000 bytes. We make it so small that a few teas fill it. **Move the slider both ways**,
-# and watch why the batches leave.
+# A full bus has no reason to wait. A batch is full when the next record would make it larger than
+# `batch.size`, which is 16 KiB by default, or about 16,000 bytes. We make it so small that a few
+# teas fill it. **Move the slider both ways**, and watch why the batches leave.
 
 # %%
 from ipywidgets import IntSlider
@@ -115,8 +119,10 @@ LiveChart(faster, gap_ms=IntSlider(3, min=1, max=12, description="ms between ord
 
 # %% [markdown]
 # In a busy shop the size decides, and in a quiet one the time does. So the busier you are, the less
-# `linger.ms` costs you. Each partition has batches of its own, by the way, and one request carries
-# those of all partitions on the same broker.
+# `linger.ms` costs you. A call of `flush()` or `close()` ends the wait too.
+#
+# With several partitions, each has its own batches. If they are on the same broker, their batches
+# travel in one request.
 #
 # ## Can waiting be faster?
 #
@@ -142,13 +148,14 @@ def rush(orders=60, **settings):
 Batching(rush(orders=12, linger_ms=0), title="A distant broker")
 
 # %% [markdown]
-# The sixth order waits, although nobody told it to. A producer lets only five requests be on their
-# way to one broker at a time (`max.in.flight.requests.per.connection`), and these are the grey
-# bars. The first five teas took one each, so all the others are stuck until the first answer is
-# back.
+# The sixth order waits, although nobody told it to. A producer lets only five requests wait for an
+# answer from one broker (`max.in.flight.requests.per.connection`). Kafka says that they are *in
+# flight*, and they are the grey bars. Each of the first five teas left in its own request, so the
+# others must wait until the first answer is back.
 #
-# Would a little patience use those five places better? `sim.records()` has a row for each record,
-# with its latency, so we can try several waits and plot the slowest order of each run.
+# Could a short `linger.ms` help, by putting more teas into each of the five requests?
+# `sim.records()` has a row for each record, with its latency, so we can try several waits and plot
+# the slowest order of each run.
 
 # %%
 from minikafka.viz import Chart
@@ -160,16 +167,17 @@ chart = Chart(layout={"xaxis_title": "linger.ms", "yaxis_title": "the slowest or
 chart.add_scatter(x=waits, y=slowest)
 
 # %% [markdown]
-# **A short wait is faster than none.** It spreads the five requests evenly over the round trip, so
-# no order finds all places taken. Beyond that dip, you pay with latency for fewer requests, as you
-# would expect.
+# **Here, a wait of 4 ms is faster than none.** Five requests that are 4 ms apart cover the whole
+# trip of 20 ms, so an answer is always back when the next batch is ready. Above 4 ms, a longer wait
+# saves requests, but makes the orders slower, as you would expect. These times come from a
+# simulator, so measure your own brokers before you choose a number.
 #
 # ## What if the broker is down?
 #
 # The shop keeps selling, and `send` keeps accepting orders, because the producer holds each batch
 # until it is acknowledged, and tries again by itself. But that cannot go on for ever. All those
 # batches share `buffer.memory`, which is 32 MiB by default. We give them room for three batches,
-# and kill the broker for a moment.
+# and kill the broker for a moment. (At `//`, the picture shortens a long time.)
 
 
 # %%
@@ -194,10 +202,12 @@ Batching(outage(down_ms=300, orders=8), title="The broker is down for a moment")
 # slows your program down to the broker's pace, and is called *back pressure*. If there is still no
 # room after `max.block.ms`, which is one minute, `send` raises `mk.KafkaError`.
 #
-# This outage ended well, and every order arrived once and in order. The producer numbers its
-# batches, so that the broker can recognise a repeat; this is called
-# [idempotence](glossary.ipynb#idempotence). But the producer's patience ends after
-# `delivery.timeout.ms`, which is two minutes. What does your program see then?
+# Trying again has a risk: if only the acknowledgement was lost, the broker gets the same batch
+# twice. So the producer numbers its batches, and the broker ignores a repeat. This is called
+# [idempotence](glossary.ipynb#idempotence).
+#
+# That outage was short, and every order arrived. The next one lasts longer than
+# `delivery.timeout.ms`, but our program calls `flush()`, and sees no error.
 
 # %%
 ask("04.outage", Batching(outage(down_ms=180_000, orders=2), title="A long outage"))
@@ -343,13 +353,18 @@ check("04.3", send_all)
 # ## At work
 #
 # confluent-kafka has no futures. You give `produce` a function, and the client calls it with the
-# outcome, but only while you are inside `poll` or `flush`. **Without that function, a lost order
-# makes no sound.**
+# outcome, but only while you are inside `poll` or `flush`. **Without that function, you get no
+# error when an order is lost.**
 #
 # The cell also sets up a topic that survives the death of a broker. The usual recipe is **3, 2 and
-# `all`**: keep three copies, take orders only while at least two of them are up to date, and let
-# the producer wait for all of those. [Chapter 06](06_replication.ipynb) explains why. One of our
-# two orders is too large for this topic.
+# `all`**, and [chapter 06](06_replication.ipynb) explains why:
+#
+# - `replication_factor=3` keeps three copies of each partition.
+# - `min.insync.replicas=2` refuses an order while fewer than two copies are up to date.
+# - `acks=all` makes the producer wait until every up-to-date copy has the order. With `acks=1`, it
+#   would wait only for the leader.
+#
+# One of our two orders is too large for this topic.
 
 # %%
 from minikafka.lab import real_brokers
@@ -370,27 +385,37 @@ with real_brokers(3) as address:
         admin.create_topics([topic])["orders"].result()
 
     careful = {"acks": "all", "enable.idempotence": True}
-    with Producer(kafka | careful, log_level=3) as producer:  # 3 logs only errors
+    with Producer(kafka | careful, log_level=3) as producer:  # level 3: show only errors
         for name, order in (b"ann", b"tea"), (b"bob", b"cake" * 500):
             producer.produce("orders", order, key=name, on_delivery=report)
             print("still waiting:", producer.flush(timeout=30))
 
 # %% [markdown]
 # `flush` says that nothing is waiting, both times, and only `report` knows that Bob gets no cake.
-# (The topic's limit, `max.message.bytes`, is about 1 MiB by default. The producer has a similar
-# one, so for larger records you must raise both.)
+# Sending it again cannot help. The topic's limit, `max.message.bytes`, is about 1 MiB by default.
+# The producer has a limit of its own, so for larger records you must increase both.
 #
-# We flushed after each order only to keep the output in order. In a service, call
-# `producer.poll(0)` after each `produce`, and `flush` before the program ends. Keep your own copy
-# of an order until its report has come, because a killed producer loses all that it still holds.
+# We flushed after each order only to keep the output in order. In a service, do this:
 #
-# Why did we spell out `acks` and `enable.idempotence`? Because the clients disagree, as this table
-# of their defaults shows. A dash means that there is no such setting.
+# - Create the topic before any producer starts, or the first record creates it with one copy.
+# - Call `producer.poll(0)` after each `produce`, and also while the shop is idle, so that the
+#   reports come.
+# - Before the program ends, call `flush` until it returns 0.
+# - Keep each order on your own disk until its report has come, because a killed producer loses all
+#   that it still holds.
+#
+# Why did we set `acks` and `enable.idempotence` ourselves? Because the clients disagree, as this
+# table of their defaults shows.
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `acks` | all | all | all | **1** |
 # | `enable.idempotence` | on | **off** | on | **off** |
+#
+# <details><summary>The other settings of this chapter differ too</summary>
+#
+# | setting | Java | confluent-kafka | kafka-python | aiokafka |
+# |---|---|---|---|---|
 # | `linger.ms` | 5 ms | 5 ms | 0 ms | 0 ms |
 # | `batch.size` | 16 KiB | 1 MB | 16 KiB | `max_batch_size`: 16 KiB |
 # | `delivery.timeout.ms` | 2 min | 5 min | 2 min | – |
@@ -398,10 +423,11 @@ with real_brokers(3) as address:
 # | `max.block.ms` | 1 min | – | 1 min | – |
 # | `max.request.size` | 1 MiB | `message.max.bytes`: 1 MB | 1 MiB | 1 MiB |
 #
-# confluent-kafka never blocks. When 100,000 records are waiting, `produce` raises `BufferError`,
-# and you call `poll` and try again. Java's `send` blocks sooner than ours: if it reaches no broker
-# at all, it forgets where the topic is, and waits even with empty memory. When it gives up, it
-# returns a failed future instead of raising the error.
+# A dash means that there is no such setting. confluent-kafka's `produce` never blocks. When 100,000
+# records are waiting, it raises `BufferError`, and you call `poll` and try again. If Java's
+# producer reaches no broker at all, it forgets where the topic is, so `send` blocks even while its
+# buffer has room. When it gives up, it returns a failed future instead of raising the error.
+# </details>
 #
 # ## Summary
 #

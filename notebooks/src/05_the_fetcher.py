@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 05 · The fetcher: how a record is read
 #
-# The billing service wants each order as soon as it arrives, but Kafka never calls anybody, so the
-# service has to ask. How can it hear of an order at once, without asking a thousand times a second?
-# Run the cell and press **replay**. Each dot is an order, and each box is one question.
+# The billing service wants new orders, but Kafka never calls anybody, so the service has to ask.
+# Where does it begin, and how often should it ask? Run the cell and press **replay**. Each dot is
+# an order, and each blue box is one question.
 
 # %%
 from minikafka.viz import Fetching
@@ -26,8 +26,8 @@ Fetching()
 # **You need:** chapter [04](04_the_producer.ipynb). **Time:** 75 minutes, with a break.
 #
 # Such a question is called a [fetch](glossary.ipynb#fetch), and the part of the consumer that asks
-# is the *fetcher*. The boxes are wide because the broker takes its time to answer, and we will come
-# back to that. But every fetch says, "Give me the records from this offset on", so first the
+# is the *fetcher*. The boxes are wide because the broker waits on purpose before it answers, and we
+# will soon see why. But every fetch says, "Give me the records from this offset on", so first the
 # consumer has to choose an offset.
 #
 # ## Where does a new consumer start?
@@ -86,8 +86,9 @@ HBox([first_start("earliest"), first_start("latest")])
 #
 # The name says "reset" because the setting applies whenever a consumer has no valid position, and
 # not only on its first day. Suppose that billing was down for a week, and wants to continue at
-# offset 1, which it asks for with `seek`. But a topic keeps its records only for a while, its
-# [retention](glossary.ipynb#retention), and the oldest ones are gone.
+# offset 1, so it sets its position with `seek`. (There is also `seek_to_beginning`.) But a topic
+# keeps its records only for a while, its [retention](glossary.ipynb#retention), and the oldest ones
+# are gone. Billing's position is now *out of range*.
 
 # %%
 from minikafka.lab import ask
@@ -108,8 +109,9 @@ ask("05.pause", Offsets(sim, title="Billing comes back"))
 # times a second, nearly every answer is "nothing yet". If it asks once a second, a customer may
 # wait for that whole second.
 #
-# Kafka's way out is simple: when there is nothing to send, the broker does not answer yet. It holds
-# on to the fetch until an order comes. Here, that takes 1.3 seconds.
+# Kafka's way out is simple: when there is nothing to send, the broker does not answer yet. It keeps
+# the fetch until an order comes, but for at most `fetch.max.wait.ms`, which is half a second. Here,
+# the order comes after 1.3 seconds.
 
 # %%
 sim, shop = open_shop()
@@ -119,8 +121,8 @@ billing.poll(timeout_ms=5_000)
 Fetching(sim, title="Billing waits for an order")
 
 # %% [markdown]
-# After `fetch.max.wait.ms`, the broker gives up and answers with nothing, so billing asks again.
-# But look at the last box: **the tea ends the wait at once**. People often lower this setting,
+# Twice, the time runs out and the broker answers with nothing, so billing asks again. But look at
+# the last box: **the tea ends the wait at once**. People often make `fetch.max.wait.ms` smaller,
 # because they hope to get their orders sooner. Try 50: the tea comes no sooner, and it now takes 26
 # fetches instead of three.
 #
@@ -128,8 +130,8 @@ Fetching(sim, title="Billing waits for an order")
 #
 # In a busy shop, that quick answer has a price. Each order ends a wait, so each costs a fetch of
 # its own, and the broker may have hundreds of such readers. So a consumer can say, "Do not answer
-# until you have `fetch.min.bytes` for me." The default is 1 byte. One of our teas takes 71, so let
-# us ask for 200.
+# until you have `fetch.min.bytes` for me." The default is 1 byte. One tea is 71 bytes, so if we ask
+# for 200, the broker waits for three teas.
 
 
 # %%
@@ -149,9 +151,9 @@ runs = {size: serve(times_ms, fetch_min_bytes=size) for size in (1, 200)}
 HBox([Fetching(run, title=f"fetch.min.bytes = {size}") for size, run in runs.items()])
 
 # %% [markdown]
-# Now three orders share a fetch, but the first of them has to wait for the third. It is the
-# producer's bargain again: fewer requests for a longer wait. By day, that wait is short. But at
-# night, the third order may never come.
+# Now three orders share a fetch, but the first of them has to wait for the third. As with
+# `linger.ms`, you send fewer requests, but the orders wait longer. By day, that wait is short. But
+# at night, the third order may never come.
 
 # %%
 sim = serve([300], fetch_min_bytes=200, fetch_max_wait_ms=500)
@@ -183,10 +185,10 @@ Fetching(work(sim, max_poll_records=2), title="Six orders, two at a time")
 #
 # ## How much can one fetch bring?
 #
-# If billing is a million orders behind, it cannot take them all into its memory. That limit is
-# counted in bytes: a response has at most `max.partition.fetch.bytes` from each partition, which is
-# 1 MiB by default. We make it tiny. **Move the slider** down to 50, which is less than one order.
-# Does billing get stuck?
+# If billing is a million orders behind, it cannot take them all into its memory. So a fetch has a
+# limit too, in bytes: a response has at most `max.partition.fetch.bytes` from each partition, which
+# is 1 MiB by default. We make it tiny. **Move the slider** down to 50, which is less than one
+# order, and see whether billing still gets anything. (At `//`, the picture shortens a long time.)
 
 # %%
 from ipywidgets import IntSlider
@@ -203,9 +205,10 @@ def limited(max_partition_fetch_bytes):
 LiveChart(limited, max_partition_fetch_bytes=IntSlider(150, min=50, max=450, step=50))
 
 # %% [markdown]
-# It does not, because the broker always sends the first batch whole, however large it is.
-# Otherwise, one large order would block its partition for ever. You can also see that the consumer
-# thinks ahead: it sends the next fetch while your program still works on the last one.
+# Even at 50 bytes, billing gets its orders, because the broker always sends the first batch whole,
+# however large it is. Otherwise, one large order would block its partition for ever. You can also
+# see that the consumer thinks ahead: it sends the next fetch while your program still works on the
+# last one.
 #
 # Now put both limits together.
 
@@ -250,8 +253,8 @@ LiveChart(
 # <details><summary>One solution</summary>
 #
 # `fetch_min_bytes=400` and `fetch_max_wait_ms=35`. The bytes save fetches during the rush. The last
-# orders never reach that many bytes, so only the time limit delivers them. So set that limit to the
-# delay that you can accept, because a much shorter one only wastes fetches.
+# orders never reach that many bytes, so only the time limit delivers them. A much shorter limit
+# only wastes fetches while the shop is quiet.
 # </details>
 
 # %% [markdown]
@@ -291,7 +294,7 @@ show_rule("answers_fetch", folded=True)
 # ### 2 · Read everything
 #
 # Write `read_all` so that it returns every record that is in the consumer's partitions *now*, and
-# then stops. A producer keeps writing meanwhile. The consumer starts at their beginning.
+# then stops. A producer keeps writing meanwhile. The consumer starts at the oldest records.
 # `consumer.assignment()` lists them, `consumer.position(partition)` is the next offset to read, and
 # `consumer.end_offsets(partitions)` returns a dictionary of their ends.
 
@@ -399,21 +402,22 @@ with real_brokers() as address:
                 print(reset, "gets", record.value())
 
 # %% [markdown]
-# This client says `error` where the others say `none`. And why did each try need its own
-# `group.id`? Because Kafka remembers a group's position, as [chapter 09](09_groups.ipynb) shows,
-# and a remembered position wins over `auto.offset.reset`. That is the second surprise of the first
-# day: you change the setting to `earliest`, and still get no old orders.
+# In this client, the value `none` of `auto.offset.reset` is called `error`. And why did each try
+# need its own `group.id`? Because Kafka remembers a group's position, as [chapter
+# 09](09_groups.ipynb) shows, and a remembered position wins over `auto.offset.reset`. That is the
+# second surprise of the first day: you change the setting to `earliest`, and still get no old
+# orders.
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `auto.offset.reset` | latest | latest | latest | latest |
 # | `fetch.max.wait.ms` | 500 ms | `fetch.wait.max.ms`: 500 ms | 500 ms | 500 ms |
-# | `max.poll.records` | 500 | – | 500 | no limit |
 #
 # ## Summary
 #
 # Without a valid position, `auto.offset.reset` decides where a consumer starts, and its default
 # skips all that is already there. A fetch waits at the broker until it has `fetch.min.bytes`, but
-# no longer than `fetch.max.wait.ms`. `poll` then hands out the fetched records from memory.
+# no longer than `fetch.max.wait.ms`, so set that to the delay that you can accept. `poll` then
+# hands out the fetched records from memory.
 #
 # **Next:** [06 · Replication: in-sync replicas, the high watermark, acks](06_replication.ipynb)

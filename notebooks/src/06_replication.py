@@ -13,9 +13,8 @@
 # %% [markdown]
 # # 06 · Replication: in-sync replicas, the high watermark, acks
 #
-# A broker has told the shop, "I have your order", and a second later its disk breaks. To keep that
-# promise, Kafka needs copies on other machines. Run the cell, press **send an order**, and watch
-# what has to happen before the shop gets its answer.
+# A broker says, "I have your order", and then its disk breaks. Kafka needs copies. Run the cell,
+# and press **send an order**.
 
 # %%
 from minikafka.viz import Replication
@@ -26,18 +25,23 @@ Replication()
 # **You need:** chapters [04](04_the_producer.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# Each copy is a [replica](glossary.ipynb#replica). If all three took orders, they would soon
-# disagree about which came first, so the shop talks only to one, the
-# [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower) read its log as any
+# Did you see how much has to happen before the shop gets its answer? Each copy is a
+# [replica](glossary.ipynb#replica), and their number is the topic's *replication factor*. If all
+# three took orders, they would soon disagree about which came first, so the shop talks only to one,
+# the [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower) read its log as any
 # consumer would, with a [fetch](glossary.ipynb#fetch). When both have the order, it is
-# [committed](glossary.ipynb#committed-record), and only then does the shop get its
+# [committed](glossary.ipynb#committed-record), and the shop gets its
 # [acknowledgement](glossary.ipynb#acknowledgement).
+#
+# So the shop waits for four messages, one after another. The order goes to the leader, and from
+# there to a follower. Then the news that it has arrived goes back to the leader, and from there to
+# the shop.
 #
 # ## How does the leader know who has an order?
 #
 # You might expect each follower to send a receipt, but it does not have to. Tea has offset 0, and
-# cake has offset 1. So when a follower asks for offset 2, the leader knows that it has both. The
-# picture writes that fetch as "I have cake. More?"
+# cake has offset 1. So when a follower asks for offset 2, the leader knows that this follower has
+# both records. The picture writes that fetch as "I have cake. More?"
 #
 # Let us build such a cluster. Besides three brokers, it has a
 # [controller](glossary.ipynb#controller), which chooses the leaders. We list the replicas
@@ -86,7 +90,8 @@ LiveChart(moment, after_ms=IntSlider(25, min=15, max=105, step=10, description="
 # %% [markdown]
 # Broker 3 has the cake after 50 ms, but its next fetch reaches the leader only after 90 ms. Then
 # the leader moves a mark past the cake. That mark is the [high
-# watermark](glossary.ipynb#high-watermark), and everything before it is committed.
+# watermark](glossary.ipynb#high-watermark). It stands at the end of the shortest copy that the
+# leader knows of, so everything before it is committed.
 #
 # **Consumers may read only up to the high watermark.** Otherwise, billing could charge for a cake
 # that only the leader has, and if the leader died then, there would be a bill for an order that
@@ -94,8 +99,9 @@ LiveChart(moment, after_ms=IntSlider(25, min=15, max=105, step=10, description="
 #
 # ## Must the shop wait for the followers?
 #
-# So the slowest follower sets the pace, and the shop waits five times as long as the leader alone
-# would need. If that is too slow for you, the producer's `acks` lets you wait for less:
+# The shop has to wait for the slowest follower. That took 100 ms here, although the leader alone
+# could have answered in 20. If that is too slow for you, the producer's `acks` lets you wait for
+# less:
 #
 # | `acks` | the producer waits for | an order can be lost if |
 # |---|---|---|
@@ -122,9 +128,9 @@ ask("06.billing", f"billing gets {orders}", Replication(sim, title="Broker 3 is 
 # %% [markdown]
 # ## What if a follower stays away?
 #
-# We made three copies so that one machine may fail, and now one paused machine holds up the whole
-# shop. That cannot be right. Let us go back to `acks=all`, leave broker 3 paused, and see whether
-# the shop ever gets its answer.
+# We made three copies to survive a failure, but now a single paused machine makes billing wait.
+# That cannot be right. Let us go back to `acks=all`, leave broker 3 paused, and see whether the
+# shop ever gets its answer.
 
 # %%
 sim, brokers, shop = open_shop()
@@ -133,23 +139,27 @@ shop.send("orders", b"cake").result()
 Replication(sim, title="A silent follower")
 
 # %% [markdown]
-# It does, after several seconds, because Kafka stops counting on broker 3. The leader waits only
+# The answer comes after 8.5 seconds, when Kafka stops waiting for broker 3. The leader waits only
 # for itself and the followers that keep up, the *in-sync replicas*, or [ISR](glossary.ipynb#ISR)
 # for short. So "all" really means **all replicas that are in sync**. Later orders are fast again,
 # but they have only two copies.
 #
-# A follower can lose its place in two ways. Each broker sends the controller a sign of life, a
-# [heartbeat](glossary.ipynb#heartbeat), and is dropped if none has come for
-# `broker.session.timeout.ms` (9 s), as happened here. Or it is alive, but has not caught up with
-# the leader for `replica.lag.time.max.ms` (30 s). Either way, it may come back: add
-# `brokers[3].resume()` and `sim.run(5_000)` before the cell's last line.
+# A follower leaves the ISR for one of two reasons:
+#
+# - **It is silent**, as here. Each broker sends the controller a regular sign of life, a
+#   [heartbeat](glossary.ipynb#heartbeat). The controller gives up on it `broker.session.timeout.ms`
+#   (9 s) after the last one, which came a little before our pause.
+# - **It is too slow.** It has not caught up with the leader for `replica.lag.time.max.ms` (30 s).
+#
+# When it has caught up, it may join again. To see that, add `brokers[3].resume()` and
+# `sim.run(5_000)` before the cell's last line.
 #
 # ## What does acks=1 risk?
 #
 # So far, only followers were in trouble. Now a network fault cuts the *leader* off from the other
-# servers, while the shop can still reach it. The controller misses its heartbeats, and makes one of
-# the followers the new leader. Meanwhile, the shop sells cake and pie. **Try both values of
-# `acks`.**
+# servers, while the shop can still reach it. The controller gets no more heartbeats from it, and
+# makes one of the followers the new leader. Meanwhile, the shop sells cake and pie. **Try both
+# values of `acks`.**
 
 # %%
 from ipywidgets import Dropdown
@@ -168,21 +178,21 @@ def cut_off(acks):
 LiveChart(cut_off, acks=Dropdown(options=[1, "all"]))
 
 # %% [markdown]
-# With `acks=1`, broker 2 cheerfully acknowledges two orders that nobody can copy. The shop forgets
-# them, the new leader has never heard of them, and no error appears anywhere. With `acks=all`,
-# broker 2 can promise nothing, so the shop keeps both orders, and sends them again to the new
-# leader. They are late, but they are there.
+# With `acks=1`, broker 2 acknowledges two orders that nobody can copy. The shop forgets them, the
+# new leader has never heard of them, and no error appears anywhere. With `acks=all`, broker 2 can
+# promise nothing, so the shop keeps both orders, and sends them again to the new leader. They are
+# late, but they are there.
 #
-# Why does broker 2 not drop its silent followers from the ISR, and commit alone? Because from where
-# it stands, it cannot tell who is cut off, they or itself. So **only the controller changes the
-# ISR**, and a leader can only ask for that.
+# Why does broker 2 not drop its silent followers from the ISR, and commit alone? Because it cannot
+# know who is cut off: the followers, or it itself. So **only the controller changes the ISR**, and
+# a leader can only ask for that.
 #
 # ## How small can the ISR become?
 #
-# There is still a hole in `acks=all`. If both followers really die, the ISR shrinks to the leader,
-# and "all" means one machine again. The topic's `min.insync.replicas` closes that hole: with fewer
-# in-sync replicas than this, the leader refuses the order. **Move the slider to 1**, which is the
-# default.
+# `acks=all` still has a weakness. If both followers really die, the ISR shrinks to the leader, and
+# "all" means one machine again. The topic's `min.insync.replicas` prevents that: with fewer in-sync
+# replicas than this minimum, the leader refuses orders that ask for `acks=all`. **Move the slider
+# to 1**, which is the default.
 
 
 # %%
@@ -200,8 +210,8 @@ LiveChart(alone, min_insync_replicas=IntSlider(2, min=1, max=3))
 
 # %% [markdown]
 # With 1, the shop is told that its cake is safe, although one more failure would lose it. With 2,
-# it gets the error `NOT_ENOUGH_REPLICAS`, and the producer keeps the cake and tries again. An
-# honest "not now" is better than a false "yes".
+# the leader answers `NOT_ENOUGH_REPLICAS`, so the producer keeps the cake, and tries again until
+# its two minutes are over. An honest "not now" is better than a false "yes".
 #
 # This setting is often misunderstood, so test yourself. In the next run nothing fails, but broker 3
 # is far away.
@@ -280,7 +290,7 @@ from minikafka.lab import check, show_rule
 # - `isr` holds broker ids, including the leader's. `min_isr` is `min.insync.replicas`. With a
 #   smaller ISR, the high watermark must not move.
 # - `joining` holds the followers that the leader has asked the controller to add to the ISR. The
-#   answer has not arrived, so the controller may already count them as in sync.
+#   answer has not arrived yet, but the controller may have agreed already.
 
 
 # %%
@@ -359,9 +369,9 @@ check("06.3", sim)
 # %% [markdown]
 # ## At work
 #
-# You have three brokers and `acks=all`, so your orders are safe, are they not? Here are three real
-# brokers. We create `orders` properly, with 3 and 2. Somebody forgets to create `refunds`, and just
-# writes to it.
+# You have three brokers and `acks=all`, so your orders should be safe. Let us check that on three
+# real brokers. We create `orders` with three replicas and a minimum of two. But somebody forgets to
+# create `refunds`, and just writes to it.
 
 # %%
 from minikafka.lab import real_brokers
@@ -389,25 +399,27 @@ with real_brokers(3) as address:
 
 # %% [markdown]
 # Both writes succeed, but the refund lives on a single disk. **A topic that is created by its first
-# record gets `default.replication.factor` copies, and that is 1.** Even a minimum of 2 would not
-# have warned you, because Kafka never demands more in-sync replicas than a partition has replicas.
-# So create your topics yourself, and look at them: `minikafka topics describe` and Kafka's
-# `kafka-topics.sh --describe` show the same numbers.
+# record gets `default.replication.factor` copies, and that is 1.** `min.insync.replicas` would not
+# have warned you either, because for a single replica, Kafka always uses a minimum of 1. So create
+# your topics yourself, and look at them: `minikafka topics describe` and Kafka's `kafka-topics.sh
+# --describe` show the same numbers.
 #
-# Check your client too, because one of them waits only for the leader unless you ask:
+# Check your client too, because aiokafka waits only for the leader unless you ask for more:
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `acks` | all | all | all | **1** |
 #
-# And expect a longer pause than you saw when the leader was cut off. Our producer looks for a new
-# leader when an answer is 4 s late, but Java's first waits for `request.timeout.ms`, which is 30 s.
+# Clients also differ in how soon they give up on a leader that is cut off. minikafka's producer
+# looks for a new one when an answer is 4 s late. Java's producer waits for 30 s
+# (`request.timeout.ms`).
 #
 # ## Summary
 #
-# An order is committed when every in-sync replica has it. Only then may consumers read it, and only
-# then does `acks=all` get its answer. A follower that falls behind leaves the ISR, so that it
-# cannot hold up the shop, and `min.insync.replicas` says how few are too few. That is why the usual
-# recipe is 3, 2 and `all`: one broker may fail, and every acknowledged order is on two.
+# An order is committed when every in-sync replica has it. Consumers and `acks=all` both wait for
+# that. A follower that falls behind leaves the ISR, so that it cannot stop the shop, and
+# `min.insync.replicas` says how many replicas must remain. That is why the usual recipe is 3, 2 and
+# `all`: the shop keeps working when one broker fails, and every acknowledged order is on at least
+# two.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 07 · Who leads? Raft and KRaft
 #
-# When a leader dies, the [controller](glossary.ipynb#controller) chooses a new one. But who chooses
-# when the controller dies? There is nobody above it, so a cluster has several controllers, and they
-# vote. Run the cell, press **kill the leader**, and watch until there is a new one.
+# When a broker dies, the [controller](glossary.ipynb#controller) replaces it. But who replaces a
+# dead controller? There is nobody above it, so a cluster has several controllers, and they elect a
+# leader of their own. Run the cell, and press **kill the leader**.
 
 # %%
 from minikafka.viz import Election
@@ -23,26 +23,31 @@ from minikafka.viz import Election
 Election()
 
 # %% [markdown]
-# **You need:** chapter [06](06_replication.ipynb). **Time:** 65 minutes, with a break.
+# **You need:** chapter [06](06_replication.ipynb). **Time:** 70 minutes, with a break.
 #
-# That went quickly, so go through it again with **back** and **next step**. The three machines, or
-# *nodes*, are the controllers, and together they are called the [quorum](glossary.ipynb#quorum).
+# These three machines, or *nodes*, are the controllers. They are also called *voters*, and together
+# they are the [quorum](glossary.ipynb#quorum). The election went quickly, so go through it again
+# with **back** and **next step**:
 #
-# Nobody tells the followers that their leader is dead. They keep asking it for news, and each
-# answer resets a timer of two seconds. When the answers stop, node 2's timer runs out first. It
-# does not start an election yet, but asks, "Would you vote for me?" This is a
-# [pre-vote](glossary.ipynb#pre-vote), and node 1 says no, because its own timer still runs.
+# 1. Nobody tells the followers that their leader is dead. But they keep asking it for news, and
+#    each answer resets a timer of two seconds, so they notice the silence.
+# 2. Node 2's timer runs out first. The problem might be its own network, so it only asks, "Would
+#    you vote for me?" This is a [pre-vote](glossary.ipynb#pre-vote), and node 1 says no, because
+#    its own timer still runs.
+# 3. Then node 1's timer runs out too. It asks the same question, and node 2 says yes. So node 1
+#    becomes a [candidate](glossary.ipynb#candidate), and starts a new [term](glossary.ipynb#term),
+#    which is a numbered round of voting.
+# 4. Node 1 votes for itself, and gets node 2's vote. Two of three are a majority, so it is now the
+#    leader, or *active controller*.
 #
-# A moment later, node 1's timer runs out too, and node 2 says yes. Only now does node 1 become a
-# [candidate](glossary.ipynb#candidate). It starts a new [term](glossary.ipynb#term), which is a
-# numbered round of voting, votes for itself, and gets node 2's vote. Two of three are a majority,
-# so node 1 is now the *active controller*. This way of electing a leader is called Raft, and
-# Kafka's version of it is [KRaft](glossary.ipynb#KRaft).
+# This way of electing a leader is called Raft, and Kafka's version of it is
+# [KRaft](glossary.ipynb#KRaft).
 #
 # ## Why does a leader need a majority?
 #
-# It would be simpler to let whoever is left take over. So let us kill two of the three, and see
-# what the last one does. In this cluster, the three brokers are also the controllers.
+# Why can the last living node not simply become the leader? Let us kill two of the three, and see
+# what the last one does. Each square in the picture is a vote that it needs. In this cluster, the
+# three brokers are also the controllers.
 
 # %%
 import minikafka as mk
@@ -63,17 +68,18 @@ sim.run(4_000)
 Election(sim, title="Who is left to vote?")
 
 # %% [markdown]
-# It asks and asks, and never leads. That seems stubborn, but it cannot know that the others are
-# dead. Perhaps only its own cable is broken, and the other two have a leader already. Two active
-# controllers could give one partition two leaders, and then two different orders would get the same
-# offset.
+# The last node keeps asking, and never leads. That seems silly, but it cannot know that the others
+# are dead. Perhaps only its own cable is broken, and the other two have a leader already. Two
+# active controllers could give one partition two leaders, and then two different orders would get
+# the same offset.
 #
 # So a winner needs more than half of **all** controllers, dead or alive, and each node has only one
 # vote in a term. Any two majorities have a node in common, so a term can never have two winners.
 # Remove the second `kill`, and the election succeeds.
 #
-# Without a majority, the shop can still sell, because orders do not pass through the controllers.
-# But the next broker that fails will not be replaced. Would a fourth controller have helped?
+# Orders do not pass through the controllers, so even without a majority, the shop can sell as long
+# as its partition's brokers are alive. But the next broker that fails will not be replaced. Would a
+# fourth controller have helped?
 
 # %%
 from minikafka.lab import ask
@@ -89,14 +95,23 @@ ask("07.four", Election(sim, title="Four controllers"))
 # ## What if two nodes ask at once?
 #
 # Both followers heard from the leader at about the same time, so their timers can also run out
-# together. Then each says yes to the other's pre-vote, and both become candidates. In this run,
-# that is what happens.
+# together. Then each says yes to the other's pre-vote, and both become candidates. That happens in
+# the next run. **Move the slider** to see how it ends.
 
 # %%
-sim, leader, others = quorum(seed=0)
-leader.kill()
-sim.run(8_000)
-Election(sim, title="Two candidates")
+from ipywidgets import IntSlider
+
+from minikafka.lab import LiveChart
+
+
+def split(after_ms):
+    sim, leader, _ = quorum(seed=0)
+    leader.kill()
+    sim.run(after_ms)
+    return Election(sim, title="Two candidates")
+
+
+LiveChart(split, after_ms=IntSlider(2_500, 2_500, 3_500, step=500, description="ms later"))
 
 # %% [markdown]
 # Each has given its one vote to itself, so nobody wins that term. This is a *split vote*. If both
@@ -113,7 +128,7 @@ Election(sim, title="Two candidates")
 # already done.
 #
 # Here, node 1 is cut off for a while, and misses the new topic `menu`. Then the leader dies. Read
-# the list in the picture to see how node 1 fares when it is back.
+# the list in the picture to see what happens to node 1 when it is back.
 
 # %%
 sim, leader, (behind, other) = quorum(seed=1)
@@ -126,9 +141,10 @@ sim.run(6_000)
 Election(sim, title="Node 1 has missed a record")
 
 # %% [markdown]
-# Node 1 asks, and is turned down, because **a node refuses a candidate whose log is behind its
-# own**. That one check is enough. A majority has each committed record, and a winner needs a
-# majority, so it always has to ask somebody who has the record.
+# Node 1 asks, and is turned down, because **a node never supports one whose log is behind its
+# own**, in a pre-vote or in a vote. That one check is enough. Two of the three nodes have each
+# committed record, and a winner needs two votes. So at least one of those votes has to come from a
+# node with the record.
 #
 # <details><summary>When exactly is a log behind?</summary>
 #
@@ -144,12 +160,8 @@ Election(sim, title="Node 1 has missed a record")
 # others cannot tell the difference, so they elect a new one. We cut the leader's links for four
 # seconds. **Move the slider** one step at a time, and count the crowns.
 
+
 # %%
-from ipywidgets import IntSlider
-
-from minikafka.lab import LiveChart
-
-
 def cut_off(after_ms):
     sim, leader, others = quorum()
     for other in others:
@@ -166,10 +178,10 @@ LiveChart(cut_off, after_ms=IntSlider(2_400, 2_400, 4_800, step=800, description
 # harmless. It can still write decisions into its own log, but without a majority it cannot commit
 # them, so none takes effect. After three seconds of that, it gives up by itself. When the links are
 # repaired, it hears of the new term, and **a node that sees a higher term always accepts it**, so
-# it becomes a follower.
+# it becomes a follower, and deletes what it could not commit.
 #
-# That sounds dangerous in turn. Could a *follower* with a bad cable come back with a higher term,
-# and push a healthy leader aside?
+# But this rule could cause a new problem. Could a *follower* with a bad cable come back with a
+# higher term, and push a healthy leader aside?
 
 # %%
 sim, leader, others = quorum()
@@ -191,12 +203,13 @@ ask("07.returns", latest, Election(sim, title="A follower returns"))
 # |---|---|---|
 # | is chosen by | a majority of the controllers | the active controller |
 # | commits a record when | a majority has it | all in-sync replicas have it |
-# | to survive two failures, needs | five copies | three copies |
+# | is numbered by | the term | the [leader epoch](glossary.ipynb#leader-epoch) |
+# | to lose nothing in two failures, needs | five copies | three copies |
 #
 # The last row is the reason for having both. The metadata is small, so five copies cost little.
-# Your orders may fill many disks, so they get the cheaper method, which works only because somebody
-# else decides who is in sync. Every broker reads the metadata log, and learns from it which
-# partitions it leads.
+# Your orders may fill many disks, so partitions use the ISR, which needs fewer copies. That works
+# only because the controller decides who is in sync. Every broker reads the metadata log, and
+# learns from it which partitions it leads.
 #
 # ## Playground
 #
@@ -253,10 +266,10 @@ from minikafka.lab import check, show_rule
 # %% [markdown]
 # ### 1 · Write the rule: vote
 #
-# A node asks this rule when a `candidate` wants its vote. Each log is a pair of its last record's
-# term and its end offset, so `<` tells you which is behind. `voted_for` is the node's choice in
-# this term, or `None`. A candidate may ask twice. `knows_leader` says that this term already has a
-# winner, so there is nothing left to vote on.
+# A node asks this rule when a `candidate` wants its vote. Each log is described by a tuple: the
+# term of its last record, and its end offset. So `<` tells you which log is behind. `voted_for` is
+# the node's choice in this term, or `None`. A candidate may ask twice. `knows_leader` says that
+# this term already has a winner, so there is nothing left to vote on.
 
 
 # %%
@@ -274,8 +287,9 @@ show_rule("grants_vote", folded=True)
 # ### 2 · Goal: cause a split vote
 #
 # How common is a split vote? Each seed gives other random times, so try the seeds 0 to 19 in a
-# loop, and pass a run with a split vote to the check. You can recognise one by its terms, because
-# an election that succeeds at once needs only one more. Kafka's tools call the term `leader_epoch`.
+# loop, and pass a run with a split vote to the check. A normal election ends in term 2, so a
+# higher term means a split vote. The term is in the quorum's `leader_epoch`, which has nothing to
+# do with the leader epoch of a partition.
 
 
 # %%
@@ -311,7 +325,7 @@ check("07.2", voting)
 #
 # Make the leader of the partition `orders-0` change **twice**, without losing an acknowledged
 # order. The last leader must acknowledge an order too. This attempt kills two leaders, but the
-# second is never replaced. The picture shows why. Mend the attempt. A broker also has `restart()`.
+# second is never replaced. The picture shows why. Fix the code. A broker also has `restart()`.
 
 
 # %%

@@ -13,9 +13,8 @@
 # %% [markdown]
 # # 08 · Failover: brokers die, records don’t
 #
-# Sooner or later, a leader dies in the middle of a sale, and another replica takes over. That is a
-# [failover](glossary.ipynb#failover). Which orders survive it? Run the cell, leave `acks` at 1, and
-# press **kill the leader**. Keep your eye on the orange pie, which only the leader has.
+# One day, a leader dies in the middle of a sale. Which orders survive? Run the cell, and press
+# **kill the leader**.
 
 # %%
 from minikafka.viz import Failover
@@ -26,17 +25,18 @@ Failover()
 # **You need:** chapters [06](06_replication.ipynb) and [07](07_who_leads.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# The pie is lost. The leader had acknowledged it, so the shop forgot it, but no follower had
-# fetched it yet. Now try **cut off the leader**, which is even worse, because a leader that still
-# runs goes on acknowledging. Then choose `all`, and try both again.
+# Another replica has taken over, which is called a [failover](glossary.ipynb#failover), and the pie
+# is lost. It was orange because only the leader had it. With `acks=1`, as you know from chapter 06,
+# the leader acknowledged it anyway, so the shop forgot it. Now try **cut off the leader**, which is
+# even worse, because a leader that still runs goes on acknowledging. Then choose `all`, and try
+# both again.
 #
 # One rule explains all that you saw, and all that follows: **the new leader's log is the truth**.
 # An order that is not in it is gone, unless the shop still has it and sends it again.
 #
 # ## What does the shop notice?
 #
-# From here on, the shop uses `acks=all`. Broker 1 leads, and we kill it at the worst moment, while
-# a cake is on its way there.
+# Our own shop uses `acks=all`. Broker 1 leads, and we kill it while a cake is on its way there.
 
 # %%
 import minikafka as mk
@@ -98,11 +98,11 @@ LiveChart(retry, enable_idempotence=Checkbox(False))
 # Without help, the customer pays for two cakes. The broker cannot simply drop a record that looks
 # like the last one, because somebody may really want two. So with
 # [idempotence](glossary.ipynb#idempotence), the producer numbers its records, and a retry carries
-# the same *sequence number* as the first try. The numbers are stored in the log, so even a new
-# leader can say, "I have that one already", and acknowledge it without writing it again.
+# the same producer id and *sequence number* as the first try. The numbers are stored in the log, so
+# even a new leader can say, "I have that one already", and acknowledge it without writing it again.
 #
-# An impatient colleague trusts this so much that the program sends the cake again by itself, after
-# one second.
+# An impatient colleague adds a second kind of retry: after one second without an answer, the
+# program calls `send` again.
 
 # %%
 from minikafka.lab import ask
@@ -121,9 +121,10 @@ ask("08.impatient", last, Failover(sim, title="The program sends cake again"))
 # %% [markdown]
 # ## What if the old leader returns?
 #
-# Just before it died, broker 1 wrote a cake at offset 1, which nobody copied. The new leader knows
-# nothing of it, and has given offset 1 to a pie. Both logs have the same length, and they tell
-# different stories. **Tick the checkbox** to bring broker 1 back.
+# For this run, we go back to `acks=1`, so that the shop does not send the cake again. Just before
+# broker 1 dies, it writes a cake at offset 1, which nobody copies. The new leader knows nothing of
+# it, and gives offset 1 to a pie. Both logs have the same length, and they tell different stories.
+# **Tick the checkbox** to bring broker 1 back.
 
 
 # %%
@@ -181,14 +182,16 @@ LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 
 # %% [markdown]
 # After an unclean election, the shop can sell its pie, but the cake is lost in spite of `acks=all`.
-# So **by default, Kafka waits**. That saves the cake only if it is still on broker 1's disk. If the
-# machine has lost power, the cake may be missing, and Kafka still takes this last leader, even with
-# unclean elections off. Whatever its disk has lost is then lost everywhere.
+# So **by default, Kafka waits**. When broker 1 returns, it leads again, and the cake is saved if it
+# is still on its disk. But a power failure may have destroyed it there. Kafka makes broker 1 the
+# leader all the same, even with unclean elections off, and whatever its disk has lost is then lost
+# everywhere.
 #
 # It is much better never to depend on one disk. With `min.insync.replicas` = 2, broker 1 would not
-# have acknowledged the cake alone.
+# have acknowledged the cake alone. The follower that left last would then have every committed
+# record, so it would be *eligible*: it could take over although it is not in the ISR.
 #
-# <details><summary>A second benefit of that minimum: eligible replicas</summary>
+# <details><summary>More about eligible replicas</summary>
 #
 # While the ISR is below the minimum, nothing is committed. So a follower that drops out at that
 # point still has every committed record, however long it stays away. The controller remembers it as
@@ -202,9 +205,10 @@ LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 # ## What if a whole region fails?
 #
 # Three copies help little if they all stand in the same building. So you tell each broker where it
-# is, with `broker.rack`, and Kafka spreads the replicas over those places. Here, regions `a` and
-# `b` have two brokers each, and all four have every order. Brokers 1, 2 and 3 are also the
-# controllers. That looks well prepared for the loss of a region.
+# is, and Kafka spreads the replicas over those places. Its word for such a place is a
+# [rack](glossary.ipynb#rack), and the setting is `broker.rack`. Here, regions `a` and `b` have two
+# brokers each, and all four have every order. Brokers 1, 2 and 3 are also the controllers. That
+# looks well prepared for the loss of a region.
 
 # %%
 sim = mk.Simulator(seed=8)
@@ -220,10 +224,10 @@ ask("08.region", Failover(sim, title="A region fails"))
 # %% [markdown]
 # ## Playground
 #
-# The shop has a bad day. Broker 3 dies, and broker 2 loses its link to the leader, so both leave
-# the ISR. The shop sends a cake. Then the leader dies for good, broker 3 restarts, and the shop
-# sends a pie. **Goal: billing reads tea, cake and pie, once each.** Which settings bring the
-# partition back, and which also keep the cake?
+# The shop has a bad day. Broker 3 dies. Just as the shop sends a cake, broker 2 loses its link to
+# the leader, and soon leaves the ISR too. Then the leader dies and never returns, broker 3
+# restarts, and the shop sends a pie. **Goal: billing reads tea, cake and pie, once each.** Which
+# settings bring the partition back, and which also keep the cake?
 
 
 # %% jupyter={"source_hidden": true}
@@ -360,9 +364,9 @@ check("08.2", sim)
 # ### 3 · Write the rule: choose the leader
 #
 # `preferences` lists the replicas, the most wanted first. Return one that is `alive`, or `None` to
-# wait. The `eligible` replicas have left the `isr`, but have every committed record. `last_leader`
-# counts only when both are empty. Lose no committed record, unless the topic `allows_unclean`
-# elections and nothing else helps.
+# wait. The `eligible` replicas have left the `isr`, but have every committed record. If both lists
+# are empty, wait for `last_leader`, the broker that led most recently. Lose no committed record,
+# unless the topic `allows_unclean` elections and nothing else helps.
 
 
 # %%
@@ -381,31 +385,32 @@ show_rule("next_leader", folded=True)
 #
 # Most failovers are no accident. To install a new version, you stop and start the brokers one at a
 # time, which is called a *rolling restart*. A broker that is stopped cleanly first hands its
-# partitions over, so nobody has to wait for a timeout. Here is the first step of one, in the
-# simulator, where `close()` does what `kafka-server-stop.sh` does.
+# partitions over, so nobody has to wait for a timeout. Here we restart broker 1 in the simulator,
+# where `close()` does what Kafka's `kafka-server-stop.sh` does.
 
 # %%
 import minikafka as mk
 from minikafka.viz import Failover
 
 sim = mk.Simulator(seed=8, network=mk.Link(latency_us=10_000))
-brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+broker_1, *_ = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
 sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
 shop = sim.producer(client_id="shop")
 shop.send("orders", b"tea").result()
 
-brokers[0].close()
+broker_1.close()
 shop.send("orders", b"cake").result()
-brokers[0].restart()
+broker_1.restart()
 sim.run(5_000)
 print(f"The cake took {sim.records()[-1]['latency_ms']:.0f} ms.")
 Failover(sim, title="Broker 1 is restarted")
 
 # %% [markdown]
-# After a kill, the cake took nine seconds. Broker 1 is back now, but only as a follower, so after a
-# whole round, some brokers would lead far more than others. That is why the first replica in a
-# partition's list is its *preferred leader*. The controller gives the partition back to it within
-# five minutes, or at once if you run `minikafka elect` or Kafka's `kafka-leader-election.sh`.
+# This time, the cake took a tenth of a second, instead of about nine seconds after a kill. Broker 1
+# is back, but only as a follower. So after you have restarted every broker, some would lead many
+# more partitions than others. That is why the first replica in a partition's list is its *preferred
+# leader*. The controller gives the partition back to it within five minutes, or at once if you run
+# `minikafka elect` or Kafka's `kafka-leader-election.sh`.
 #
 # The mistake to avoid is stopping the next broker too soon. A broker that has started still has to
 # catch up, and if you stop another one meanwhile, only one replica is in sync. So before each step,
@@ -434,22 +439,24 @@ with real_brokers(3) as address:
 # `kafka-topics.sh --describe --under-replicated-partitions` asks the same question, and you go on
 # when it prints nothing.
 #
-# Even a clean restart makes producers retry, so notice that we asked for idempotence. Two of the
-# Python clients would otherwise give you the second cake:
+# During a restart, confluent-kafka logs lines such as `Connection refused`. They only mean that it
+# is trying again, so trust the delivery reports instead. But because even a clean restart causes
+# retries, notice that we asked for idempotence. Two of the Python clients could otherwise write an
+# order twice:
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `enable.idempotence` | on | **off** | on | **off** |
 #
 # If you try a kill on real minikafka brokers, you will find the failover much quicker than in this
-# chapter. They notice at once that a process is gone, and trust its disk if its machine has stayed
-# up. `fast_failover_enable=False` makes them behave like Apache Kafka.
+# chapter. They notice at once that a process is gone, and they keep a killed broker eligible if its
+# machine has stayed up. `fast_failover_enable=False` makes them behave like Apache Kafka.
 #
 # ## Summary
 #
-# After a failover, the new leader's log is the truth. It has every committed record, as long as an
-# in-sync or eligible replica is left. The producer sends the rest again, idempotence keeps those
-# retries from counting twice, and the old leader cuts off what the new one lacks. If no such
-# replica is left, you can only wait or lose records, and sometimes both.
+# After a failover, the new leader's log is the truth. The producer sends again what was not
+# acknowledged, idempotence keeps those retries from being written twice, and the old leader deletes
+# what the new one lacks. No committed record is lost as long as an in-sync or eligible replica is
+# left. Without one, you have to wait, or accept a loss.
 #
 # **Next:** [09 · Groups: who reads what](09_groups.ipynb)

@@ -13,9 +13,8 @@
 # %% [markdown]
 # # 09 · Groups: who reads what
 #
-# One billing service can no longer keep up with the shop, so you start three. How do they share the
-# orders, and who takes over when one of them dies? Run the cell, and try its buttons: first stop a
-# consumer, and then kill one. Watch how long its orders wait.
+# One billing service is too slow, so you start three. Who reads what? Run the cell, stop a
+# consumer, and then kill one.
 
 # %%
 from minikafka.viz import Groups
@@ -28,20 +27,22 @@ Groups()
 #
 # If all three read everything, each customer would pay three times. So they form a
 # [group](glossary.ipynb#group), and Kafka gives each partition to one of its
-# [members](glossary.ipynb#member), the partition's *owner*. In the picture, a line joins each
-# partition to its owner, and a record takes the colour of the member that has read it. The lanes
-# below show the owners over time, and they are hatched while nobody reads. After a kill, that lasts
-# much longer than after a stop, and you will soon see why.
+# [members](glossary.ipynb#member), the partition's *owner*. With a single owner, its records also
+# stay in order.
+#
+# In the picture, a line joins each partition to its owner, and a record takes the colour of the
+# member that has read it. The lower rows show the owners over time, and stripes mean that nobody
+# reads. After a kill, the stripes last much longer than after a stop, and you will soon see why.
 #
 # ## Where does the next owner continue?
 #
 # Member A bills two orders and stops, and B takes over. B has to begin with the third order, but
 # only A knew that, because a position lives in a consumer's memory.
 #
-# So A leaves a note before it goes. It *commits*: it tells a broker which offset comes next. That
-# broker is the group's [coordinator](glossary.ipynb#coordinator), and the note is the [committed
-# offset](glossary.ipynb#committed-offset). (Chapter 06 used the same word for a record that is
-# safely copied. That is a different thing.)
+# So member A leaves a note before it goes. It *commits*: it tells a broker which offset comes next.
+# That broker is the group's [coordinator](glossary.ipynb#coordinator), and the note is the
+# [committed offset](glossary.ipynb#committed-offset). (Chapter 06 used the same word for a record
+# that is safely copied. That is a different thing.)
 #
 # To join a group, a consumer names it in `group_id`, and calls `subscribe` instead of `assign`. For
 # now, we turn automatic commits off, so that you see each commit in the code.
@@ -74,15 +75,18 @@ b.poll(timeout_ms=10_000)
 Groups(sim, title="B continues after A")
 
 # %% [markdown]
-# B begins at the flag, which is A's committed offset. Remove `a.commit()`, and B gets the tea and
-# the cake again, because without a committed offset it falls back on `auto.offset.reset`. Each
-# group has its own flags, so a group called `audit` would still get all six orders. (B's wait of
-# three seconds is normal. An empty group waits that long, in case more members are about to start.)
+# B begins at the flag, which is A's committed offset. The *group lag* counts from that flag, so it
+# includes what B has read, but not yet committed.
+#
+# Remove `a.commit()`, and B gets the tea and the cake again, because without a committed offset it
+# falls back on `auto.offset.reset`. Each group has its own flags, so a group called `audit` would
+# still get all six orders. (B's wait of three seconds is normal. An empty group waits that long, in
+# case more members are about to start.)
 #
 # ## Commit first, or work first?
 #
-# A finished its work before it left. But a program can crash at any line, and that leaves you with
-# a choice: do you commit before you write the bills, or after?
+# Member A finished its work before it left. But a program can crash at any line, and that leaves
+# you with a choice: do you commit before you write the bills, or after?
 #
 # Let us commit first. Each bill is a record in the topic `bills`, and A crashes just after it has
 # billed the bun.
@@ -111,11 +115,11 @@ bill(sim, "B", commit_first=True)
 Offsets(sim, title="Does each order have a bill?")
 
 # %% [markdown]
-# Count them: there are six orders, but only five bills. Somebody got their jam for free. A fetched
-# pie, bun and jam together, and told Kafka at once that all three were done. Then it crashed after
-# the bun. B has no reason to doubt that commit, so it starts after the jam, and no error ever
-# appears. This is called *at most once*: nobody pays twice, but now and then somebody does not pay
-# at all.
+# Count them: there are six orders, but only five bills. Somebody got their jam for free. Member A
+# fetched pie, bun and jam together, and told Kafka at once that all three were done. Then it
+# crashed after the bun. B has no reason to doubt that commit, so it starts after the jam, and no
+# error ever appears. This is called *at most once*: nobody pays twice, but now and then somebody
+# does not pay at all.
 #
 # So let us do the work first, and commit afterwards.
 
@@ -133,9 +137,10 @@ ask("09.last", Offsets(sim, topic="bills", title="The bills"))
 # So far, B began when A had ended. In real life they run side by side, and B wants a partition that
 # A is reading right now. If B simply took it, both would bill the same orders for a while.
 #
-# To watch that, we need programs that run at the same time. `sim.process` runs an `async` function
-# as a program of its own, and you write `await` before each call that may wait. One such program is
-# the shop, and the others run the usual loop: poll, work, commit.
+# To see how Kafka prevents that, we need programs that run at the same time. `sim.process` runs an
+# `async` function as a program of its own. Its argument `app` creates the usual clients, and you
+# write `await` before each call that may wait. One such program is the shop, and the others run the
+# usual loop: poll, work, commit.
 
 
 # %%
@@ -174,10 +179,11 @@ sim.run(8_000)
 Groups(sim, title="B joins")
 
 # %% [markdown]
-# The coordinator takes no risk. It has A give up *all* its partitions, even those that A will get
-# back; Kafka says that they are *revoked*. Only when nobody owns anything are the partitions shared
-# out again, by a function called the *assignor*. This is a [rebalance](glossary.ipynb#rebalance),
-# and you can follow it with **step**.
+# The coordinator takes no risk. About two seconds after B has joined, it tells A to give up *all*
+# its partitions, even those that A will get back. Kafka says that they are *revoked*. When all
+# partitions are free, a function called the *assignor* gives them out again. (The default one,
+# *range*, gives each member some neighbouring partitions.) This is a
+# [rebalance](glossary.ipynb#rebalance), and you can follow it with **step**.
 #
 # That worked well, and the shop expects a busy day. So why not start a few more members?
 
@@ -190,46 +196,30 @@ sim.run(9_000)
 ask("09.crowd", Groups(sim, title="A larger group"))
 
 # %% [markdown]
-# ## How does the group notice a dead member?
+# ## What if a member dies?
 #
-# A member that calls `close()` tells the coordinator that it leaves. A killed one just falls
-# silent, and silence is hard to judge: the member may be dead, or its network may be back in a
+# A member that calls `close()` tells the coordinator that it leaves. A killed one just stops
+# talking, and silence is hard to judge: the member may be dead, or its network may be back in a
 # second. So each member says "I am alive" every three seconds, in a small request called a
-# [heartbeat](glossary.ipynb#heartbeat). The coordinator gives up on it only when it has heard none
-# for `session.timeout.ms`, and then *expels* it from the group.
+# [heartbeat](glossary.ipynb#heartbeat). (Its answer is also how A heard of the rebalance.) The
+# coordinator gives up on it only when it has heard none for `session.timeout.ms`, and then *expels*
+# it from the group.
 #
-# The default is 45 seconds. **Move the slider** there, and watch the orders that wait for B.
-
-# %%
-from ipywidgets import IntSlider
-
-from minikafka.lab import LiveChart
-
-
-def killed(session_timeout_ms):
-    sim = open_shop(partitions=2, gap_ms=4_000)
-    join(sim, "A")
-    b = join(sim, "B", session_timeout_ms=session_timeout_ms)
-    sim.run(10_000)
-    b.kill()
-    sim.run(50_000)
-    return Groups(sim, title="B is killed")
-
-
-LiveChart(killed, session_timeout_ms=IntSlider(10_000, min=6_000, max=45_000, step=1_000))
-
-# %% [markdown]
-# ## Does a quick restart help?
+# That is why the stripes in the first picture were so long after a kill. The timeout was only 6
+# seconds there, and the default is 45.
 #
-# At work, a killed program is started again within seconds, so you might expect a short pause. But
-# the coordinator takes the new process for a stranger, C, and begins a rebalance. A rebalance waits
-# for all members, and the dead B still counts as one.
+# At work, a killed program is started again within seconds, so you might hope that this shortens
+# the pause. But the coordinator thinks that the new process is a new member, C, and begins a
+# rebalance. A rebalance waits for all members, and the dead B still counts as one.
 #
-# Look at the partitions of A, which has done nothing wrong. Then **choose the other two
-# protocols**, and see who reads.
+# Look at the partitions of A, which has done nothing wrong. Kafka has three ways to rebalance,
+# called *protocols*, and this is the default. Then **choose each of the other two**, and see who
+# reads.
 
 # %%
 from ipywidgets import Dropdown
+
+from minikafka.lab import LiveChart
 
 PROTOCOLS = {
     "eager": {},
@@ -256,9 +246,9 @@ LiveChart(replaced, protocol=Dropdown(options=list(PROTOCOLS)))
 # member that will never come, so **one dead member stops the whole group**.
 #
 # The two newer protocols revoke only the partitions that have to move, so A keeps billing. With the
-# *cooperative* one, C still has to wait until B is expelled. With the *consumer* protocol, which
-# the picture calls KIP-848, each partition waits only for its own last owner, so C can take one
-# over from A at once.
+# *cooperative* one, C still has to wait until B is expelled. With the *consumer* protocol, only B's
+# partition waits, so C gets one of A's partitions at once. The picture calls this protocol by the
+# number of its design document, [KIP](glossary.ipynb#KIP)-848.
 #
 # <details><summary>Before you switch to one of them</summary>
 #
@@ -273,7 +263,8 @@ LiveChart(replaced, protocol=Dropdown(options=list(PROTOCOLS)))
 # A consumer sends its heartbeats in the background, so they go on even while your program hangs on
 # a slow database. Such a member could keep its partitions for ever. That is why there is a second
 # limit: your program must call `poll` at least every `max.poll.interval.ms`. The default is five
-# minutes. We make it five seconds, and let B take six for each order.
+# minutes, for up to 500 records (`max.poll.records`). We make it five seconds, and B needs six
+# seconds for each order.
 
 # %%
 sim = open_shop(partitions=2)
@@ -284,9 +275,9 @@ Groups(sim, title="B is slow")
 
 # %% [markdown]
 # B's consumer has left the group, but B's program does not know that, because it is still busy. It
-# goes on billing orders that A now bills too, so they have both colours. Then its commit fails, its
-# next `poll` joins again, and the same thing can happen all day. If a group rebalances again and
-# again, first ask how long the work for one `poll` takes.
+# goes on billing orders that A now bills too, so they have both colours. Its commit will fail, its
+# next `poll` will join again, and the same thing can happen all day. If a group rebalances again
+# and again, first ask how long the work for one `poll` takes.
 #
 # ## Playground
 #
@@ -296,6 +287,8 @@ Groups(sim, title="B is slow")
 
 # %% jupyter={"source_hidden": true}
 # The playground: A freezes, and B is killed.
+from ipywidgets import IntSlider
+
 from minikafka.lab import goal
 
 
@@ -345,7 +338,7 @@ from minikafka.lab import check, show_rule
 #
 # The coordinator asks this rule after each heartbeat, and again when the returned time has passed.
 # `silence_ms` is the time since the last heartbeat. A member that `is_waiting` for a rebalance
-# sends none. The check runs a group with your rule.
+# sends no heartbeats, so its silence does not count. The check runs a group with your rule.
 
 
 # %%
@@ -441,7 +434,7 @@ check("09.4", steps)
 #
 # A real consumer does not wait for you to call `commit`: by default, it commits by itself every
 # five seconds. That sounds safe, but it depends on *when* the client does it. Here, confluent-kafka
-# hands us a tea, and we take our time over its bill. (We shorten the five seconds.)
+# gives us a tea, and we need two seconds to write its bill. (We shorten the timer.)
 
 # %%
 import time
@@ -466,14 +459,17 @@ with real_brokers() as address:
 # The tea has no bill, and Kafka already believes that it is done. If the program died now, this
 # would be the free jam again. **confluent-kafka and aiokafka commit on a timer, even while you work
 # on a record.** Java's consumer, kafka-python and ours commit only inside `poll` and `close`. That
-# is safe if you finish every record before either call, which an exception can prevent.
+# is safe only if you have finished every record by then. If an exception ends your loop, `close`
+# also commits the records that you have not billed.
 #
 # With aiokafka, turn `enable_auto_commit` off, and commit after the work. confluent-kafka has a
-# neater way. Its timer commits only the offsets that it has *stored* in its memory, and you can
-# take over the storing. This is a loop that you can take to work:
+# neater way. Its timer commits only records that are marked as done, and normally `poll` marks each
+# one at once. You can turn that off, and call `store_offsets` yourself after the work. This is a
+# loop that you can take to work:
 
 # %%
 SAFE = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.offset.store": False}
+HARMLESS = "UNKNOWN_TOPIC_OR_PART", "_MAX_POLL_EXCEEDED"  # no topic yet; our work was too slow
 
 
 def serve(billing, write_bill):
@@ -482,8 +478,11 @@ def serve(billing, write_bill):
         record = billing.poll(timeout=1)
         if record is None:  # nothing has arrived
             continue
-        if record.error():
-            raise RuntimeError(record.error())
+        if error := record.error():
+            if error.name() not in HARMLESS:
+                raise RuntimeError(error)
+            print("polling again after", error)
+            continue
         write_bill(record.value())
         billing.store_offsets(record)  # only now may this order be committed
 
@@ -519,10 +518,18 @@ with real_brokers() as address:
 # B begins exactly at the soup, although A ran for less than five seconds. That is because the
 # client also commits when a partition is revoked, in a rebalance or in `close`. If you commit by
 # hand instead, `on_revoke` is your last chance to do so, or the next owner repeats all your work
-# since the last commit. A member that is killed gets no such chance, so your bills must still
-# survive a repeat.
+# since the last commit.
 #
-# Two more defaults differ between the clients. A dash means that there is no such setting.
+# Two jobs are left for `write_bill`:
+#
+# - **Ignore a repeat.** A killed member cannot commit, so its last seconds of work come again, and
+#   that can be hundreds of orders. Make the order's number the primary key of your table of bills,
+#   and use SQL such as `INSERT OR IGNORE`.
+# - **Set a bad order aside.** Stopping at the soup is right when the database is down. But an order
+#   that can never be billed would stop every next owner too, so save it somewhere else, and go on.
+#
+# The clients also differ in their timeout, and only two of them know the consumer protocol.
+# *Classic* means eager or cooperative, and a dash means that there is no such setting.
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
@@ -531,12 +538,13 @@ with real_brokers() as address:
 #
 # ### A restart that stops nobody
 #
-# The last two runs need a restart and a long wait, so they are in the simulator, and use the
-# functions from the start of this chapter.
+# The next two runs need a restart and a long wait, so we go back to the simulator. They use
+# functions from above, so run those cells first if you have restarted Python.
 #
-# Remember the restarted B, who was taken for a stranger and stopped the whole group. You can give
-# each member a name that outlives its process, `group.instance.id`. It is then a *static* member:
-# if it comes back within the session timeout, it gets its old partitions, without a rebalance.
+# Earlier, the restarted B counted as a new member, and stopped the whole group. You can give each
+# member a name that outlives its process, `group.instance.id`. It is then a *static* member: if it
+# comes back within the session timeout, it gets its old partitions, without a rebalance. With
+# confluent-kafka, you would add `"group.instance.id": "billing-1"` to `SAFE`.
 
 # %%
 sim = open_shop(gap_ms=3_000)
@@ -550,8 +558,9 @@ sim.run(15_000)
 Groups(sim, title="B comes back under its old name")
 
 # %% [markdown]
-# A never notices. The price is that a static member does not leave the group when it closes, so if
-# it is gone for good, its partitions wait for the whole timeout.
+# Member A never notices. Each process needs its own name, because a second one with the same name
+# replaces the first. And a static member does not leave the group when it closes, so if it never
+# returns, its partitions wait for the whole timeout.
 #
 # ### A holiday that costs orders
 #
@@ -574,8 +583,9 @@ b.poll(timeout_ms=10_000)
 Offsets(sim, title="Eight days later")
 
 # %% [markdown]
-# Four orders are still in the log, and B skips them without an error. With `earliest`, it would
-# have billed the first two again instead, which is usually the smaller harm.
+# Four orders are still in the log, and B skips them without an error. The flag at 6 is B's own,
+# automatic commit. With `earliest`, B would have billed the first two again instead, which is
+# usually the smaller harm.
 #
 # <details><summary>What if you need more workers than partitions?</summary>
 #

@@ -4,6 +4,7 @@ import json
 import linecache
 import subprocess
 import sys
+import time
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
@@ -79,6 +80,39 @@ def test_a_cell_that_fails_leaves_no_process(monkeypatch):
     with pytest.raises(KeyboardInterrupt), lab.real_brokers(3):
         raise KeyboardInterrupt
     assert [process.returncode for process in started] == [0]
+
+
+@pytest.mark.slow
+def test_the_loop_of_chapter_09_outlasts_a_missing_topic_and_a_slow_bill(monkeypatch):
+    client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    (code,) = (code for code, _ in cells_at_work(FILES[-1]) if "def serve(" in code)
+    run(code, names := {}, monkeypatch)
+    billed = []
+
+    def write_bill(order):
+        billed.append(order)
+        if order == b"cake":
+            raise ConnectionError
+        if len(billed) == 1:
+            time.sleep(4)
+
+    def after_the_first_error(*words):
+        errors.append(words[-1])
+        if len(errors) == 1:
+            with mk.Producer(broker.address) as shop:
+                shop.send("orders", b"tea")
+                shop.send("orders", b"cake")
+
+    errors, names["print"] = [], after_the_first_error
+    short = {"session.timeout.ms": 2_000, "heartbeat.interval.ms": 200}
+    short |= {"max.poll.interval.ms": 2_000, "topic.metadata.refresh.interval.ms": 200}
+    quick = {"group_min_session_timeout_ms": 1, "group_initial_rebalance_delay_ms": 0}
+    with mk.local_broker(**quick) as broker:
+        settings = {"bootstrap.servers": broker.address} | short | names["SAFE"]
+        with client.Consumer(settings) as billing, pytest.raises(ConnectionError):
+            names["serve"](billing, write_bill)
+    assert {it.name() for it in errors if not isinstance(it, str)} == set(names["HARMLESS"])
+    assert billed[0] == b"tea" and billed[-1] == b"cake"
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+import minikafka as mk
 from minikafka.bench.servers import Unavailable, java
 from minikafka.rules.batching import partition_of_key
 
@@ -27,7 +28,7 @@ ROWS = [
     for line in table.splitlines()
 ]
 UNITS = {"ms": 1, "s": 1_000, "min": 60_000, "KiB": 2**10, "MiB": 2**20, "MB": 10**6}
-SPELLINGS = {"on": "true", "off": "false", "-1": "all", "largest": "latest", "no limit": "none"}
+SPELLINGS = {"on": "true", "off": "false", "-1": "all", "largest": "latest"}
 
 
 def plain(value):
@@ -92,7 +93,7 @@ DEFAULTS = java_defaults, librdkafka_defaults, kafka_python_defaults, aiokafka_d
 def test_a_column_has_the_defaults_of_its_client(client):
     column = CLIENTS.index(client)
     defaults = {name.replace("_", "."): value for name, value in DEFAULTS[column]().items()}
-    assert len(ROWS) >= 15
+    assert len(ROWS) >= 14
     for setting, *cells in ROWS:
         other_name, _, value = cells[column].rpartition(": ")
         name, other_name = (it.strip("`").replace("_", ".") for it in (setting, other_name))
@@ -102,9 +103,13 @@ def test_a_column_has_the_defaults_of_its_client(client):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("defaults", [kafka_python_defaults, aiokafka_defaults])
-def test_the_other_python_clients_hash_a_key_as_java_does(defaults):
+def test_the_other_python_clients_hash_a_key_as_java_does():
     """Chapter 01 says so."""
-    partitioner = defaults()["partitioner"]
-    for key in b"bob", b"carol", b"erin", b"frank":
-        assert partitioner(key, [0, 1, 2], [0, 1, 2]) == partition_of_key(key, 3)
+    kafka = pytest.importorskip("kafka", reason="needs kafka-python")
+    aiokafkas = aiokafka_defaults()["partitioner"]
+    with mk.local_broker(num_partitions=3) as broker:
+        producer = kafka.KafkaProducer(bootstrap_servers=broker.address)
+        for key in b"bob", b"carol", b"erin", b"frank":
+            assert producer.send("orders", key=key).get(60).partition == partition_of_key(key, 3)
+            assert aiokafkas(key, [0, 1, 2], [0, 1, 2]) == partition_of_key(key, 3)
+        producer.close()

@@ -45,7 +45,7 @@ CHAPTERS = [
         "00_the_whole_game.ipynb",
         "The whole game",
         "Why does Kafka exist, and how do I use it?",
-        35,
+        40,
     ),
     Chapter(
         "01",
@@ -94,7 +94,7 @@ CHAPTERS = [
         "07_who_leads.ipynb",
         "Who leads? Raft and KRaft",
         "Who decides, when any machine can fail?",
-        65,
+        70,
     ),
     Chapter(
         "08",

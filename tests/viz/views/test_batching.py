@@ -464,7 +464,7 @@ def test_a_long_wait_for_the_acknowledgement_is_drawn_with_the_paused_follower(c
             sim.call_later(2_000, follower.resume)
         producer.send("orders", b"tea").result()
     view = Batching(sim)
-    assert "The slowest acknowledgement took 2 s." in view.text()
+    assert "A request waited up to 2 s for its acknowledgement." in view.text()
     assert {"2 s until the acknowledgement", "broker-2 is paused for 2 s"} <= {*labels_of(view)}
 
 

@@ -78,7 +78,7 @@ export function summaryOf(scene) {
   const why = deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}${overlap}`;
   const ending =
     troubles.join(" ") || (unconfirmed ? "With acks = 0, the broker does not answer." : longestText(scene));
-  const slow = slowest >= SLOW_US && `The slowest acknowledgement took ${waitText(slowest)}.`;
+  const slow = slowest >= SLOW_US && `A request waited up to ${waitText(slowest)} for its acknowledgement.`;
   const sent = `${counted(records, "record")} ${were(records)} sent in ${counted(batches, "batch")}${shared}${why}.`;
   return [sent, ending, slow].filter(Boolean).join(" ");
 }
