@@ -28,9 +28,9 @@ Offsets()
 # %% [markdown]
 # **You need:** basic Python. **Time:** 40 minutes.
 #
-# What you see is most of Kafka. It keeps the orders in a [log](glossary.ipynb#log), a list that
-# grows only at its end. Each entry is a [record](glossary.ipynb#record), and its number is its
-# [offset](glossary.ipynb#offset). Each reader has a bookmark in the log, its
+# This picture shows the main idea of Kafka. It keeps the orders in a [log](glossary.ipynb#log), a
+# list that grows only at its end. Each entry is a [record](glossary.ipynb#record), and its number
+# is its [offset](glossary.ipynb#offset). Each reader has a bookmark in the log, its
 # [position](glossary.ipynb#position), which is the offset that it will read next. If the shop
 # writes faster than a reader reads, the unread records pile up. Their number is the reader's
 # [lag](glossary.ipynb#lag).
@@ -51,8 +51,8 @@ from minikafka.viz import Pipelines
 Pipelines(caption="A simplified model, not Kafka")
 
 # %% [markdown]
-# On the left, one broken reader becomes every writer's problem. On the right, its records simply
-# wait in the log until it is back. That is why Kafka exists.
+# On the left, one broken reader becomes every writer's problem. On the right, the records simply
+# wait in the log until the search service is back. That is why Kafka exists.
 #
 # ## How do I write a record?
 #
@@ -85,8 +85,8 @@ Offsets(shop(b"tea", b"cake", b"soup"), title="The log")
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
 # In pictures like this one, **replay** and **step** tell the run from its beginning. **more** opens
-# details that you do not need yet. And if you do not know which picture to draw, end a cell with
-# the simulator itself, as in `shop(b"tea")`, to get an overview.
+# details that you do not need yet. If a cell's last line is just a simulator, such as `sim`, you
+# get an overview of its whole run.
 #
 # ## How do I read it?
 #
@@ -156,9 +156,9 @@ Offsets(sim, title="One key, one partition")
 # the [leader](glossary.ipynb#leader), takes the writes, and the
 # [followers](glossary.ipynb#follower) copy them.
 #
-# You have to ask for those copies. **By default, there is only one**, also in the topic that our
-# first `send` created. This time we ask for three, with `replication_factor`, and kill the leader
-# between two orders.
+# You have to ask for those copies. **By default, a partition has only one copy**, and that was true
+# of all our topics so far. This time we ask for three, with `replication_factor`, and kill the
+# leader between two orders.
 
 # %%
 from minikafka.viz import Failover
@@ -210,14 +210,14 @@ check("00.1", (log_end, position, lag))
 #
 # You have no simulator at work, so let us do it for real. `real_brokers` starts a minikafka broker
 # on a real port of your machine, and the client is confluent-kafka, which many Python teams use.
-# With Apache Kafka, only the address changes. (This client demands a `group.id`, which chapter 09
-# explains.)
+# With Apache Kafka, only the address changes. (`subscribe` reads all partitions of a topic. It
+# needs a `group.id`, which chapter 09 explains.)
 
 # %%
 from minikafka.lab import real_brokers
 
 with real_brokers() as address:  # such as "127.0.0.1:9092"
-    from confluent_kafka import Consumer, Producer, TopicPartition
+    from confluent_kafka import Consumer, Producer
 
     kafka = {"bootstrap.servers": address}
     with Producer(kafka) as producer:  # the end of the block waits until all is sent
@@ -227,20 +227,20 @@ with real_brokers() as address:  # such as "127.0.0.1:9092"
             print("broker", broker.id, "says that it is at", broker.host)
 
     with Consumer(kafka | {"group.id": "billing", "auto.offset.reset": "earliest"}) as consumer:
-        consumer.assign([TopicPartition("orders", 0)])
+        consumer.subscribe(["orders"])
         for record in consumer.consume(2, timeout=30):
-            print(record.offset(), record.value())
+            print(record.error() or f"{record.offset()} {record.value()}")
 
 # %% [markdown]
 # A client uses `bootstrap.servers` only to ask, "Which brokers are there?" From then on, it
 # connects to the addresses in the answer, which come from each broker's setting
 # `advertised.listeners`. So if a client can connect, but cannot send anything, look at that setting
-# first. In Docker, it often has a name that works only inside the container.
+# first. In Docker, it often contains a host name that works only inside the container.
 #
-# Kafka writes its settings with dots, as here, and our clients write underscores. **The names and
-# defaults in this course are those of Apache Kafka 4.3 and its Java client.** The Python clients
-# differ in ways that can lose orders, so most chapters end with a look at confluent-kafka,
-# kafka-python and aiokafka.
+# Kafka's settings have dots, as in `auto.offset.reset`. minikafka's own clients write underscores
+# instead. **The names and defaults in this course are those of Apache Kafka 4.3 and its Java
+# client.** The Python clients differ in ways that can lose orders, so most chapters end with a look
+# at confluent-kafka, kafka-python and aiokafka.
 #
 # <details><summary>The same from a terminal</summary>
 #

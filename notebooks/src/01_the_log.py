@@ -51,12 +51,13 @@ Offsets(sim, title="In which order does billing read?")
 # ## Which records must stay in order?
 #
 # Luckily, not all records need to stay in sequence. It does not matter whether Bob's payment comes
-# before Carol's, as long as Bob's own payments are read as he made them. So you give each record a
-# [key](glossary.ipynb#key), and the producer sends all records with the same key to the same
-# partition.
+# before Carol's, as long as Bob's own payments are read in the sequence in which he made them. So
+# you give each record a [key](glossary.ipynb#key), and the producer sends all records with the same
+# key to the same partition.
 #
-# Bob has an account at the shop. He pays in 100, spends 70, pays in 50 and spends 60, so his
-# balance goes 100, 30, 80, 20, and is never negative. Billing adds up the amounts as it gets them.
+# Bob has an account at the shop. He adds 100, spends 70, adds 50 and spends 60. His balance is 100,
+# then 30, then 80, then 20, so it is never negative. Billing has to see the same, because it blocks
+# an account that goes below zero.
 
 
 # %%
@@ -117,16 +118,16 @@ shop.flush()  # waits for all records that were sent
 Offsets(sim, title="Five customers, three partitions")
 
 # %% [markdown]
-# Several customers can share a partition, but no customer has two. A record without a key has no
-# hash, so it may go anywhere: the producer stays with one partition for about 16,000 bytes, and
-# then picks again.
+# Several customers can share a partition, but all orders of one customer are in the same one. A
+# record without a key has no hash, so it may go anywhere: the producer stays with one partition for
+# about 16,000 bytes, and then picks again.
 #
 # ## Do the partitions get equal work?
 #
 # Nobody has planned who shares a partition, so it is a matter of luck. With eight customers and
 # eight partitions, you might hope for one each. `LiveChart` runs a function again whenever you move
-# a slider. **Move the first slider** to add customers, until the work is about even. Then use the
-# second to let Bob, who owns a hotel, place half of all orders.
+# a slider. **Move the first slider** to add customers, until the work is about even. Bob owns a
+# hotel, and orders a lot, so then move the second slider until half of the orders are his.
 
 # %%
 from ipywidgets import IntSlider, SelectionSlider
@@ -190,8 +191,8 @@ ask("01.growth", f"{moved} of 1,000 keys have moved.")
 
 # %% [markdown]
 # So if order matters, create enough partitions from the start: at least one for each consumer that
-# will share the work on your busiest day. A few dozen cost little. If it is too late for that,
-# create a larger topic, and switch to it at a planned time.
+# will share the work on your busiest day. Even 30 or 50 partitions cost little. If it is too late
+# for that, create a larger topic, and switch to it at a planned time.
 #
 # ## Playground
 #
@@ -201,7 +202,7 @@ ask("01.growth", f"{moved} of 1,000 keys have moved.")
 # Run it like any other.
 
 # %% jupyter={"source_hidden": true}
-# The playground: choose a key, and a number of partitions.
+# The code of the playground
 from ipywidgets import Dropdown
 
 from minikafka.lab import goal
@@ -237,7 +238,7 @@ LiveChart(playground, key=choice, partitions=IntSlider(3, min=1, max=6))
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then keys with a real client.
+# This is a good place to stop. After the exercises, you will try keys with a real client.
 
 # %% [markdown]
 # ## Exercises
@@ -338,7 +339,8 @@ check("01.3", place)
 # A real order is more than the word "tea", but Kafka still carries only bytes. So you need a
 # *serializer*, which turns your object into bytes, and every reader needs a *deserializer*, which
 # turns them back. JSON is the usual first choice. The broker never checks the format, so it helps
-# to name it in a *header*: a small label that travels beside the key and the value.
+# to name it in a *header*: a small label that travels beside the key and the value. (This topic has
+# just one partition.)
 
 # %%
 import json
@@ -346,7 +348,7 @@ import json
 from minikafka.lab import real_brokers
 
 with real_brokers() as address:
-    from confluent_kafka import Consumer, Producer, TopicPartition
+    from confluent_kafka import Consumer, Producer
 
     kafka = {"bootstrap.servers": address}
     with Producer(kafka) as shop:
@@ -354,8 +356,10 @@ with real_brokers() as address:
         shop.produce("orders", value, key=b"carol", headers={"format": b"json, version 1"})
 
     with Consumer(kafka | {"group.id": "billing", "auto.offset.reset": "earliest"}) as billing:
-        billing.assign([TopicPartition("orders", 0)])
+        billing.subscribe(["orders"])
         record = billing.poll(timeout=30)
+        if record.error():
+            raise RuntimeError(record.error())
         print(record.key(), json.loads(record.value()), record.headers())
 
 # %% [markdown]
@@ -374,7 +378,7 @@ with real_brokers() as address:
     from confluent_kafka import Producer
     from confluent_kafka.admin import AdminClient, NewTopic
 
-    kafka = {"bootstrap.servers": address}
+    kafka = {"bootstrap.servers": address, "log_level": 3}  # log only errors
     with AdminClient(kafka) as admin:
         admin.create_topics([NewTopic("orders", num_partitions=3)])["orders"].result()
 
@@ -386,10 +390,11 @@ with real_brokers() as address:
                 shop.flush()
 
 # %% [markdown]
-# **By default, confluent-kafka uses another hash than Java, kafka-python and aiokafka do.** It is
-# built on the C library librdkafka, and many clients in other languages share its default. If such
-# a client and a Java program write to the same topic, one customer's orders can go to two
-# partitions, and nobody gets an error. With `partitioner` set to `murmur2_random`, they all agree.
+# Java's client, kafka-python and aiokafka all use murmur2, but **by default, confluent-kafka uses a
+# different hash.** It is built on the C library librdkafka, and many clients in other languages
+# share its default. If such a client and a Java program write to the same topic, one customer's
+# orders can go to two partitions, and nobody gets an error. With `partitioner` set to
+# `murmur2_random`, they all agree.
 #
 # ## Summary
 #

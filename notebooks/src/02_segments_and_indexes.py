@@ -69,10 +69,10 @@ Segments(sim, title="The first file")
 #
 # ## When does a new file begin?
 #
-# The broker appends only to the last file, the *active* segment. When that reaches `segment.bytes`,
-# the log *rolls*, which means that a new file begins. The default is 1 GiB, about a billion bytes,
-# and a quiet shop would need years for that. So a segment also has an age limit, `segment.ms`,
-# which is seven days by default.
+# The broker appends only to the last file, the *active* segment. When the next batch would make it
+# larger than `segment.bytes`, the log *rolls*, which means that a new file begins. The default is 1
+# GiB, about a billion bytes, and a quiet shop would need years for that. So a segment also has an
+# age limit, `segment.ms`, which is seven days by default.
 #
 # We set it to 25 minutes, and sell a tea every ten minutes. Before you run the cell: how many teas
 # will each file get?
@@ -93,15 +93,15 @@ sim, broker = sell(11, {"segment.ms": 25 * MINUTE}, gap_ms=10 * MINUTE)
 Segments(sim, title="A tea every ten minutes")
 
 # %% [markdown]
-# Each file gets three, and the lane at the top shows the time that it covers. The third tea comes
-# when the file is 20 minutes old, and joins it. The fourth comes after 30 minutes, so it begins a
-# new file. Notice that nothing happens at minute 25, because `segment.ms` has no timer. The broker
-# looks at the age only when the next batch arrives.
+# Each file gets three teas, and the top row shows when it was written. The third tea comes when the
+# file is 20 minutes old, and joins it. The fourth comes after 30 minutes, so it begins a new file.
+# Notice that nothing happens at minute 25, because `segment.ms` has no timer. The broker looks at
+# the age only when the next batch arrives.
 #
 # minikafka makes each such decision in a short function, which we call a
 # [rule](glossary.ipynb#rule). This is the code that has just run, and in the exercises you will
-# replace a rule with your own. Its last line has the size and the age, and a rare third reason: the
-# segment's index, which comes next, is full.
+# replace a rule with your own. The code's last line gives three reasons for a new file: its size,
+# its age and, rarely, a full index. The next section explains indexes.
 
 # %%
 from minikafka.lab import show_rule
@@ -118,8 +118,8 @@ show_rule("rolls")
 # It could note the place of every record, but that list would be huge as well. So it notes only a
 # few, as a phone book shows only one name at the top of each page. After about every 4,096 bytes
 # (`index.interval.bytes`), it adds an entry to the segment's [index](glossary.ipynb#index): an
-# offset, and the byte at which its batch begins. Our files are tiny, so our interval is too.
-# **Choose an offset**, and then make the interval larger.
+# offset, and the byte at which its batch begins. Our files are tiny, so we use an interval of only
+# 200 bytes. **Choose an offset**, and then make the interval larger.
 
 # %%
 from ipywidgets import IntSlider
@@ -167,8 +167,8 @@ ask("02.response", view)
 # [retention](glossary.ipynb#retention), is `retention.ms`, and it is seven days by default. Every
 # five minutes, the broker looks for something to delete.
 #
-# We set it to one hour. The picture begins after 130 minutes, and shows teas that are older than an
-# hour, but still there. **Move the slider both ways** to find out when they go.
+# We set `retention.ms` to one hour. The picture begins after 130 minutes, and shows teas that are
+# older than an hour, but still there. **Move the slider both ways** to find out when they go.
 
 
 # %%
@@ -197,7 +197,7 @@ ask("02.day", Segments(sim, title="At the end of the day"))
 #
 # Now comes the price of not waiting for the disk. The broker
 # [acknowledges](glossary.ipynb#acknowledgement) eight orders, so the shop believes that they are
-# safe. Then its machine loses power.
+# safe. Then the broker's machine loses power.
 
 
 # %%
@@ -223,10 +223,10 @@ power_failure({})
 # match.
 #
 # You can make the broker wait for the disk before each answer: try
-# `power_failure({"flush.messages": 1})`. (The producer's `flush()` is a different thing, and has
-# nothing to do with the disk.) Nothing is lost then, but every write is slow. So most teams instead
-# keep copies on three machines, which are unlikely to lose power together ([chapter
-# 06](06_replication.ipynb)).
+# `power_failure({"flush.messages": 1})`. With this config, nothing is lost, but every write is
+# slow. So most teams instead keep copies on three machines, which are unlikely to lose power
+# together ([chapter 06](06_replication.ipynb)). The producer's `flush()` does not help, because it
+# has nothing to do with the disk.
 #
 # Programs die far more often than machines do. `kill` ends the broker's program at once, but leaves
 # the power on.
@@ -242,8 +242,8 @@ ask("02.killed", Segments(sim, title="After the restart"))
 # ## Playground
 #
 # An age limit does not protect the disk from a very busy day, so you can also limit each
-# partition's size, with `retention.bytes`. The broker then deletes the oldest file, but only if at
-# least that many bytes remain afterwards.
+# partition's size, with `retention.bytes`. The broker deletes the oldest file only if the other
+# files still hold that many bytes, so the log can be larger than this limit.
 #
 # Our disk is tiny, and an order takes 71 bytes. **Goal: always keep the last 10 orders, in at most
 # 1,100 bytes and at most 4 files.** The picture shows the log at its largest, and its purple part
@@ -251,7 +251,7 @@ ask("02.killed", Segments(sim, title="After the restart"))
 
 
 # %% jupyter={"source_hidden": true}
-# Sell 40 orders, and note the state of the log at each moment.
+# The code that sells 40 orders, and notes the state of the log
 def history(configs):
     sim, broker, shop = open_shop(configs)
     logs = {}  # by the time in ms
@@ -264,7 +264,7 @@ def history(configs):
 
 
 # %% jupyter={"source_hidden": true}
-# The playground: a tiny disk.
+# The code of the playground
 from minikafka.lab import goal
 
 
@@ -299,7 +299,8 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then retention with a real client.
+# This is a good place to stop. After the exercises, you will check a topic's retention with a real
+# client.
 
 # %% [markdown]
 # ## Exercises
@@ -332,8 +333,8 @@ show_rule("retention_reason", folded=True)
 # ### 2 · Where to begin
 #
 # `entries` is an index: a sorted list of (offset, position) pairs. Here, a position is a byte in
-# the file. The offset belongs to the *last* record of the batch that begins there. Where must the
-# broker start reading to find an offset? Write `begin_at`.
+# the file. Each pair describes one batch: the offset of its *last* record, and the byte at which
+# the batch begins. Where must the broker start reading to find an offset? Write `begin_at`.
 
 
 # %%
@@ -414,6 +415,8 @@ check("00.3", write)
 # are two topics with the same retention, and only `refunds` has its own `segment.ms`.
 
 # %%
+import time
+
 from minikafka.lab import real_brokers
 
 HOUR = 3_600_000
@@ -421,12 +424,13 @@ HOUR = 3_600_000
 with real_brokers() as address:
     from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-    with AdminClient({"bootstrap.servers": address}) as admin:
+    with AdminClient({"bootstrap.servers": address, "log_level": 3}) as admin:
         one_hour = {"retention.ms": str(HOUR)}
         topics = {"orders": one_hour, "refunds": one_hour | {"segment.ms": str(HOUR)}}
         for name, given in topics.items():
             admin.create_topics([NewTopic(name, num_partitions=1, config=given)])[name].result()
-            admin.list_topics(name, timeout=30)
+            while name not in admin.list_topics(timeout=30).topics:
+                time.sleep(0.1)  # the broker hears of a new topic a moment later
 
             topic = ConfigResource("topic", name)
             found = admin.describe_configs([topic])[topic].result()
@@ -435,8 +439,8 @@ with real_brokers() as address:
 
 # %% [markdown]
 # An order can stay for 169 hours: 168 until its file is closed, and one more until the file is
-# deleted. (The broker closes a file without a new batch only when all its records have expired.) A
-# refund is gone after about two hours, so promise no less than that.
+# deleted. Even a refund can stay for about two hours. A file goes sooner only if no more records
+# come, because retention then closes and deletes it an hour after its last one.
 #
 # Remember, too, that an order's age comes from its timestamp, which the producer sets. If you load
 # last year's orders with their original times, they can be deleted within minutes. A timestamp in

@@ -29,34 +29,35 @@ WireExplorer(smallest, field="correlation_id", title="Which bytes say what?")
 # 50 minutes. This chapter is optional, because no other one needs it.
 #
 # The bytes are on the left, in *hexadecimal* (base 16), so `0a` means ten and `12` means eighteen.
-# Each row begins with the number of its first byte, and an orange line marks bytes that can be read
-# as text. On the right, `int32` means a whole number of four bytes. This request has five fields,
-# from `size` to `client_id`. Let us see why each is needed.
+# Each row begins with the number of its first byte. At the bottom, `int32` means an integer that
+# takes four bytes. This request has five fields, from `size` to `client_id`. Let us see why each is
+# needed.
 #
 # ## What must a request say?
 #
 # A network connection is a plain stream of bytes, without any gaps between messages. One message
 # may arrive in three pieces, and two may arrive as one. So how does the broker know where a request
-# ends? The client sends the **size** first. It counts the bytes that follow, so here it says 10.
-# The size and the message together are a [frame](glossary.ipynb#frame).
+# ends? The client sends the **size** first. The size does not count its own four bytes, so here it
+# is 10, and not 14. The size and the message together are a [frame](glossary.ipynb#frame).
 #
 # Next, the broker has to know what you want. Kafka calls each type of request an *API*, and gives
 # it a number, the **API key**. Ours is 18, ApiVersions, which asks, "Which requests do you
 # understand?" Requests have changed over the years, so the **version** says which edition you mean.
 #
-# A busy client sends many requests without waiting for the answers, so it puts a number of its
-# choice into each, and the answer repeats it. That is the **correlation id**. Last comes the
-# **client id**, a name that tells the broker's operator who is asking. Its length stands in front
-# of it, and here that is -1 (`ff ff`), which means "no name". Together, these fields are the
-# *header*. The details of a request follow in its *body*, but this one needs none.
+# A busy client sends many requests without waiting for the answers. To match each answer to its
+# request, it gives each request a number, and the answer repeats that number. That is the
+# **correlation id**. Last comes the **client id**, a name that tells the broker's operator who is
+# asking. The name's length comes first. Here the length is -1 (`ff ff`), which means "no name". The
+# four fields after the size are the *header*. The details of a request follow in its *body*, but
+# this one needs none.
 #
 # | field | size | API key | version | correlation id | client id |
 # |---|---|---|---|---|---|
 # | bytes | 4 | 2 | 2 | 4 | 2, and the name |
 #
 # This request is so small that you can build it yourself. Python's `struct.pack` turns numbers into
-# bytes: `h` makes two, `i` makes four, and `>` puts the highest byte first. **Change the 256**, and
-# watch its bytes.
+# bytes. In its format, each `h` is a number of two bytes, `i` is one of four, and `>` puts the
+# highest byte first. **Change the 256**, and watch its bytes.
 
 # %%
 import struct
@@ -123,7 +124,8 @@ show_answer(api_versions(8, version=99))
 # After ApiVersions, a producer sends Metadata, which asks where the topic is, and then Produce,
 # which carries the order. You would not want to pack that by hand, so we take a producer's request
 # from the simulator's `trace`, the list of everything that has happened. Most of the fields belong
-# to later chapters. Look for Bob and his two teas, near the end.
+# to later chapters. Look for Bob and his two teas, near the end. An orange line marks the bytes
+# that can be read as text.
 
 
 # %%
@@ -148,10 +150,10 @@ WireExplorer(request, field="value", title="An order on the wire")
 # each length would be a waste, when most records are small. So Kafka uses a *varint*, a number that
 # takes only as many bytes as it needs: one for 0 to 127, and two up to 16,383.
 #
-# You may have noticed that "two teas" has 8 bytes, but the byte before it says `10`, which is 16.
-# That is because a varint has no minus sign, and Kafka needs -1 to say "no value". So it stores 0,
-# 1, 2 as 0, 2, 4, and uses the odd numbers for negative values: -1 is stored as 1. This trick is
-# called *zigzag*.
+# "two teas" has 8 bytes, but on the left, the byte before it is hexadecimal `10`. That is sixteen,
+# twice the length. The reason is that a varint has no minus sign, and Kafka needs -1 to say "no
+# value". So it stores 0, 1, 2 as 0, 2, 4, and uses the odd numbers for negative values: -1 is
+# stored as 1. This trick is called *zigzag*.
 
 # %%
 _, longer = sell(b"." * 100)
@@ -180,9 +182,9 @@ order
 # connection.
 #
 # But some changes are not noticed at all, because the checksum covers only the bytes after `crc`.
-# That is on purpose. The broker must fill in the batch's first offset, `base_offset`, and if the
-# checksum covered that field, it would then be wrong. As it is, the producer's checksum stays valid
-# on the disk, and protects the order all the way to the consumer.
+# That is on purpose. The broker changes `base_offset`, the batch's first offset, when it stores the
+# batch. The checksum leaves that field out, so it stays valid on the disk, and protects the order
+# all the way to the consumer.
 
 # %% [markdown]
 # ## Exercises
@@ -219,7 +221,7 @@ check("03.1", (api_key, version, correlation_id))
 #
 # ### 2 · Split a stream
 #
-# A read from a connection can end anywhere. This frame's size promises more bytes than have come:
+# A read from a connection can end anywhere. This frame's size says 22, but only 19 bytes follow:
 
 # %%
 whole = struct.pack(">ihhih", 22, 18, 0, 7, 12) + b"the-tea-shop"

@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 04 · The producer: how a request is made
 #
-# Your program calls `send`, and it returns at once. Has Kafka stored your order now? No, it has not
-# even left your machine. Run the cell and press **replay**. Each dot is an order, so watch what it
-# waits for.
+# Your program calls `send`, and goes on without waiting. Has Kafka stored your order now? No, it
+# has not even left your machine. Run the cell and press **replay**. Each dot is an order, so watch
+# what it waits for.
 
 # %%
 from minikafka.viz import Batching
@@ -23,7 +23,7 @@ from minikafka.viz import Batching
 Batching()
 
 # %% [markdown]
-# **You need:** chapter [01](01_the_log.ipynb). **Time:** 70 minutes, with a break.
+# **You need:** chapter [01](01_the_log.ipynb). **Time:** 75 minutes, with a break.
 #
 # The producer works like a bus, and not like a taxi. It collects records in a
 # [batch](glossary.ipynb#batch), which leaves when it is full, or when its first passenger has
@@ -48,9 +48,11 @@ Batching(sim, title="One order")
 
 # %% [markdown]
 # The trip to the broker and back takes half a millisecond, but the tea spends ten times as long at
-# the bus stop. It *lingers* for `linger.ms`, in case more orders come, and none came. (The small
-# print names another wait, which only a producer's very first `send` has, while it asks where the
-# topic is.) Lingering looks like a waste, so why not set it to 0?
+# the bus stop. The producer waits there because more orders may come. This is called *lingering*,
+# and `linger.ms` sets how long it lasts. (The picture's last line shows another wait, of 12 ms.
+# That happens only once, because the first `send` has to ask where the topic is.)
+#
+# This time, no other order came, so the wait was wasted. Why not set it to 0?
 #
 # ## Why wait at all?
 #
@@ -148,10 +150,10 @@ def rush(orders=60, **settings):
 Batching(rush(orders=12, linger_ms=0), title="A distant broker")
 
 # %% [markdown]
-# The sixth order waits, although nobody told it to. A producer lets only five requests wait for an
-# answer from one broker (`max.in.flight.requests.per.connection`). Kafka says that they are *in
-# flight*, and they are the grey bars. Each of the first five teas left in its own request, so the
-# others must wait until the first answer is back.
+# The sixth order waits, although `linger.ms` is 0. A producer lets only five requests wait for an
+# answer from one broker (`max.in.flight.requests.per.connection`). Such a request is *in flight*,
+# and each grey bar is one. Each of the first five teas left in its own request, so the others must
+# wait until the first answer is back.
 #
 # Could a short `linger.ms` help, by putting more teas into each of the five requests?
 # `sim.records()` has a row for each record, with its latency, so we can try several waits and plot
@@ -167,17 +169,18 @@ chart = Chart(layout={"xaxis_title": "linger.ms", "yaxis_title": "the slowest or
 chart.add_scatter(x=waits, y=slowest)
 
 # %% [markdown]
-# **Here, a wait of 4 ms is faster than none.** Five requests that are 4 ms apart cover the whole
-# trip of 20 ms, so an answer is always back when the next batch is ready. Above 4 ms, a longer wait
-# saves requests, but makes the orders slower, as you would expect. These times come from a
-# simulator, so measure your own brokers before you choose a number.
+# **Here, a wait of 4 ms is faster than none.** An answer needs 20 ms, 10 each way. If a request
+# leaves every 4 ms, the first answer is back just when the sixth request is ready, but with 1 ms,
+# the five are still used up too soon. Above 4 ms, a longer wait saves requests, but makes the
+# orders slower, as you would expect. These times come from a simulator, so measure your own brokers
+# before you choose a number.
 #
 # ## What if the broker is down?
 #
 # The shop keeps selling, and `send` keeps accepting orders, because the producer holds each batch
 # until it is acknowledged, and tries again by itself. But that cannot go on for ever. All those
 # batches share `buffer.memory`, which is 32 MiB by default. We give them room for three batches,
-# and kill the broker for a moment. (At `//`, the picture shortens a long time.)
+# and kill the broker for a moment. (The mark `//` means that the picture leaves out some time.)
 
 
 # %%
@@ -206,8 +209,9 @@ Batching(outage(down_ms=300, orders=8), title="The broker is down for a moment")
 # twice. So the producer numbers its batches, and the broker ignores a repeat. This is called
 # [idempotence](glossary.ipynb#idempotence).
 #
-# That outage was short, and every order arrived. The next one lasts longer than
-# `delivery.timeout.ms`, but our program calls `flush()`, and sees no error.
+# That outage was short, and every order arrived. But the producer tries for only two minutes
+# (`delivery.timeout.ms`), and the next outage lasts three. Our program calls `flush()`, and sees no
+# error.
 
 # %%
 ask("04.outage", Batching(outage(down_ms=180_000, orders=2), title="A long outage"))
@@ -220,7 +224,7 @@ ask("04.outage", Batching(outage(down_ms=180_000, orders=2), title="A long outag
 # enough?
 
 # %% jupyter={"source_hidden": true}
-# The playground: few requests, and a low latency.
+# The code of the playground
 from minikafka.lab import goal
 
 
@@ -249,7 +253,8 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then a producer that you can trust.
+# This is a good place to stop. After the exercises, you will write a real producer that you can
+# trust.
 
 # %% [markdown]
 # ## Exercises
@@ -307,7 +312,7 @@ check("04.2", settings)
 # ### 3 · Back pressure
 #
 # Write `send_all` so that it sends every value to the topic `log`, in order. The producer has
-# little memory, and the broker is down for a few seconds, so `send` sometimes raises
+# little memory and a short `max.block.ms`. The broker is down for a while, so `send` can raise
 # `mk.KafkaError`. A future's `result()` raises it too, if the producer has given up. Do not lose a
 # value, and do not send one twice. If a value cannot be stored, because it is too large or the
 # broker stays down, raise the error.
@@ -352,19 +357,19 @@ check("04.3", send_all)
 # %% [markdown]
 # ## At work
 #
-# confluent-kafka has no futures. You give `produce` a function, and the client calls it with the
-# outcome, but only while you are inside `poll` or `flush`. **Without that function, you get no
-# error when an order is lost.**
+# confluent-kafka's `Producer` returns no future. You give `produce` a function instead, and the
+# client calls it with the outcome, but only while you are inside `poll` or `flush`. **Without that
+# function, you get no error when an order is lost.**
 #
-# The cell also sets up a topic that survives the death of a broker. The usual recipe is **3, 2 and
-# `all`**, and [chapter 06](06_replication.ipynb) explains why:
+# The cell also sets up a topic that survives the death of a broker. Most teams use three settings
+# together for that, **3, 2 and `all`**, and [chapter 06](06_replication.ipynb) explains why:
 #
 # - `replication_factor=3` keeps three copies of each partition.
 # - `min.insync.replicas=2` refuses an order while fewer than two copies are up to date.
 # - `acks=all` makes the producer wait until every up-to-date copy has the order. With `acks=1`, it
 #   would wait only for the leader.
 #
-# One of our two orders is too large for this topic.
+# To cause a failure, we also limit the topic's batches to 1,000 bytes, and Bob's order is larger.
 
 # %%
 from minikafka.lab import real_brokers
@@ -378,14 +383,14 @@ with real_brokers(3) as address:
     from confluent_kafka import Producer
     from confluent_kafka.admin import AdminClient, NewTopic
 
-    kafka = {"bootstrap.servers": address}
+    kafka = {"bootstrap.servers": address, "log_level": 3}
     with AdminClient(kafka) as admin:
         limits = {"min.insync.replicas": "2", "max.message.bytes": "1000"}
         topic = NewTopic("orders", num_partitions=1, replication_factor=3, config=limits)
         admin.create_topics([topic])["orders"].result()
 
     careful = {"acks": "all", "enable.idempotence": True}
-    with Producer(kafka | careful, log_level=3) as producer:  # level 3: show only errors
+    with Producer(kafka | careful) as producer:
         for name, order in (b"ann", b"tea"), (b"bob", b"cake" * 500):
             producer.produce("orders", order, key=name, on_delivery=report)
             print("still waiting:", producer.flush(timeout=30))
@@ -395,17 +400,20 @@ with real_brokers(3) as address:
 # Sending it again cannot help. The topic's limit, `max.message.bytes`, is about 1 MiB by default.
 # The producer has a limit of its own, so for larger records you must increase both.
 #
-# We flushed after each order only to keep the output in order. In a service, do this:
+# We flushed after each order so that the two do not share a batch. That is too slow for a service,
+# so do this instead:
 #
-# - Create the topic before any producer starts, or the first record creates it with one copy.
+# - Create the topic before any producer starts. Otherwise, the first record creates it with only
+#   one copy.
 # - Call `producer.poll(0)` after each `produce`, and also while the shop is idle, so that the
 #   reports come.
 # - Before the program ends, call `flush` until it returns 0.
 # - Keep each order on your own disk until its report has come, because a killed producer loses all
 #   that it still holds.
 #
-# Why did we set `acks` and `enable.idempotence` ourselves? Because the clients disagree, as this
-# table of their defaults shows.
+# Why did we set `acks` and `enable.idempotence` ourselves? Because the clients' defaults disagree.
+# Without idempotence, a retry can write an order twice. In confluent-kafka, it can also arrive
+# after a later order, even one with the same key.
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
@@ -418,6 +426,7 @@ with real_brokers(3) as address:
 # |---|---|---|---|---|
 # | `linger.ms` | 5 ms | 5 ms | 0 ms | 0 ms |
 # | `batch.size` | 16 KiB | 1 MB | 16 KiB | `max_batch_size`: 16 KiB |
+# | `max.in.flight.requests.per.connection` | 5 | 1,000,000 | 5 | – |
 # | `delivery.timeout.ms` | 2 min | 5 min | 2 min | – |
 # | `buffer.memory` | 32 MiB | – | – | – |
 # | `max.block.ms` | 1 min | – | 1 min | – |

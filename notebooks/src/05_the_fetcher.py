@@ -27,8 +27,8 @@ Fetching()
 #
 # Such a question is called a [fetch](glossary.ipynb#fetch), and the part of the consumer that asks
 # is the *fetcher*. The boxes are wide because the broker waits on purpose before it answers, and we
-# will soon see why. But every fetch says, "Give me the records from this offset on", so first the
-# consumer has to choose an offset.
+# will soon see why. First, the consumer must choose where to start, because every fetch says, "Give
+# me the records, starting at this offset."
 #
 # ## Where does a new consumer start?
 #
@@ -81,14 +81,14 @@ HBox([first_start("earliest"), first_start("latest")])
 # %% [markdown]
 # With `latest`, billing starts at the end of the log, so it will get the cake, but never the three
 # older orders. **That is the default.** It suits a screen that shows what is happening right now. A
-# program that must see every order needs `earliest`, which is why we have always written that. A
-# third value, `none`, makes `poll` raise an error, so that you can decide yourself.
+# program that must see every order needs `earliest`. That is why the earlier chapters always set
+# it. A third value, `none`, makes `poll` raise an error, so that you can decide yourself.
 #
 # The name says "reset" because the setting applies whenever a consumer has no valid position, and
 # not only on its first day. Suppose that billing was down for a week, and wants to continue at
-# offset 1, so it sets its position with `seek`. (There is also `seek_to_beginning`.) But a topic
-# keeps its records only for a while, its [retention](glossary.ipynb#retention), and the oldest ones
-# are gone. Billing's position is now *out of range*.
+# offset 1, so it sets its position with `seek`. (There is also `seek_to_beginning`.) But during
+# that week, [retention](glossary.ipynb#retention) has deleted the oldest records. Billing's
+# position is now *out of range*.
 
 # %%
 from minikafka.lab import ask
@@ -130,8 +130,8 @@ Fetching(sim, title="Billing waits for an order")
 #
 # In a busy shop, that quick answer has a price. Each order ends a wait, so each costs a fetch of
 # its own, and the broker may have hundreds of such readers. So a consumer can say, "Do not answer
-# until you have `fetch.min.bytes` for me." The default is 1 byte. One tea is 71 bytes, so if we ask
-# for 200, the broker waits for three teas.
+# until you have `fetch.min.bytes` for me." The default is 1 byte. A batch with one tea has 71
+# bytes, so if we ask for 200, the broker waits for three teas.
 
 
 # %%
@@ -188,7 +188,8 @@ Fetching(work(sim, max_poll_records=2), title="Six orders, two at a time")
 # If billing is a million orders behind, it cannot take them all into its memory. So a fetch has a
 # limit too, in bytes: a response has at most `max.partition.fetch.bytes` from each partition, which
 # is 1 MiB by default. We make it tiny. **Move the slider** down to 50, which is less than one
-# order, and see whether billing still gets anything. (At `//`, the picture shortens a long time.)
+# order, and see whether billing still gets anything. (The mark `//` means that the picture leaves
+# out some time.)
 
 # %%
 from ipywidgets import IntSlider
@@ -230,7 +231,7 @@ ask("05.tiny", Fetching(sim, title="The smallest limits"))
 # ms, with at most 7 fetches.** Empty fetches count too.
 
 # %% jupyter={"source_hidden": true}
-# The playground: few fetches, and a short wait.
+# The code of the playground
 from minikafka.lab import goal
 
 
@@ -260,7 +261,7 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then a real consumer's first day.
+# This is a good place to stop. After the exercises, you will start a real consumer.
 
 # %% [markdown]
 # ## Exercises
@@ -295,8 +296,8 @@ show_rule("answers_fetch", folded=True)
 #
 # Write `read_all` so that it returns every record that is in the consumer's partitions *now*, and
 # then stops. A producer keeps writing meanwhile. The consumer starts at the oldest records.
-# `consumer.assignment()` lists them, `consumer.position(partition)` is the next offset to read, and
-# `consumer.end_offsets(partitions)` returns a dictionary of their ends.
+# `consumer.assignment()` lists its partitions, `consumer.position(partition)` is the next offset to
+# read, and `consumer.end_offsets(partitions)` returns a dictionary of their ends.
 
 
 # %%
@@ -377,14 +378,14 @@ check("00.2", reread)
 #
 # Here is that first day with confluent-kafka. Its `poll` counts in seconds, and returns one of
 # three things: a record, `None` if nothing has come in time, or an error that looks like a record.
-# So always ask for `error()` before you read the value. We get all three, from a topic with one old
-# tea in it.
+# So always ask for `error()` before you read the value. The next cell shows all three results. Its
+# topic holds one old tea.
 
 # %%
 from minikafka.lab import real_brokers
 
 with real_brokers() as address:
-    from confluent_kafka import Consumer, Producer, TopicPartition
+    from confluent_kafka import Consumer, Producer
 
     kafka = {"bootstrap.servers": address}
     with Producer(kafka) as shop:
@@ -392,7 +393,7 @@ with real_brokers() as address:
 
     for reset, seconds in ("earliest", 30), ("latest", 2), ("error", 30):
         with Consumer(kafka | {"group.id": f"try-{reset}", "auto.offset.reset": reset}) as billing:
-            billing.assign([TopicPartition("orders", 0)])
+            billing.subscribe(["orders"])
             record = billing.poll(timeout=seconds)
             if record is None:
                 print(reset, "gets nothing")
@@ -408,16 +409,20 @@ with real_brokers() as address:
 # second surprise of the first day: you change the setting to `earliest`, and still get no old
 # orders.
 #
+# The clients mostly agree on this chapter's defaults. But confluent-kafka's `poll` always returns
+# one record, so for more, you call `consume` with a number.
+#
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `auto.offset.reset` | latest | latest | latest | latest |
 # | `fetch.max.wait.ms` | 500 ms | `fetch.wait.max.ms`: 500 ms | 500 ms | 500 ms |
+# | `max.poll.records` | 500 | ignored | 500 | no limit |
 #
 # ## Summary
 #
 # Without a valid position, `auto.offset.reset` decides where a consumer starts, and its default
 # skips all that is already there. A fetch waits at the broker until it has `fetch.min.bytes`, but
-# no longer than `fetch.max.wait.ms`, so set that to the delay that you can accept. `poll` then
-# hands out the fetched records from memory.
+# no longer than `fetch.max.wait.ms`. So if you ask for more bytes, set that time to the longest
+# delay that you can accept. `poll` then hands out the fetched records from memory.
 #
 # **Next:** [06 · Replication: in-sync replicas, the high watermark, acks](06_replication.ipynb)

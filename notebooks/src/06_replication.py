@@ -27,25 +27,25 @@ Replication()
 #
 # Did you see how much has to happen before the shop gets its answer? Each copy is a
 # [replica](glossary.ipynb#replica), and their number is the topic's *replication factor*. If all
-# three took orders, they would soon disagree about which came first, so the shop talks only to one,
-# the [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower) read its log as any
-# consumer would, with a [fetch](glossary.ipynb#fetch). When both have the order, it is
-# [committed](glossary.ipynb#committed-record), and the shop gets its
+# three accepted orders, they would soon disagree about which order came first. So the shop writes
+# only to one of them, the [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower)
+# read its log as any consumer would, with a [fetch](glossary.ipynb#fetch). When both have the
+# order, it is [committed](glossary.ipynb#committed-record), and the shop gets its
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
 # So the shop waits for four messages, one after another. The order goes to the leader, and from
-# there to a follower. Then the news that it has arrived goes back to the leader, and from there to
-# the shop.
+# there to a follower. Then the follower tells the leader that it has the order, and the leader
+# tells the shop.
 #
 # ## How does the leader know who has an order?
 #
 # You might expect each follower to send a receipt, but it does not have to. Tea has offset 0, and
 # cake has offset 1. So when a follower asks for offset 2, the leader knows that this follower has
-# both records. The picture writes that fetch as "I have cake. More?"
+# both records. The picture writes a fetch in that sense: "I have tea. More?"
 #
 # Let us build such a cluster. Besides three brokers, it has a
-# [controller](glossary.ipynb#controller), which chooses the leaders. We list the replicas
-# ourselves, so that we know who leads: the first one, broker 2.
+# [controller](glossary.ipynb#controller), which chooses the leaders. We list the replicas as `[2,
+# 1, 3]`. The first in the list leads, so broker 2 is the leader.
 
 # %%
 import minikafka as mk
@@ -147,8 +147,9 @@ Replication(sim, title="A silent follower")
 # A follower leaves the ISR for one of two reasons:
 #
 # - **It is silent**, as here. Each broker sends the controller a regular sign of life, a
-#   [heartbeat](glossary.ipynb#heartbeat). The controller gives up on it `broker.session.timeout.ms`
-#   (9 s) after the last one, which came a little before our pause.
+#   [heartbeat](glossary.ipynb#heartbeat). If none comes for 9 s (`broker.session.timeout.ms`), the
+#   controller removes the broker from the ISR. We waited a little less, because the last heartbeat
+#   came before the pause.
 # - **It is too slow.** It has not caught up with the leader for `replica.lag.time.max.ms` (30 s).
 #
 # When it has caught up, it may join again. To see that, add `brokers[3].resume()` and
@@ -184,15 +185,15 @@ LiveChart(cut_off, acks=Dropdown(options=[1, "all"]))
 # late, but they are there.
 #
 # Why does broker 2 not drop its silent followers from the ISR, and commit alone? Because it cannot
-# know who is cut off: the followers, or it itself. So **only the controller changes the ISR**, and
-# a leader can only ask for that.
+# know whether the followers are cut off, or whether it is. So **only the controller changes the
+# ISR**, and a leader can only ask for that.
 #
 # ## How small can the ISR become?
 #
 # `acks=all` still has a weakness. If both followers really die, the ISR shrinks to the leader, and
-# "all" means one machine again. The topic's `min.insync.replicas` prevents that: with fewer in-sync
-# replicas than this minimum, the leader refuses orders that ask for `acks=all`. **Move the slider
-# to 1**, which is the default.
+# "all" means one machine again. The topic's `min.insync.replicas` protects you then: with fewer
+# in-sync replicas than this minimum, the leader refuses orders that ask for `acks=all`. **Move the
+# slider to 1**, which is the default.
 
 
 # %%
@@ -210,8 +211,8 @@ LiveChart(alone, min_insync_replicas=IntSlider(2, min=1, max=3))
 
 # %% [markdown]
 # With 1, the shop is told that its cake is safe, although one more failure would lose it. With 2,
-# the leader answers `NOT_ENOUGH_REPLICAS`, so the producer keeps the cake, and tries again until
-# its two minutes are over. An honest "not now" is better than a false "yes".
+# the leader answers `NOT_ENOUGH_REPLICAS`, so the producer keeps the cake, and tries again for up
+# to two minutes (`delivery.timeout.ms`). An honest "not now" is better than a false "yes".
 #
 # This setting is often misunderstood, so test yourself. In the next run nothing fails, but broker 3
 # is far away.
@@ -228,11 +229,11 @@ ask("06.minimum", Replication(sim, title="A near follower and a distant one"))
 #
 # How patient should the controller be? Broker 1 pauses for 3 s, and recovers. At the same time,
 # broker 3 dies. **Goal: cake is acknowledged within 6 s, and two brokers have it by then.** Find a
-# `broker.session.timeout.ms` that works. Then set it to 1,000, and make that safe with the other
-# slider. (These brokers send a heartbeat every 500 ms.)
+# `broker.session.timeout.ms` that works. Then set it to 1,000, so that only one broker gets the
+# cake, and fix that with the other slider. (These brokers send a heartbeat every 500 ms.)
 
 # %% jupyter={"source_hidden": true}
-# The playground: one follower pauses, and the other dies.
+# The code of the playground
 from minikafka.lab import goal
 
 
@@ -268,7 +269,8 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then three real brokers.
+# This is a good place to stop. After the exercises, you will count the copies on three real
+# brokers.
 
 # %% [markdown]
 # ## Exercises
@@ -283,14 +285,14 @@ from minikafka.lab import check, show_rule
 # ### 1 · Write the rule: commit
 #
 # The leader asks this rule for its new high watermark, which must never decrease. The check runs a
-# cluster with your rule, and breaks it in several short *stories*.
+# cluster with your rule, and tests it with several short *stories*, each with a failure.
 #
 # - `log_end_offset` is the next free offset in the leader's log. `follower_end_offsets` has those
 #   of the followers, such as `{2: 7, 3: 5}`, with -1 until a follower has fetched.
 # - `isr` holds broker ids, including the leader's. `min_isr` is `min.insync.replicas`. With a
 #   smaller ISR, the high watermark must not move.
 # - `joining` holds the followers that the leader has asked the controller to add to the ISR. The
-#   answer has not arrived yet, but the controller may have agreed already.
+#   answer has not arrived yet, but the controller may have agreed already, so wait for them too.
 
 
 # %%
@@ -385,7 +387,7 @@ with real_brokers(3) as address:
     from confluent_kafka import Producer
     from confluent_kafka.admin import AdminClient, NewTopic
 
-    kafka = {"bootstrap.servers": address}
+    kafka = {"bootstrap.servers": address, "log_level": 3}
     with AdminClient(kafka) as admin:
         safe = {"replication_factor": 3, "config": {"min.insync.replicas": "2"}}
         admin.create_topics([NewTopic("orders", num_partitions=1, **safe)])["orders"].result()
@@ -399,10 +401,10 @@ with real_brokers(3) as address:
 
 # %% [markdown]
 # Both writes succeed, but the refund lives on a single disk. **A topic that is created by its first
-# record gets `default.replication.factor` copies, and that is 1.** `min.insync.replicas` would not
-# have warned you either, because for a single replica, Kafka always uses a minimum of 1. So create
-# your topics yourself, and look at them: `minikafka topics describe` and Kafka's `kafka-topics.sh
-# --describe` show the same numbers.
+# record gets `default.replication.factor` copies, and that is 1.** Setting `min.insync.replicas` to
+# 2 would not help, because Kafka lowers it to 1 for a topic with one replica. So create your topics
+# yourself, and look at them: `minikafka topics describe` and Kafka's `kafka-topics.sh --describe`
+# show the same numbers.
 #
 # Check your client too, because aiokafka waits only for the leader unless you ask for more:
 #
@@ -418,8 +420,8 @@ with real_brokers(3) as address:
 #
 # An order is committed when every in-sync replica has it. Consumers and `acks=all` both wait for
 # that. A follower that falls behind leaves the ISR, so that it cannot stop the shop, and
-# `min.insync.replicas` says how many replicas must remain. That is why the usual recipe is 3, 2 and
-# `all`: the shop keeps working when one broker fails, and every acknowledged order is on at least
-# two.
+# `min.insync.replicas` says how many the leader needs to accept an order. That is why the usual
+# recipe is 3, 2 and `all`: the shop keeps working when one broker fails, and every acknowledged
+# order is on at least two.
 #
 # **Next:** [07 · Who leads? Raft and KRaft](07_who_leads.ipynb)

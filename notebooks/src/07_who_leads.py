@@ -13,9 +13,9 @@
 # %% [markdown]
 # # 07 · Who leads? Raft and KRaft
 #
-# When a broker dies, the [controller](glossary.ipynb#controller) replaces it. But who replaces a
-# dead controller? There is nobody above it, so a cluster has several controllers, and they elect a
-# leader of their own. Run the cell, and press **kill the leader**.
+# When a partition's leader dies, the [controller](glossary.ipynb#controller) chooses a new one. But
+# what if the controller dies? A cluster has several controllers for that, and they elect a leader
+# of their own. Run the cell, and press **kill the leader**.
 
 # %%
 from minikafka.viz import Election
@@ -31,9 +31,9 @@ Election()
 #
 # 1. Nobody tells the followers that their leader is dead. But they keep asking it for news, and
 #    each answer resets a timer of two seconds, so they notice the silence.
-# 2. Node 2's timer runs out first. The problem might be its own network, so it only asks, "Would
-#    you vote for me?" This is a [pre-vote](glossary.ipynb#pre-vote), and node 1 says no, because
-#    its own timer still runs.
+# 2. Node 2's timer runs out first. The leader may be fine, and only node 2's network broken. So
+#    before it starts an election, it asks, "Would you vote for me?" This is a
+#    [pre-vote](glossary.ipynb#pre-vote), and node 1 says no, because its own timer still runs.
 # 3. Then node 1's timer runs out too. It asks the same question, and node 2 says yes. So node 1
 #    becomes a [candidate](glossary.ipynb#candidate), and starts a new [term](glossary.ipynb#term),
 #    which is a numbered round of voting.
@@ -115,9 +115,8 @@ LiveChart(split, after_ms=IntSlider(2_500, 2_500, 3_500, step=500, description="
 
 # %% [markdown]
 # Each has given its one vote to itself, so nobody wins that term. This is a *split vote*. If both
-# now waited for the same time and tried again, they would collide again, like two people who keep
-# stepping to the same side in a doorway. So each waits for a **random** time. One of them is first,
-# and gets the other's vote.
+# now waited equally long, they would ask at the same moment again, and perhaps for ever. So each
+# waits for a **random** time. One of them is first, and gets the other's vote.
 #
 # ## Can any node win?
 #
@@ -141,10 +140,10 @@ sim.run(6_000)
 Election(sim, title="Node 1 has missed a record")
 
 # %% [markdown]
-# Node 1 asks, and is turned down, because **a node never supports one whose log is behind its
-# own**, in a pre-vote or in a vote. That one check is enough. Two of the three nodes have each
-# committed record, and a winner needs two votes. So at least one of those votes has to come from a
-# node with the record.
+# Node 2 says no, because node 1's log is behind. **A node never supports another that knows less
+# than it does**, in a pre-vote or in a vote. That one check is enough. Every committed record is on
+# at least two of the three nodes, and a winner needs two votes. So at least one of those votes has
+# to come from a node with the record.
 #
 # <details><summary>When exactly is a log behind?</summary>
 #
@@ -204,12 +203,13 @@ ask("07.returns", latest, Election(sim, title="A follower returns"))
 # | is chosen by | a majority of the controllers | the active controller |
 # | commits a record when | a majority has it | all in-sync replicas have it |
 # | is numbered by | the term | the [leader epoch](glossary.ipynb#leader-epoch) |
-# | to lose nothing in two failures, needs | five copies | three copies |
+# | keeps every record through two failures with | five copies | three copies |
 #
-# The last row is the reason for having both. The metadata is small, so five copies cost little.
-# Your orders may fill many disks, so partitions use the ISR, which needs fewer copies. That works
-# only because the controller decides who is in sync. Every broker reads the metadata log, and
-# learns from it which partitions it leads.
+# The last row shows why partitions do not vote: voting needs more copies. A majority of five is
+# three, so one copy remains when two fail. The metadata is small, so five copies cost little. Your
+# orders may fill many disks, so partitions use the ISR, which needs fewer copies. That works only
+# because the controller decides who is in sync. Every broker reads the metadata log, and learns
+# from it which partitions it leads.
 #
 # ## Playground
 #
@@ -218,7 +218,7 @@ ask("07.returns", latest, Election(sim, title="A follower returns"))
 # leader is replaced within 3 s.**
 
 # %% jupyter={"source_hidden": true}
-# The playground: a leader that pauses, and one that dies.
+# The code of the playground
 from minikafka.lab import goal
 
 
@@ -268,8 +268,8 @@ from minikafka.lab import check, show_rule
 #
 # A node asks this rule when a `candidate` wants its vote. Each log is described by a tuple: the
 # term of its last record, and its end offset. So `<` tells you which log is behind. `voted_for` is
-# the node's choice in this term, or `None`. A candidate may ask twice. `knows_leader` says that
-# this term already has a winner, so there is nothing left to vote on.
+# the node's choice in this term, or `None`. If the same candidate asks again, give the same
+# answer. `knows_leader` says that this term already has a winner, so nothing is left to vote on.
 
 
 # %%
@@ -288,8 +288,7 @@ show_rule("grants_vote", folded=True)
 #
 # How common is a split vote? Each seed gives other random times, so try the seeds 0 to 19 in a
 # loop, and pass a run with a split vote to the check. A normal election ends in term 2, so a
-# higher term means a split vote. The term is in the quorum's `leader_epoch`, which has nothing to
-# do with the leader epoch of a partition.
+# higher term means a split vote. The cell's `term` shows how to read it.
 
 
 # %%
@@ -325,7 +324,7 @@ check("07.2", voting)
 #
 # Make the leader of the partition `orders-0` change **twice**, without losing an acknowledged
 # order. The last leader must acknowledge an order too. This attempt kills two leaders, but the
-# second is never replaced. The picture shows why. Fix the code. A broker also has `restart()`.
+# second is never replaced. Fix the code. Hint: `restart()` brings a killed broker back.
 
 
 # %%

@@ -27,9 +27,9 @@ Failover()
 #
 # Another replica has taken over, which is called a [failover](glossary.ipynb#failover), and the pie
 # is lost. It was orange because only the leader had it. With `acks=1`, as you know from chapter 06,
-# the leader acknowledged it anyway, so the shop forgot it. Now try **cut off the leader**, which is
-# even worse, because a leader that still runs goes on acknowledging. Then choose `all`, and try
-# both again.
+# the leader acknowledged it anyway, so the shop forgot it. Now press **cut off the leader**. This
+# is even worse, because the leader is still running, and acknowledges more orders. Then choose
+# `all`, and try both again.
 #
 # One rule explains all that you saw, and all that follows: **the new leader's log is the truth**.
 # An order that is not in it is gone, unless the shop still has it and sends it again.
@@ -66,9 +66,9 @@ Failover(sim, title="The leader dies")
 # has it. It asks the other brokers who leads now, and sends the cake again, which is called a
 # *retry*.
 #
-# Nearly all of the delay is the controller's patience, because it waits for 9 s after a broker's
-# last [heartbeat](glossary.ipynb#heartbeat). The picture at the top had a shorter timeout, and you
-# can have one too: try `open_shop(broker_session_timeout_ms=3_000)`.
+# Nearly all of the delay comes from the controller, which waits for 9 s after a broker's last
+# [heartbeat](glossary.ipynb#heartbeat). The picture at the top had a shorter timeout, and you can
+# have one too: try `open_shop(broker_session_timeout_ms=3_000)`.
 #
 # ## Can a retry write an order twice?
 #
@@ -183,32 +183,34 @@ LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 # %% [markdown]
 # After an unclean election, the shop can sell its pie, but the cake is lost in spite of `acks=all`.
 # So **by default, Kafka waits**. When broker 1 returns, it leads again, and the cake is saved if it
-# is still on its disk. But a power failure may have destroyed it there. Kafka makes broker 1 the
-# leader all the same, even with unclean elections off, and whatever its disk has lost is then lost
-# everywhere.
+# is still on its disk. But a power failure may have destroyed it there. Broker 1 still becomes the
+# leader, even with unclean elections off. The followers copy its log, so what it has lost is lost
+# for everybody.
 #
 # It is much better never to depend on one disk. With `min.insync.replicas` = 2, broker 1 would not
-# have acknowledged the cake alone. The follower that left last would then have every committed
-# record, so it would be *eligible*: it could take over although it is not in the ISR.
+# have acknowledged the cake alone. That minimum has a second benefit. Nothing is committed while
+# the leader is alone, so the last follower to leave the ISR has missed nothing. If it was only
+# paused or cut off, it may lead, and Kafka calls it *eligible*. One that was killed, as here, may
+# not.
 #
 # <details><summary>More about eligible replicas</summary>
 #
-# While the ISR is below the minimum, nothing is committed. So a follower that drops out at that
-# point still has every committed record, however long it stays away. The controller remembers it as
-# [eligible](glossary.ipynb#eligible-replica), and lets it lead if no in-sync replica is left. New
-# clusters do this since Kafka 4.1.
+# The controller remembers which replicas are [eligible](glossary.ipynb#eligible-replica), and lets
+# one lead if no in-sync replica is left. New clusters do this since Kafka 4.1.
 #
-# There is one exception. Kafka cannot tell a killed broker from one that has lost power, and with
-# it some records. So after any stop that was not clean, a broker is no longer eligible.
+# Why does a killed follower not count? Kafka cannot tell a killed broker from one that has lost
+# power, and with it some records. So after any stop that was not clean, a broker is no longer
+# eligible. (minikafka trusts it if its machine has stayed up, unless you set
+# `fast_failover_enable=False`, as we do.)
 # </details>
 #
 # ## What if a whole region fails?
 #
-# Three copies help little if they all stand in the same building. So you tell each broker where it
-# is, and Kafka spreads the replicas over those places. Its word for such a place is a
-# [rack](glossary.ipynb#rack), and the setting is `broker.rack`. Here, regions `a` and `b` have two
-# brokers each, and all four have every order. Brokers 1, 2 and 3 are also the controllers. That
-# looks well prepared for the loss of a region.
+# Three copies help little if they are all in the same region, and its network fails. So you tell
+# each broker where it is, and Kafka spreads the replicas over those places. Kafka calls such a
+# place a [rack](glossary.ipynb#rack), even if it is a whole region, and the setting is
+# `broker.rack`. Here, regions `a` and `b` have two brokers each, and all four have every order.
+# Brokers 1, 2 and 3 are also the controllers. That looks well prepared for the loss of a region.
 
 # %%
 sim = mk.Simulator(seed=8)
@@ -231,7 +233,7 @@ ask("08.region", Failover(sim, title="A region fails"))
 
 
 # %% jupyter={"source_hidden": true}
-# The bad day. A short replica.lag.time.max.ms lets broker 2 leave the ISR in time.
+# The code of the bad day, with a short replica.lag.time.max.ms
 def bad_day(**settings):
     sim, brokers, shop = open_shop(replica_lag_time_max_ms=2_000, **settings)
     brokers[3].kill()
@@ -249,7 +251,7 @@ def bad_day(**settings):
 
 
 # %% jupyter={"source_hidden": true}
-# The playground: which settings save the bad day?
+# The code of the playground
 from ipywidgets import Dropdown, IntSlider
 
 from minikafka.lab import goal
@@ -280,8 +282,8 @@ LiveChart(
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then the failover that you will meet
-# most often.
+# This is a good place to stop. After the exercises comes the failover that you will meet most
+# often.
 
 # %% [markdown]
 # ## Exercises
@@ -364,9 +366,9 @@ check("08.2", sim)
 # ### 3 · Write the rule: choose the leader
 #
 # `preferences` lists the replicas, the most wanted first. Return one that is `alive`, or `None` to
-# wait. The `eligible` replicas have left the `isr`, but have every committed record. If both lists
-# are empty, wait for `last_leader`, the broker that led most recently. Lose no committed record,
-# unless the topic `allows_unclean` elections and nothing else helps.
+# wait. The `eligible` replicas have left the `isr`, but have every committed record. If `isr` and
+# `eligible` are both empty, wait for `last_leader`, the broker that led most recently. Choose any
+# other replica only if `allows_unclean` is true, and no safe one is alive.
 
 
 # %%
@@ -384,9 +386,9 @@ show_rule("next_leader", folded=True)
 # ## At work
 #
 # Most failovers are no accident. To install a new version, you stop and start the brokers one at a
-# time, which is called a *rolling restart*. A broker that is stopped cleanly first hands its
-# partitions over, so nobody has to wait for a timeout. Here we restart broker 1 in the simulator,
-# where `close()` does what Kafka's `kafka-server-stop.sh` does.
+# time, which is called a *rolling restart*. When you stop a broker normally, it gives its
+# partitions to other leaders before it exits, so nobody has to wait for a timeout. Here we restart
+# broker 1 in the simulator, where `close()` does what Kafka's `kafka-server-stop.sh` does.
 
 # %%
 import minikafka as mk
@@ -408,9 +410,9 @@ Failover(sim, title="Broker 1 is restarted")
 # %% [markdown]
 # This time, the cake took a tenth of a second, instead of about nine seconds after a kill. Broker 1
 # is back, but only as a follower. So after you have restarted every broker, some would lead many
-# more partitions than others. That is why the first replica in a partition's list is its *preferred
-# leader*. The controller gives the partition back to it within five minutes, or at once if you run
-# `minikafka elect` or Kafka's `kafka-leader-election.sh`.
+# more partitions than others. To keep the work even, each partition has a *preferred leader*, the
+# first replica in its list. The controller gives the partition back to that broker within five
+# minutes, or at once if you run `minikafka elect` or Kafka's `kafka-leader-election.sh`.
 #
 # The mistake to avoid is stopping the next broker too soon. A broker that has started still has to
 # catch up, and if you stop another one meanwhile, only one replica is in sync. So before each step,
@@ -423,34 +425,34 @@ with real_brokers(3) as address:
     from confluent_kafka import Producer
     from confluent_kafka.admin import AdminClient, NewTopic
 
-    kafka = {"bootstrap.servers": address}
+    kafka = {"bootstrap.servers": address, "log_level": 3}
     with AdminClient(kafka) as admin:
         topic = NewTopic("orders", num_partitions=2, replica_assignment=[[1, 2, 3], [2, 3, 1]])
         admin.create_topics([topic])["orders"].result()
-        with Producer(kafka | {"enable.idempotence": True}, log_level=3) as producer:
+        with Producer(kafka | {"enable.idempotence": True}) as producer:
             producer.produce("orders", b"tea")
 
         partitions = admin.list_topics(timeout=30).topics["orders"].partitions.values()
         for it in partitions:
             print(f"partition {it.id}: leader {it.leader}, in sync {sorted(it.isrs)}")
-        print("safe to stop one:", all(len(it.isrs) == len(it.replicas) for it in partitions))
+        print("safe to stop one:", all(len(it.isrs) == 3 for it in partitions))
 
 # %% [markdown]
-# `kafka-topics.sh --describe --under-replicated-partitions` asks the same question, and you go on
-# when it prints nothing.
+# `kafka-topics.sh --describe --under-replicated-partitions` lists the partitions that still have to
+# catch up. But it says nothing about a topic with a single copy, such as `refunds` in chapter 06,
+# which would go offline. `--at-min-isr-partitions` lists every partition that has no copy to spare.
 #
 # During a restart, confluent-kafka logs lines such as `Connection refused`. They only mean that it
-# is trying again, so trust the delivery reports instead. But because even a clean restart causes
-# retries, notice that we asked for idempotence. Two of the Python clients could otherwise write an
-# order twice:
+# is trying again, and only a delivery report tells you that an order has failed. Because of these
+# retries, we turned idempotence on. Two of the Python clients could otherwise write an order twice:
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `enable.idempotence` | on | **off** | on | **off** |
 #
 # If you try a kill on real minikafka brokers, you will find the failover much quicker than in this
-# chapter. They notice at once that a process is gone, and they keep a killed broker eligible if its
-# machine has stayed up. `fast_failover_enable=False` makes them behave like Apache Kafka.
+# chapter. They notice at once that a process is gone. `fast_failover_enable=False` makes them
+# behave like Apache Kafka.
 #
 # ## Summary
 #

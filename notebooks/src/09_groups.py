@@ -27,12 +27,13 @@ Groups()
 #
 # If all three read everything, each customer would pay three times. So they form a
 # [group](glossary.ipynb#group), and Kafka gives each partition to one of its
-# [members](glossary.ipynb#member), the partition's *owner*. With a single owner, its records also
-# stay in order.
+# [members](glossary.ipynb#member), the partition's *owner*. Because a partition has only one owner,
+# its records are also handled in order.
 #
 # In the picture, a line joins each partition to its owner, and a record takes the colour of the
-# member that has read it. The lower rows show the owners over time, and stripes mean that nobody
-# reads. After a kill, the stripes last much longer than after a stop, and you will soon see why.
+# member that has read it. The lower rows show the owners over time, and grey stripes mean that
+# nobody reads. After a kill, the stripes last much longer than after a stop, and you will soon see
+# why.
 #
 # ## Where does the next owner continue?
 #
@@ -41,8 +42,8 @@ Groups()
 #
 # So member A leaves a note before it goes. It *commits*: it tells a broker which offset comes next.
 # That broker is the group's [coordinator](glossary.ipynb#coordinator), and the note is the
-# [committed offset](glossary.ipynb#committed-offset). (Chapter 06 used the same word for a record
-# that is safely copied. That is a different thing.)
+# [committed offset](glossary.ipynb#committed-offset). (A committed *offset* is not the same as
+# chapter 06's committed *record*.)
 #
 # To join a group, a consumer names it in `group_id`, and calls `subscribe` instead of `assign`. For
 # now, we turn automatic commits off, so that you see each commit in the code.
@@ -89,7 +90,7 @@ Groups(sim, title="B continues after A")
 # you with a choice: do you commit before you write the bills, or after?
 #
 # Let us commit first. Each bill is a record in the topic `bills`, and A crashes just after it has
-# billed the bun.
+# billed the bun. (We imitate the crash with a `return`, which also skips the rest of the work.)
 
 # %%
 from minikafka.viz import Offsets
@@ -116,7 +117,7 @@ Offsets(sim, title="Does each order have a bill?")
 
 # %% [markdown]
 # Count them: there are six orders, but only five bills. Somebody got their jam for free. Member A
-# fetched pie, bun and jam together, and told Kafka at once that all three were done. Then it
+# got pie, bun and jam from one poll, and told Kafka at once that all three were done. Then it
 # crashed after the bun. B has no reason to doubt that commit, so it starts after the jam, and no
 # error ever appears. This is called *at most once*: nobody pays twice, but now and then somebody
 # does not pay at all.
@@ -138,9 +139,9 @@ ask("09.last", Offsets(sim, topic="bills", title="The bills"))
 # A is reading right now. If B simply took it, both would bill the same orders for a while.
 #
 # To see how Kafka prevents that, we need programs that run at the same time. `sim.process` runs an
-# `async` function as a program of its own. Its argument `app` creates the usual clients, and you
-# write `await` before each call that may wait. One such program is the shop, and the others run the
-# usual loop: poll, work, commit.
+# `async` function as a program of its own. Your function receives `app`, and uses it to create its
+# clients. You write `await` before each call that may wait. One such program is the shop, and the
+# others run the usual loop: poll, work, commit.
 
 
 # %%
@@ -179,10 +180,10 @@ sim.run(8_000)
 Groups(sim, title="B joins")
 
 # %% [markdown]
-# The coordinator takes no risk. About two seconds after B has joined, it tells A to give up *all*
-# its partitions, even those that A will get back. Kafka says that they are *revoked*. When all
-# partitions are free, a function called the *assignor* gives them out again. (The default one,
-# *range*, gives each member some neighbouring partitions.) This is a
+# The coordinator takes no risk. When it next hears from A, about two seconds later, it tells A to
+# give up *all* its partitions, even those that A will get back. Kafka says that they are *revoked*.
+# When all partitions are free, a function called the *assignor* gives them out again. (The default
+# one, *range*, gives each member some neighbouring partitions.) This is a
 # [rebalance](glossary.ipynb#rebalance), and you can follow it with **step**.
 #
 # That worked well, and the shop expects a busy day. So why not start a few more members?
@@ -201,20 +202,19 @@ ask("09.crowd", Groups(sim, title="A larger group"))
 # A member that calls `close()` tells the coordinator that it leaves. A killed one just stops
 # talking, and silence is hard to judge: the member may be dead, or its network may be back in a
 # second. So each member says "I am alive" every three seconds, in a small request called a
-# [heartbeat](glossary.ipynb#heartbeat). (Its answer is also how A heard of the rebalance.) The
-# coordinator gives up on it only when it has heard none for `session.timeout.ms`, and then *expels*
-# it from the group.
+# [heartbeat](glossary.ipynb#heartbeat). If no heartbeat comes for `session.timeout.ms`, the
+# coordinator removes, or *expels*, the member.
 #
 # That is why the stripes in the first picture were so long after a kill. The timeout was only 6
 # seconds there, and the default is 45.
 #
-# At work, a killed program is started again within seconds, so you might hope that this shortens
-# the pause. But the coordinator thinks that the new process is a new member, C, and begins a
-# rebalance. A rebalance waits for all members, and the dead B still counts as one.
+# Suppose that B is killed. At work, it is started again within seconds, so you might hope that this
+# shortens the pause. But the coordinator thinks that the new process is a new member, C, and begins
+# a rebalance. A rebalance waits for all members, and the dead B still counts as one.
 #
-# Look at the partitions of A, which has done nothing wrong. Kafka has three ways to rebalance,
-# called *protocols*, and this is the default. Then **choose each of the other two**, and see who
-# reads.
+# Kafka has three ways to rebalance, called *protocols*, and the next picture begins with the
+# default. Look at the partitions of A, which has done nothing wrong. Then **choose each of the
+# other two**, and see who reads.
 
 # %%
 from ipywidgets import Dropdown
@@ -243,12 +243,12 @@ LiveChart(replaced, protocol=Dropdown(options=list(PROTOCOLS)))
 
 # %% [markdown]
 # The default protocol is called *eager*, because A gives up everything at once. It then waits for a
-# member that will never come, so **one dead member stops the whole group**.
+# member that will never come, so **during a rebalance, one dead member stops the whole group**.
 #
 # The two newer protocols revoke only the partitions that have to move, so A keeps billing. With the
-# *cooperative* one, C still has to wait until B is expelled. With the *consumer* protocol, only B's
-# partition waits, so C gets one of A's partitions at once. The picture calls this protocol by the
-# number of its design document, [KIP](glossary.ipynb#KIP)-848.
+# *cooperative* one, C still has to wait until B is expelled. The *consumer* protocol does not wait
+# for all members, so C can take a partition from A at once, and only B's stays unread. The picture
+# calls this protocol by the number of its design document, [KIP](glossary.ipynb#KIP)-848.
 #
 # <details><summary>Before you switch to one of them</summary>
 #
@@ -260,11 +260,11 @@ LiveChart(replaced, protocol=Dropdown(options=list(PROTOCOLS)))
 #
 # ## What if a member is alive, but stuck?
 #
-# A consumer sends its heartbeats in the background, so they go on even while your program hangs on
-# a slow database. Such a member could keep its partitions for ever. That is why there is a second
-# limit: your program must call `poll` at least every `max.poll.interval.ms`. The default is five
-# minutes, for up to 500 records (`max.poll.records`). We make it five seconds, and B needs six
-# seconds for each order.
+# A consumer sends its heartbeats in the background, so in most clients, they go on even while your
+# program hangs on a slow database. Such a member could keep its partitions for ever. That is why
+# there is a second limit: your program must call `poll` at least every `max.poll.interval.ms`. By
+# default, one poll returns up to 500 records (`max.poll.records`), and you have five minutes to
+# finish them. We allow five seconds, and B needs six seconds for each order.
 
 # %%
 sim = open_shop(partitions=2)
@@ -282,11 +282,10 @@ Groups(sim, title="B is slow")
 # ## Playground
 #
 # A's machine freezes for 8 seconds, and recovers. Later, B is killed. **Goal: the group never
-# expels A, and expels B within 10 seconds of its death.** Both send a heartbeat every second. The
-# next cell is collapsed, but you run it like any other.
+# expels A, and expels B within 10 seconds of its death.** Both send a heartbeat every second.
 
 # %% jupyter={"source_hidden": true}
-# The playground: A freezes, and B is killed.
+# The code of the playground
 from ipywidgets import IntSlider
 
 from minikafka.lab import goal
@@ -322,7 +321,8 @@ LiveChart(playground, session_timeout_ms=IntSlider(20_000, min=6_000, max=20_000
 # %% [markdown]
 # ## Break
 #
-# This is a good place to stop. The exercises come next, and then the same group with a real client.
+# This is a good place to stop. After the exercises, you will write a real consumer that loses
+# nothing.
 
 # %% [markdown]
 # ## Exercises
@@ -355,8 +355,8 @@ show_rule("expels_in_ms", folded=True)
 # %% [markdown]
 # ### 2 · Repeat at most one order
 #
-# `handle` gets the records from each poll. Change it so that a crash never skips an order and
-# repeats at most one. A plain `commit()` covers everything that the last poll has returned, but
+# `handle` gets the records from each poll. Change it so that after a crash, no order is skipped,
+# and at most one is billed twice. A plain `commit()` covers all that the last poll returned, but
 # `consumer.commit({(topic, partition): offset})` commits a given offset. It raises
 # `mk.CommitFailed` if the group has expelled this member.
 
@@ -409,8 +409,8 @@ check("09.3", configs)
 # ### 4 · Deploy a new version
 #
 # A and B share six partitions, with the cooperative protocol. Replace them with two new members
-# within 20 seconds. The partitions must go unread for less than 10 seconds, added together: three
-# partitions that wait for 2 seconds count as 6.
+# within 20 seconds. Add up the time that each partition has no reader: three partitions
+# that wait for 2 seconds count as 6. The total must be under 10 seconds.
 #
 # Each step has a time in ms, a verb and a member. The verbs are `"join"`, `"leave"` and `"kill"`.
 
@@ -459,8 +459,8 @@ with real_brokers() as address:
 # The tea has no bill, and Kafka already believes that it is done. If the program died now, this
 # would be the free jam again. **confluent-kafka and aiokafka commit on a timer, even while you work
 # on a record.** Java's consumer, kafka-python and ours commit only inside `poll` and `close`. That
-# is safe only if you have finished every record by then. If an exception ends your loop, `close`
-# also commits the records that you have not billed.
+# is safe only if you have finished every record by then. If an exception ends your loop, and you
+# call `close` in a `finally` block, it also commits the records that you have not billed.
 #
 # With aiokafka, turn `enable_auto_commit` off, and commit after the work. confluent-kafka has a
 # neater way. Its timer commits only records that are marked as done, and normally `poll` marks each
@@ -515,10 +515,10 @@ with real_brokers() as address:
             serve(billing, write_bill)
 
 # %% [markdown]
-# B begins exactly at the soup, although A ran for less than five seconds. That is because the
-# client also commits when a partition is revoked, in a rebalance or in `close`. If you commit by
-# hand instead, `on_revoke` is your last chance to do so, or the next owner repeats all your work
-# since the last commit.
+# B begins exactly at the soup, although A ended before its five-second timer could commit. That is
+# because the client also commits when a partition is revoked, in a rebalance or in `close`. Just
+# before that, it calls your function `on_revoke`. If you commit by hand, commit there too.
+# Otherwise, the next owner repeats all your work since the last commit.
 #
 # Two jobs are left for `write_bill`:
 #
@@ -528,12 +528,17 @@ with real_brokers() as address:
 # - **Set a bad order aside.** Stopping at the soup is right when the database is down. But an order
 #   that can never be billed would stop every next owner too, so save it somewhere else, and go on.
 #
-# The clients also differ in their timeout, and only two of them know the consumer protocol.
-# *Classic* means eager or cooperative, and a dash means that there is no such setting.
+# aiokafka has one more risk. It sends its heartbeats from your event loop, so a call that blocks
+# for ten seconds gets the member expelled.
+#
+# The clients' defaults differ here too. *Classic* means eager or cooperative. A dash means that the
+# client has no such setting, so it cannot use the consumer protocol. aiokafka has no cooperative
+# assignor either.
 #
 # | setting | Java | confluent-kafka | kafka-python | aiokafka |
 # |---|---|---|---|---|
 # | `session.timeout.ms` | 45 s | 45 s | 45 s | 10 s |
+# | `partition.assignment.strategy` | range | range | range | roundrobin |
 # | `group.protocol` | classic | classic | – | – |
 #
 # ### A restart that stops nobody
@@ -562,11 +567,14 @@ Groups(sim, title="B comes back under its old name")
 # replaces the first. And a static member does not leave the group when it closes, so if it never
 # returns, its partitions wait for the whole timeout.
 #
+# All this is true of the classic protocol. With the consumer protocol, a name becomes free only
+# after `close` or the timeout, so the restart of a *killed* member fails with an error until then.
+#
 # ### A holiday that costs orders
 #
-# Kafka does not keep committed offsets for ever. When a group has had no members for
-# `offsets.retention.minutes`, which is a broker's setting and seven days by default, it forgets
-# them. Here, billing takes eight days off, and comes back with the default `auto.offset.reset`.
+# Kafka does not keep committed offsets for ever. If a group has no members for seven days (the
+# broker's `offsets.retention.minutes`), its committed offsets are deleted. Here, billing takes
+# eight days off, and comes back with the default `auto.offset.reset`.
 
 # %%
 sim = six_orders()

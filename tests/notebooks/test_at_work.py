@@ -116,7 +116,6 @@ def test_the_loop_of_chapter_09_outlasts_a_missing_topic_and_a_slow_bill(monkeyp
 
 
 @pytest.mark.slow
-@pytest.mark.sample(where=lambda file: file[:2] in ("06", "09"))
 @pytest.mark.parametrize("file", FILES)
 def test_apache_kafka_gives_the_same_output(file, tmp_path, monkeypatch, capsys):
     pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")

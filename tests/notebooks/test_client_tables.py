@@ -29,10 +29,13 @@ ROWS = [
 ]
 UNITS = {"ms": 1, "s": 1_000, "min": 60_000, "KiB": 2**10, "MiB": 2**20, "MB": 10**6}
 SPELLINGS = {"on": "true", "off": "false", "-1": "all", "largest": "latest"}
+SPELLINGS |= {"no limit": "none", "1,000,000": "1000000"}
 
 
 def plain(value):
     text = str(value)
+    if assignor := re.search("range|roundrobin", text.lower()):  # the first of a list is used
+        return assignor[0]
     number, _, unit = text.partition(" ")
     if unit in UNITS:
         return str(int(number) * UNITS[unit])
@@ -98,8 +101,22 @@ def test_a_column_has_the_defaults_of_its_client(client):
         other_name, _, value = cells[column].rpartition(": ")
         name, other_name = (it.strip("`").replace("_", ".") for it in (setting, other_name))
         assert (name in defaults) == (value != "–" and not other_name), name
-        if value != "–":
+        if value not in ("–", "ignored"):
             assert plain(defaults[other_name or name]) == plain(value), name
+
+
+@pytest.mark.slow
+def test_confluent_kafka_ignores_max_poll_records():
+    client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    assert [row[0] for row in ROWS if "ignored" in row] == ["`max.poll.records`"]
+    with mk.local_broker() as broker:
+        with mk.Producer(broker.address) as shop:
+            for _ in range(6):
+                shop.send("orders", b"tea")
+        settings = {"bootstrap.servers": broker.address, "group.id": "g", "max.poll.records": 2}
+        with client.Consumer(settings) as billing:
+            billing.assign([client.TopicPartition("orders", 0, 0)])
+            assert len(billing.consume(6, timeout=60)) == 6
 
 
 @pytest.mark.slow

@@ -241,7 +241,7 @@ class _Page:
         self.sources.append(cell.source)
         source = f'<pre class="code" tabindex="0"><code>{code(cell.source)}</code></pre>'
         if cell.metadata.get("jupyter", {}).get("source_hidden"):
-            summary = WORDS[self.place.language]["collapsed"]
+            summary = escape(cell.source.partition("\n")[0].removeprefix("# "))  # as in JupyterLab
             source = f"<details><summary>{summary}</summary>{source}</details>"
         if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'

@@ -73,7 +73,7 @@ CHAPTERS = [
         "04_the_producer.ipynb",
         "The producer: how a request is made",
         "When is the record that I have sent really safe?",
-        70,
+        75,
     ),
     Chapter(
         "05",
