@@ -55,9 +55,9 @@ ORDERS = [b"tea", b"cake", b"soup", b"pie", b"bun", b"jam"]
 BILLING = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
 
 
-def six_orders():
+def six_orders(**settings):
     sim = mk.Simulator(seed=9)
-    sim.broker()
+    sim.broker(**settings)
     with sim.producer(client_id="shop") as shop:
         for order in ORDERS:
             shop.send("orders", order)
@@ -517,8 +517,9 @@ with real_brokers() as address:
 # %% [markdown]
 # B begins exactly at the soup, although A ended before its five-second timer could commit. That is
 # because the client also commits when a partition is revoked, in a rebalance or in `close`. Just
-# before that, it calls your function `on_revoke`. If you commit by hand, commit there too.
-# Otherwise, the next owner repeats all your work since the last commit.
+# before that, it calls your function `on_revoke`. If you commit by hand, commit there too, or else
+# the next owner repeats all your work since the last commit. Keep `SAFE` and `store_offsets` even
+# then, so that such a commit leaves out the order that has failed.
 #
 # Two jobs are left for `write_bill`:
 #
@@ -570,25 +571,24 @@ Groups(sim, title="B comes back under its old name")
 # All this is true of the classic protocol. With the consumer protocol, a name becomes free only
 # after `close` or the timeout, so the restart of a *killed* member fails with an error until then.
 #
-# ### A holiday that costs orders
+# ### A long pause that loses orders
 #
 # Kafka does not keep committed offsets for ever. If a group has no members for seven days (the
-# broker's `offsets.retention.minutes`), its committed offsets are deleted. Here, billing takes
-# eight days off, and comes back with the default `auto.offset.reset`.
+# broker's `offsets.retention.minutes`), its committed offsets are deleted. We shorten that to one
+# hour. Billing stays away for two, and comes back with the default `auto.offset.reset`.
 
 # %%
-sim = six_orders()
+sim = six_orders(offsets_retention_minutes=60)
 with sim.consumer(client_id="A", max_poll_records=2, **BILLING) as a:
     a.subscribe("orders")
     a.poll(timeout_ms=10_000)
     a.commit()
 
-sim.admin().alter_configs({("topic", "orders"): {"retention.ms": -1}})  # keep the orders
-sim.run(8 * 24 * 3_600_000)
+sim.run(2 * 3_600_000)
 b = sim.consumer(client_id="B", group_id="billing")
 b.subscribe("orders")
 b.poll(timeout_ms=10_000)
-Offsets(sim, title="Eight days later")
+Offsets(sim, title="Two hours later")
 
 # %% [markdown]
 # Four orders are still in the log, and B skips them without an error. The flag at 6 is B's own,
