@@ -439,8 +439,8 @@ with real_brokers() as address:
 
 # %% [markdown]
 # An order can stay for 169 hours: 168 until its file is closed, and one more until the file is
-# deleted. Even a refund can stay for about two hours. A file goes sooner only if no more records
-# come, because retention then closes and deletes it an hour after its last one.
+# deleted. Even a refund can stay for about two hours. (If no more records come, retention closes
+# the file by itself, and deletes it an hour after its last record.)
 #
 # Remember, too, that an order's age comes from its timestamp, which the producer sets. If you load
 # last year's orders with their original times, they can be deleted within minutes. A timestamp in

@@ -134,8 +134,8 @@ LiveChart(faster, gap_ms=IntSlider(3, min=1, max=12, description="ms between ord
 
 
 # %%
-def rush(orders=60, **settings):
-    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=10_000))
+def rush(orders=60, distance_ms=10, **settings):
+    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=distance_ms * 1_000))
     sim.broker()
     producer = sim.producer(**settings)
     producer.partitions_for("orders")  # connect before the rush
@@ -157,23 +157,30 @@ Batching(rush(orders=12, linger_ms=0), title="A distant broker")
 #
 # Could a short `linger.ms` help, by putting more teas into each of the five requests?
 # `sim.records()` has a row for each record, with its latency, so we can try several waits and plot
-# the slowest order of each run.
+# the slowest order of each run. Find the lowest point, and then **move the broker closer**.
 
 # %%
 from minikafka.viz import Chart
 
-waits = [0, 1, 2, 3, 4, 6, 8, 10, 15, 20]
-slowest = [max(row["latency_ms"] for row in rush(linger_ms=ms).records()) for ms in waits]
 
-chart = Chart(layout={"xaxis_title": "linger.ms", "yaxis_title": "the slowest order (ms)"})
-chart.add_scatter(x=waits, y=slowest)
+def curve(distance_ms):
+    waits = [0, 1, 2, 3, 4, 6, 8, 10, 15, 20]
+    runs = [rush(distance_ms=distance_ms, linger_ms=ms) for ms in waits]
+    slowest = [max(row["latency_ms"] for row in sim.records()) for sim in runs]
+    chart = Chart(layout={"xaxis_title": "linger.ms", "yaxis_title": "the slowest order (ms)"})
+    chart.update_layout(title=f"The broker is {distance_ms} ms away")
+    return chart.add_scatter(x=waits, y=slowest)
+
+
+LiveChart(curve, distance_ms=IntSlider(10, max=20, continuous_update=False))
 
 # %% [markdown]
-# **Here, a wait of 4 ms is faster than none.** An answer needs 20 ms, 10 each way. If a request
-# leaves every 4 ms, the first answer is back just when the sixth request is ready, but with 1 ms,
-# the five are still used up too soon. Above 4 ms, a longer wait saves requests, but makes the
-# orders slower, as you would expect. These times come from a simulator, so measure your own brokers
-# before you choose a number.
+# **At a distance of 10 ms, a wait of 4 ms is faster than none.** An answer needs 20 ms, 10 each
+# way. If a request leaves every 4 ms, the first answer is back just when the sixth request is
+# ready, but with 1 ms, the five are still used up too soon. Above 4 ms, a longer wait saves
+# requests, but makes the orders slower, as you would expect. The closer the broker is, the shorter
+# the best wait becomes. These times come from a simulator, so measure your own brokers before you
+# choose a number.
 #
 # ## What if the broker is down?
 #
@@ -400,8 +407,8 @@ with real_brokers(3) as address:
 # Sending it again cannot help. The topic's limit, `max.message.bytes`, is about 1 MiB by default.
 # The producer has a limit of its own, so for larger records you must increase both.
 #
-# We flushed after each order so that the two do not share a batch. That is too slow for a service,
-# so do this instead:
+# We flushed after each order so that the two do not share a batch. That is too slow for a real
+# service. There, follow these rules:
 #
 # - Create the topic before any producer starts. Otherwise, the first record creates it with only
 #   one copy.

@@ -25,12 +25,12 @@ Replication()
 # **You need:** chapters [04](04_the_producer.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# Did you see how much has to happen before the shop gets its answer? Each copy is a
-# [replica](glossary.ipynb#replica), and their number is the topic's *replication factor*. If all
-# three accepted orders, they would soon disagree about which order came first. So the shop writes
-# only to one of them, the [leader](glossary.ipynb#leader). The [followers](glossary.ipynb#follower)
-# read its log as any consumer would, with a [fetch](glossary.ipynb#fetch). When both have the
-# order, it is [committed](glossary.ipynb#committed-record), and the shop gets its
+# Each copy of a partition is a [replica](glossary.ipynb#replica), and the number of replicas is the
+# topic's *replication factor*. If all three accepted orders, they would soon disagree about which
+# order came first. So the shop writes only to one of them, the [leader](glossary.ipynb#leader). The
+# [followers](glossary.ipynb#follower) read its log as any consumer would, with a
+# [fetch](glossary.ipynb#fetch). When both have the order, it is
+# [committed](glossary.ipynb#committed-record), and the shop gets its
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
 # So the shop waits for four messages, one after another. The order goes to the leader, and from
@@ -41,7 +41,7 @@ Replication()
 #
 # You might expect each follower to send a receipt, but it does not have to. Tea has offset 0, and
 # cake has offset 1. So when a follower asks for offset 2, the leader knows that this follower has
-# both records. The picture writes a fetch in that sense: "I have tea. More?"
+# both records. That is why the picture labels a fetch with words such as "I have tea. More?"
 #
 # Let us build such a cluster. Besides three brokers, it has a
 # [controller](glossary.ipynb#controller), which chooses the leaders. We list the replicas as `[2,
@@ -109,8 +109,9 @@ LiveChart(moment, after_ms=IntSlider(25, min=15, max=105, step=10, description="
 # | `1` | the leader | the leader is replaced before the followers have copied it |
 # | `0` | nothing | anything goes wrong |
 #
-# The default is `all`, but `1` looks tempting. Does it also bring the order to the billing service
-# sooner? To find out, we *pause* broker 3, so that it stands still like an overloaded machine.
+# Most clients use `all` by default, but `1` looks tempting. Does it also bring the order to the
+# billing service sooner? To find out, we *pause* broker 3, so that it stands still like an
+# overloaded machine.
 
 # %%
 from minikafka.lab import ask
