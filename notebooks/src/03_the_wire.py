@@ -93,10 +93,14 @@ broker = mk.Simulator(seed=3).broker()
 
 
 def show_answer(request):
-    response = broker.ask(request).frame
+    answer = broker.ask(request)
+    if answer.closed:  # versions 3 and 4 need a body, and our request has none
+        print("The broker could not read the request, and has closed the connection.")
+        return
+    response = answer.frame
     _size, correlation_id, error, count = struct.unpack(">iihi", response[:14])
     print(f"correlation id {correlation_id}, error {error}, APIs in the list: {count}")
-    for key, oldest, newest in list(struct.iter_unpack(">hhh", response[14:]))[:3]:
+    for key, oldest, newest in struct.iter_unpack(">hhh", response[14 : 14 + 6 * min(count, 3)]):
         print(f"  API {key}: versions {oldest} to {newest}")
 
 

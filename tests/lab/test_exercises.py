@@ -137,9 +137,12 @@ def test_folding() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", range(6))
-def test_a_reader_of_chapter_03_can_ask_in_any_version(version: int) -> None:
-    response = variables("03")["response_to"](7, version)
-    assert ("UNSUPPORTED_VERSION" if version > 4 else "0 (NONE)") in str(response.tree)
+def test_a_reader_of_chapter_03_can_ask_in_any_version(version, capsys):
+    names = variables("03")
+    capsys.readouterr()
+    names["show_answer"](names["api_versions"](7, version))
+    words = {3: "closed the connection", 4: "closed the connection", 5: "error 35"}
+    assert words.get(version, "API 1: versions 4 to 18") in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", ["00.1", "03.1"])

@@ -149,7 +149,7 @@ def test_a_control_does_what_the_text_says(
         ("07", "Who is left", "others[0].kill()", "", "won term 2"),
         ("07", "Who is left", "others[0].kill()", "", "3. node 3 would vote for node 2"),
         ("08", '"The leader dies', "run(5)", "run(50)", "broker 2 took over"),
-        ("07", "Node 1 has missed", "", "", "was cut off from node 1"),
+        ("07", "Node 1 has missed", "", "", "node 1 was reconnected"),
         ("07", "Node 1 has missed", "", "", "your log is behind"),
         ("08", '"The leader dies', "", "", "over after 8."),
         ("08", '"The leader dies', "shop()", "shop(broker_session_timeout_ms=3_000)", "after 2."),
