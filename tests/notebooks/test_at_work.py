@@ -61,7 +61,11 @@ def test_a_laptop_without_the_client_shows_the_recorded_output(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "new"), [("tea", "pie"), ("confluent_kafka", "misspelt")])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [("tea", "pie"), ("confluent_kafka", "misspelt"), ('value()}")', 'value()}")\n    print(1)')],
+    ids=["a value", "the import", "a further line"],
+)
 def test_a_changed_cell_gets_its_error_and_no_recorded_output(
     old, new, without_client, monkeypatch, capsys
 ):

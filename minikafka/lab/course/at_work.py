@@ -43,10 +43,9 @@ def real_brokers(count: int = 1) -> Iterator[str]:
 def _recorded_output(error: Exception) -> str | None:
     """What the cell that has raised this error prints. None if the reader has changed the cell."""
     files = (frame.f_code.co_filename for frame, _ in walk_tb(error.__traceback__))
-    running = ["".join(linecache.getlines(file)) for file in files]
+    running = ["".join(linecache.getlines(file)).strip() for file in files]
     for path in sorted(originals().glob("0*.ipynb")):
         for cell in json.loads(path.read_bytes())["cells"]:
-            source = "".join(cell["source"])
-            if "with real_brokers(" in source and any(source in each for each in running):
+            if "".join(cell["source"]) in running:
                 return "".join(line for output in cell["outputs"] for line in output["text"])
     return None
