@@ -82,7 +82,7 @@ def _length_of_cells(cells: list[Any]) -> Length:
         words=len(re.findall(r"\w\S*", re.sub(r"\]\([^)]*\)", "]", prose))),
         lines=sum(bool(line) for text in shown for line in text.splitlines()),
         widgets=sum(name in WIDGETS for name in re.findall(r"(\w+)\(", code)),
-        diagrams=len(re.findall(r"show_(?:case|logs)\(", code)),
+        diagrams=len(re.findall(r"(?m)(?:show_(?:case|logs|tables)|^run|^draw)\(", code)),
         predictions=len(cards),
         exercises=len(exercises) - rules,
         rules=rules,

@@ -3,6 +3,7 @@
 from minikafka.lab import ask, check                  the questions and exercises of a chapter
 from minikafka.lab import predict, reveal             a question of your own
 from minikafka.lab import show_rule, show_tiny        source code of the rules and the tiny Kafka
+from minikafka.lab import show_case, show_tables      plain diagrams
 from minikafka.lab import LiveChart, goal             a view or a plotly figure under sliders
 from minikafka.lab import real_brokers, murmur2       brokers on real ports; the hash of a key
 from minikafka.lab import Progress, contents          what the contents page needs
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
     from minikafka.lab.course.scratch.way import show_map
     from minikafka.lab.course.source import show_rule
+    from minikafka.lab.course.tables import show_tables
     from minikafka.lab.experiments import museum as museum
     from minikafka.lab.experiments.feeding import feed
     from minikafka.lab.experiments.rehearsal import rehearse
@@ -63,6 +65,7 @@ __all__ = [
     "show_logs",
     "show_map",
     "show_rule",
+    "show_tables",
     "show_tiny",
     "sweep",
     "verify",
@@ -78,6 +81,7 @@ _WHERE = {
     "predict": "course.predictions",
     "reveal": "course.predictions",
     "show_rule": "course.source",
+    "show_tables": "course.tables",
     "show_tiny": "course.scratch.lessons",
     "show_case": "course.scratch.diagrams",
     "show_logs": "course.scratch.diagrams",

@@ -52,8 +52,10 @@ class Picture:
         self._add("circle", {"cx": x, "cy": y, "r": r, **more})
 
     def polygon(self, corners: Sequence[tuple[float, float]], **more: float | str) -> None:
-        points = " ".join(f"{number(x)},{number(y)}" for x, y in corners)
-        self._add("polygon", {"points": points, **more})
+        self._add("polygon", {"points": _points(corners), **more})
+
+    def polyline(self, corners: Sequence[tuple[float, float]], **more: float | str) -> None:
+        self._add("polyline", {"points": _points(corners), "fill": "none", **more})
 
     def text(
         self,
@@ -77,6 +79,10 @@ class Picture:
             for name, value in attributes.items()
         }
         self.shapes.append(Shape(tag, plain, text))
+
+
+def _points(corners: Sequence[tuple[float, float]]) -> str:
+    return " ".join(f"{number(x)},{number(y)}" for x, y in corners)
 
 
 def number(value: float) -> str:

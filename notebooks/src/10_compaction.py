@@ -13,111 +13,109 @@
 # %% [markdown]
 # # 10 · Compaction: a log that remembers keys
 #
-# **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
-# 45 minutes.
-#
-# A shop writes every price change to a topic, with the product as the [key](glossary.ipynb#key).
-# [Retention](glossary.ipynb#retention) would delete every price that has not changed lately.
-# [Compaction](glossary.ipynb#compaction) keeps the last record for each key instead. The broker's
-# [cleaner](glossary.ipynb#cleaner) removes the others. Records that it has not seen yet are
-# *dirty*.
+# A shop writes each change of a price to a topic, with the product as the key. How can that log
+# stay small, and still know every price?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# Two helpers: prices() starts a broker, and write() sends new prices
 import minikafka as mk
-from minikafka.lab import ask
-from minikafka.viz import Compaction, Offsets
-
-compacted = {"cleanup.policy": "compact", "segment.ms": 35_000, "min.cleanable.dirty.ratio": 0}
 
 
-def prices(configs: dict):
+def prices(configs):
     sim = mk.Simulator(seed=10)
     sim.broker(log_cleaner_backoff_ms=1_000)
     sim.admin().create_topics([mk.NewTopic("prices", configs=configs)])
     return sim, sim.producer(client_id="shop", enable_idempotence=False)
 
 
-def write(sim: mk.Simulator, shop, changes: str) -> None:
+def write(sim, shop, changes):
     """Send one change every 10 s, so that a segment holds four records."""
     for change in changes.split():
         product, _, price = change.encode().partition(b"=")
-        shop.send("prices", key=product, value=price or None).result()
+        shop.send("prices", key=product, value=price).result()
         sim.run(10_000)
 
 
 # %%
+from minikafka.viz import Compaction
+
+compacted = {"cleanup.policy": "compact", "segment.ms": 35_000, "min.cleanable.dirty.ratio": 0}
+CHANGES = (
+    "tea=$3 jam=$2 tea=$4 bun=$1 jam=$3 tea=$5 pie=$6 tea=$6 bun=$2 tea=$7 pie=$5 tea=$8 jam=$4"
+)
+
 sim, shop = prices(compacted)
-write(sim, shop, "tea=$3 jam=$2 tea=$4 bun=$1 jam=$3 tea=$5 pie=$6")
-write(sim, shop, "tea=$6 bun=$2 tea=$7 pie=$5 tea=$8 jam=$4")
-Compaction(sim.trace, "prices")
+write(sim, shop, CHANGES)
+Compaction(sim, "prices")
 
 # %% [markdown]
-# This is one partition after the cleaner has run, with a row for each key. Tea has had six prices,
-# and only the last one is left. The *table* column is what a new consumer learns: the latest price
-# of each product.
+# **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
+# 45 minutes.
 #
-# Drag the slider to the start, and press **play**. An append changes the table, but a removal never
-# does.
+# [Retention](glossary.ipynb#retention) would be the wrong tool, because it deletes by age, and a
+# price that has not changed for a week is still the price. With `cleanup.policy=compact`, the
+# broker deletes a record only when a newer one has the same key. That is called
+# [compaction](glossary.ipynb#compaction), and the part of the broker that does it is the
+# [cleaner](glossary.ipynb#cleaner).
 #
-# 1. The cleaner reads the dirty records, and notes each key's last offset.
-# 2. It copies the closed [segments](glossary.ipynb#segment), and skips each record whose key has a
-#    later offset.
-# 3. It replaces the old segments with the copy.
+# The picture shows one partition, with a row for each key. Tea has had six prices, and only the
+# last one is left. The column *table* is what a new consumer knows after it has read the whole log.
+# Drag the slider to the start, and press **play**: each new record changes the table, but the
+# cleaner never does.
 #
-# ## One record per key?
+# ## Is there only one record for each key?
 #
-# The cleaner never reads or changes the *active* segment, to which the broker appends. A segment
-# closes only when a record arrives for the next one.
+# No: jam still has two. The cleaner works on whole files. It notes the last offset of each key,
+# copies the closed [segments](glossary.ipynb#segment) without the older records, and replaces them
+# with the copy. It never looks into the *active* segment, to which the broker is still writing.
 #
-# The price of tea changes ten times. A segment holds four records. Then the cleaner has an hour to
-# run.
-
+# So let us give it more time. The price of tea changes ten times, and a segment holds four records.
+# Then we wait for an hour, and start a consumer, the shop's price board.
 
 # %%
-def read(consumer) -> list:
-    """All records from the consumer's position to the end of the log."""
-    records = []
-    while more := consumer.poll(1_000):
-        records += more
-    return records
+from minikafka.lab import ask
+from minikafka.viz import Offsets
+
+
+def read(consumer):
+    while consumer.poll(timeout_ms=1_000):
+        pass
 
 
 sim, shop = prices(compacted)
 write(sim, shop, "tea=0 tea=1 tea=2 tea=3 tea=4 tea=5 tea=6 tea=7 tea=8 tea=9")
 sim.run(3_600_000)
-consumer = sim.consumer(client_id="board", auto_offset_reset="earliest")
-consumer.assign([("prices", 0)])
-read(consumer)
+board = sim.consumer(client_id="board", auto_offset_reset="earliest")
+board.assign([("prices", 0)])
+read(board)
 ask("10.a", Offsets(sim, title="The prices of tea, an hour later"))
 
 # %% [markdown]
-# ## Gaps in the offsets
+# The records that remain keep their offsets, so a compacted log has gaps. That does no harm: a
+# consumer whose position is in a gap simply gets the next record that exists.
 #
-# Records keep their offsets, so a compacted log has gaps. A position is still valid anywhere
-# between the log's start and its end. We write the prices of the first picture again, and `seek`
-# moves a consumer into a gap.
+# ## How do you delete a key?
+#
+# The shop stops selling jam. But the last record of a key always stays, so jam would have a price
+# for ever. The shop therefore writes one more record, with the key `jam` and the value `None`. It
+# is called a [tombstone](glossary.ipynb#tombstone), and the picture draws it as Ø.
 
 # %%
 sim, shop = prices(compacted)
-write(sim, shop, "tea=$3 jam=$2 tea=$4 bun=$1 jam=$3 tea=$5 pie=$6")
-write(sim, shop, "tea=$6 bun=$2 tea=$7 pie=$5 tea=$8 jam=$4")
-consumer = sim.consumer(client_id="board")
-consumer.assign([("prices", 0)])
-consumer.seek(("prices", 0), 5)
-ask("10.gap", f"It reads the offsets {[record.offset for record in read(consumer)]}.")
+write(sim, shop, "tea=3 jam=2 bun=1 tea=4")
+shop.send("prices", key=b"jam", value=None)
+write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7")
+Compaction(sim, "prices", title="A tombstone for jam")
 
 # %% [markdown]
-# ## Deleting a key
+# The cleaner has removed jam's price, as it would for any newer record, and jam is no longer in the
+# table. The tombstone itself is still there, because consumers that have seen the price must learn
+# that it is gone.
 #
-# The shop stops selling jam. It writes a [tombstone](glossary.ipynb#tombstone): a record with the
-# key `jam` and the value `None`. It replaces the older prices, and tells consumers to delete the
-# key.
-#
-# Tombstones must go too, or the log would keep every key for ever. The cleaner keeps one for
-# `delete.retention.ms` after it first sees it: a day by default, and 30 s here.
-#
-# The price board is a consumer. It reads that jam costs 2, and then pauses for 100 s. Meanwhile,
-# the shop deletes jam. Then the board reads the rest.
+# But tombstones cannot stay for ever either, or the log would keep every key that has ever existed.
+# So the cleaner removes a tombstone after `delete.retention.ms`. That is one day by default, and we
+# shorten it to 30 seconds. Now the board reads that jam costs 2, and then pauses for 100 seconds.
+# Meanwhile, the shop deletes jam.
 
 # %%
 sim, shop = prices(compacted | {"delete.retention.ms": 30_000})
@@ -126,22 +124,25 @@ board = sim.consumer(client_id="board", auto_offset_reset="earliest")
 board.assign([("prices", 0)])
 read(board)
 board.pause([("prices", 0)])
-sim.run(1_000)  # let its last fetch finish
 
-write(sim, shop, "tea=4 jam= tea=5 bun=2 tea=6 bun=3 tea=7 bun=4 tea=8 bun=5")
+write(sim, shop, "tea=4")
+shop.send("prices", key=b"jam", value=None)
+write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7 bun=4 tea=8 bun=5 tea=8")
 board.resume([("prices", 0)])
 read(board)
-ask("10.c", Compaction(sim.trace, "prices", title="The log and the board"))
+ask("10.c", Compaction(sim, "prices", title="The log and the board"))
 
 # %% [markdown]
 # ## When does the cleaner run?
 #
-# Each pass copies the clean records again. So the cleaner waits until more than
-# `min.cleanable.dirty.ratio` of the closed segments' bytes are dirty. Here that was 0. With the
-# default of 0.5, the log grows to about twice the size of its table.
+# Copying a large log to remove a few records would be a waste. So the cleaner waits until enough of
+# the log is *dirty*, which means that it has not cleaned that part yet. `min.cleanable.dirty.ratio`
+# says how much is enough. We have used 0, but the default is 0.5: half of the bytes in the closed
+# segments.
 #
-# `max.compaction.lag.ms` sets a deadline. When a dirty record is older than that, the next append
-# closes its segment, and the cleaner runs whatever the ratio. By default, there is no deadline.
+# In a large topic with few changes, that can take months. If an old value *must* disappear, set
+# `max.compaction.lag.ms`. When a dirty record is older than that, the next write closes its
+# segment, and the cleaner runs whatever the ratio is.
 
 # %% [markdown]
 # ## Exercises
@@ -181,8 +182,8 @@ check("10.1", table)
 # ### 2 · Write the rule: clean
 #
 # The cleaner asks this rule about each record. `latest_offset` is the last offset of its key.
-# `is_past_horizon` says that `delete.retention.ms` has passed. Ignore `is_aborted`, which is for
-# [chapter 12](12_exactly_once.ipynb).
+# For a tombstone, `is_past_horizon` says that `delete.retention.ms` has passed. Ignore
+# `is_aborted`, which is for [chapter 12](12_exactly_once.ipynb).
 
 
 # %%
@@ -223,13 +224,15 @@ check("10.3", configs)
 # }
 # ```
 #
-# A short `segment.ms` alone is not enough, because a few changes do not reach a large topic's dirty
-# ratio. The answer relies on the steady changes: without new records, no segment is closed.
+# A short `segment.ms` alone is not enough, because a few changes do not make half of a large topic
+# dirty. The answer also needs the steady changes, because only a new record closes a segment.
 # </details>
-#
+
+# %% [markdown]
 # ## Summary
 #
-# A compacted topic keeps at least the last record for each key, at its old offset. A tombstone
-# deletes a key, and consumers have `delete.retention.ms` to read it.
+# A compacted topic keeps at least the last record of each key, at its old offset, so a new consumer
+# can always rebuild the table. A tombstone deletes a key, but only for the consumers that read it
+# within `delete.retention.ms`.
 #
 # **Next:** [11 · The laboratory: search, measure, and rerun old bugs](11_the_laboratory.ipynb)

@@ -13,233 +13,167 @@
 # %% [markdown]
 # # 11 · The laboratory: search, measure, and rerun old bugs
 #
-# So far, you have chosen each fault yourself. Real bugs hide behind schedules that nobody thinks
-# of. In this chapter the computer invents the faults, and you bring the question.
-#
-# **After this chapter you can**
-#
-# - search for faults that harm your own story, under your own rules,
-# - turn what you find into a test,
-# - compare settings over many seeds, and turn a guess into a curve,
-# - explain bugs that Apache Kafka once had.
-#
+# Here are seven real mistakes: Kafka once had six of them, and the Raft paper warns of the other.
+# Choose one, and then tick **mended**.
+
+# %% jupyter={"source_hidden": true}
+# The code of the museum
+from ipywidgets import Checkbox, Dropdown
+
+from minikafka.lab import LiveChart, museum
+
+
+def exhibit(mistake, mended):
+    return museum.EXHIBITS[mistake].draw(rules={} if mended else None)
+
+
+mistakes = Dropdown(options=list(museum.EXHIBITS), value="the last replica standing")
+LiveChart(exhibit, mistake=mistakes, mended=Checkbox(False))
+
+# %% [markdown]
 # **You need:** chapters [06](06_replication.ipynb), [07](07_who_leads.ipynb) and
-# [08](08_failover.ipynb). **Time:** 45 minutes.
+# [08](08_failover.ipynb). **Time:** 40 minutes.
 #
-# ## A story
+# Each choice puts one wrong decision into our brokers, and then plays the faults that reveal it.
+# Press **replay** to follow one step by step.
 #
-# A [story](glossary.ipynb#story) is a function that takes a simulator, starts a cluster and its
-# clients, and lets time pass. Its other arguments are its **settings**. This shop sends ten orders
-# per second.
+# In *the last replica standing*, broker 2 freezes, and leaves the [ISR](glossary.ipynb#ISR) with
+# all the acknowledged orders. Then broker 1 loses power, and with it the orders that were not on
+# its disk yet. It still becomes the leader again, because it was the last member of the ISR. So
+# broker 2 deletes its own, good copies, to match the leader. Today's Kafka would wait for broker 2
+# instead.
 #
-# An [act](glossary.ipynb#act) is something that is done to a story at a given time. It is a fault,
-# such as "2 s: kill broker-1", or a [repair](glossary.ipynb#repair), which undoes one, such as
-# "3 s: restart broker-1". A list of acts is a **schedule**.
+# Good engineers wrote these rules, and the rules worked for years, because they fail only if the
+# faults come at just the wrong moments. So how do you find a bug that needs bad luck?
 #
-# A [seed](glossary.ipynb#seed) is a number that fixes every random choice of a run. `search` plays
-# the story once for each seed, each time with another schedule.
+# ## Let the computer try the bad luck
+#
+# First, write down a normal day as a function that takes a simulator. We call it a
+# [story](glossary.ipynb#story). In this one, a shop sends ten orders per second to three brokers.
 
 # %%
 from itertools import count
 
 import minikafka as mk
-from minikafka.lab import ask, museum, search, show_rule, sweep
-from minikafka.simulator.stories import play
-from minikafka.viz import Failover
 
 
-def shop(sim: mk.Simulator, acks="all", linger_ms=0, replicas=3):
-    sim.cluster(brokers=replicas, controllers=1, min_insync_replicas=2)
-    sim.admin().create_topics([mk.NewTopic("orders", replication_factor=replicas)])
-    producer = sim.producer(client_id="shop", acks=acks, linger_ms=linger_ms)
-    numbers = count()
-    sim.arrivals(0.01, lambda: producer.send("orders", b"tea %d" % next(numbers)))
+def shop(sim):
+    sim.cluster(brokers=3, controllers=1, min_insync_replicas=2)
+    sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+    producer, numbers = sim.producer(client_id="shop"), count()
+    sim.arrivals(0.01, lambda: producer.send("orders", b"tea %d" % next(numbers)))  # per ms
     sim.run(4_000)
 
+
+sim = mk.Simulator(seed=11)
+shop(sim)
+sim
+
+# %% [markdown]
+# Nothing goes wrong on such a day. But `search` plays the story again and again, and invents other
+# faults each time: it kills brokers, freezes them, and cuts their links. Each run has a number, its
+# [seed](glossary.ipynb#seed), from which all its random choices follow.
+
+# %%
+from minikafka.lab import search
 
 search(shop, seeds=10)
 
 # %% [markdown]
-# The search looks for acknowledged records that are lost, records that are written twice, brokers
-# that contradict each other, and any `assert` of the story that fails. Finding nothing proves
-# nothing, so `.tried` lists what it has tried. Try `seeds=500`: it uses all your cores.
+# The search looks for acknowledged records that are lost, for records that are written twice, and
+# for any `assert` in your story that fails. It has found nothing, but would it notice a real bug?
+# Let us make one.
 #
-# ## Break a rule
-#
-# This rule decides when the leader acknowledges a batch:
+# With `acks=all`, the leader acknowledges a batch when the [high
+# watermark](glossary.ipynb#high-watermark) has reached the batch's end. Waiting for the followers
+# takes time, so our "improved" rule lets the leader be just one record ahead of them.
 
 # %%
-show_rule("acknowledges")
-
-# %% [markdown]
-# Waiting for the followers takes time. Suppose that a leader may be one record ahead of them.
+from minikafka.viz import Failover
 
 
-# %%
 def almost(acks, end_offset, high_watermark):
-    return acks == 1 or high_watermark >= end_offset - 1
+    return acks == 1 or high_watermark >= end_offset - 1  # the right rule has no "- 1"
 
 
 found = search(shop, rules={"acknowledges": almost})
-found
-
-# %% [markdown]
-# The leader acknowledges an order that the next leader does not have yet, and then dies. That takes
-# unlucky timing, which is what the search is for.
-#
-# The schedule that failed had more acts. The search **shrinks** it: it removes acts for as long as
-# the same harm remains. `found.theatre()` plays that run again, in a detailed picture of all its
-# messages: the *theatre*. We take only its simulator, and draw it as in chapter 08.
-
-# %%
+print(found.harm.brief, *found.acts, sep="\n")
 Failover(found.theatre().sim, title="The run that the search has found")
 
 # %% [markdown]
-# This run has many orders, so each is only a stripe. The shop has an acknowledgement for the red
-# one in the old leader's log, but the new leader lacks it. Press **replay** to see how that
-# happens.
+# Each stripe is an order. The old leader acknowledged the red one, which no follower had yet, and
+# then the fault came. On a normal day you would never have seen this.
 #
-# ## Keep it as a test
+# The run that failed had more faults than are printed here. The search has removed them one by one,
+# for as long as the order was still lost, so only those that matter are left. Each line is called
+# an [act](glossary.ipynb#act).
 #
-# The same seed and acts always give the same run. Save this text as `test_shop.py`, and `pytest`
-# fails until the rule is mended.
+# The same seed and the same acts always give the same run, so this bad luck can be repeated
+# whenever you like. `print(found.pytest())` writes it down as a test, which fails until the rule is
+# mended.
+#
+# ## How bad can it get?
+#
+# A search tells you *that* something can go wrong. To decide whether you can live with it, you have
+# to measure. For example, many shops use `acks=1`, although it can lose orders. How many does it
+# lose if the leader is cut off from the other servers, but the shop can still reach it?
+#
+# This story takes the length of the outage as an argument, and uses Apache Kafka's timeouts.
+# Afterwards, `sim.records()` has a row for each record that was sent, with its *fate*.
 
 # %%
-print(found.pytest())
+from collections import Counter
+
+
+def outage(sim, seconds):
+    sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+    producer, numbers = sim.producer(client_id="shop", acks=1), count()
+    sim.arrivals(0.005, lambda: producer.send("orders", b"tea %d" % next(numbers)))
+    sim.run(1_000)
+    for other in "broker-2", "broker-3", "controller-4":
+        sim.cut("broker-1", other)
+    sim.run(seconds * 1_000)
+    sim.heal("broker-1")
+    sim.run(3_000)
+
+
+sim = mk.Simulator(seed=11)
+outage(sim, seconds=12)
+for fate, number in Counter(row["fate"] for row in sim.records()).items():
+    print(fate, number)
+Failover(sim, title="Twelve seconds without the other servers")
 
 # %% [markdown]
-# ## Measure
-#
-# `sweep` plays every combination of some settings with several seeds. All combinations get the
-# same orders at the same times, so a difference between them comes from the settings.
+# The old leader went on acknowledging orders that nobody could copy, and deleted them when it came
+# back. But that is one run, with one length. Before you measure more, make a guess, because a wrong
+# guess shows you what you have not understood yet.
 
 # %%
-rows = sweep(shop, {"linger_ms": [0, 50, 200], "acks": [1, "all"]}, seeds=5)
-rows.figure("p50_ms", title="What do linger.ms and acks add to the latency?")
+from minikafka.lab import ask
+
+sim = mk.Simulator(seed=11)
+outage(sim, seconds=6)
+ask("11.half", Failover(sim, title="Six seconds without the other servers"))
 
 # %% [markdown]
-# Each dot is one run, and each box holds the middle half of them. A message takes about 20 ms here,
-# so `acks=all` adds the two trips between the leader and its followers. A record waits for only a
-# part of `linger.ms`, unless it is the first in its batch.
-#
-# `print(rows)` lists all measurements. Its `waiting` records were still on their way when the
-# story ended.
-#
-# Add `acts=["2 s: kill the leader of orders-0"]` to the sweep, and draw
-# `rows.figure("unavailable_s")`. For Apache Kafka's much longer outage, give the cluster
-# `fast_failover_enable=False`, and let the story run for 20 s. `rows` is a list of dicts, so
-# `pandas.DataFrame(rows)` and `polars.DataFrame(rows)` work too.
-#
-# A sweep can vary any setting of the story, such as the size of the cluster:
+# `sweep` does the same counting for many runs. It plays the story for each value that you give it,
+# and with several seeds, so that you also see how much is chance.
 
 # %%
-sizes = sweep(shop, {"replicas": [3, 5]}, seeds=1, workers=1)
-lines = [f"{row['replicas']} replicas: {row['p50_ms']:.0f} ms" for row in sizes]
-ask("11.five", *lines)
+from minikafka.lab import sweep
+
+rows = sweep(outage, {"seconds": [2, 4, 6, 8, 10, 12, 14]}, seeds=3)
+rows.figure("lost", against="seconds", title="How many orders does acks=1 lose?")
 
 # %% [markdown]
-# ## From a guess to a curve
+# The line joins the middle result of each three runs, and a bar reaches from the lowest to the
+# highest. Nothing is lost until the controller gives up on the leader, and then everything since
+# the beginning of the outage is lost at once. A test with one short outage would have told you that
+# `acks=1` is safe.
 #
-# Operators often ask: *My consumer sends too many fetch requests. If I raise `fetch.min.bytes`, how
-# much later do my records arrive?*
-#
-# First write the question as a story. The shop sends 100 orders per second, and each has 100 bytes.
-# Billing reads them in a loop. The setting in question is the story's argument.
-
-
-# %%
-def busy_shop(sim: mk.Simulator, fetch_min_bytes):
-    sim.broker()
-    sim.admin().create_topics([mk.NewTopic("orders")])
-    billing = sim.consumer(fetch_min_bytes=fetch_min_bytes, auto_offset_reset="earliest")
-    billing.assign([("orders", 0)])
-    producer = sim.producer()
-    sim.arrivals(0.1, lambda: producer.send("orders", bytes(100)))
-    while sim.now < 4_000_000:  # four seconds, in microseconds
-        billing.poll(1)
-
-
-# %% [markdown]
-# Then guess, before you measure. A wrong guess shows you what you have not understood yet.
-#
-# The column `poll_p99_ms` is the time from `send` to `poll` that 99 of 100 orders stay within. We
-# try values that lie far apart, on a network as fast as that of a data centre.
-
-# %%
-choices = {"fetch_min_bytes": [100, 1_000, 3_000, 10_000, 100_000]}
-waits = sweep(busy_shop, choices, seeds=5, network="one region")
-largest = waits[-1]  # a run with 100,000 bytes
-ask("11.min-bytes", f"99 of 100 orders arrive within {largest['poll_p99_ms'] / 1_000:.1f} s")
-
-# %% [markdown]
-# One number does not show where a cost begins, or where it ends. Draw it over the setting:
-
-# %%
-waits.figure("poll_p99_ms", against="fetch_min_bytes", title="What does fetch.min.bytes cost?")
-
-# %% [markdown]
-# The line joins the medians of five seeds, and each bar reaches from the lowest run to the highest.
-# If the bars of two points overlap, their difference may be chance. The last two points are equal,
-# because `fetch.max.wait.ms` ends the wait before the bytes are there.
-#
-# What does the operator get in return? The table lists the columns that differ between the rows.
-# Each number is a median of its own, so the counts need not add up.
-
-# %%
-waits
-
-# %% [markdown]
-# With 1,000 bytes, billing sends about a fifth of the `fetches`, and its orders arrive within about
-# a tenth of a second. More than 10,000 bytes saves nothing. The producer's `p50_ms` does not move,
-# so a measurement of the producer alone would have missed all of this. The `unpolled` orders were
-# still waiting at the broker when the story ended.
-#
-# **Try it:** let the shop send ten times as many orders. Guess first where the curve becomes flat.
-#
-# ## The museum
-#
-# The *museum* is our collection of seven known mistakes. Six of them were once part of Apache
-# Kafka, and the Raft paper warns of the other. Each exhibit is a wrong rule with a schedule that
-# shows the harm. With our rules, the same schedule must be harmless.
-
-# %%
-for exhibit in museum.EXHIBITS.values():
-    assert not exhibit.play(rules={})
-    print(f"{exhibit.name} ({exhibit.source})\n  {exhibit.play().harm.brief}")
-
-# %% [markdown]
-# Look at one of them closely. Its wrong rule forgets the replicas that were in sync until a moment
-# ago:
-
-# %%
-last = museum.EXHIBITS["the last replica standing"]
-last
-
-# %%
-Failover(last.play().theatre().sim, title="The last replica standing")
-
-# %% [markdown]
-# Broker 2 was paused first, and left the ISR with every acknowledged order. Broker 1 then lost
-# power, and with it orders that it had not flushed. It still becomes the leader. With our rule, and
-# in Apache Kafka today, broker 2 is eligible, so the controller waits for it instead.
-#
-# That does not prevent every such loss. The next run has the correct rules, but broker 2 is
-# *killed*. In both runs, `broker.session.timeout.ms` is shortened from 9 s to 1 s.
-
-# %%
-killing = [act.replace("pause", "kill").replace("resume", "restart") for act in last.acts]
-Failover(play(last.story, seed=7, acts=killing), title="After a kill, Kafka still loses orders")
-
-# %% [markdown]
-# Broker 2 has every order when it returns. But Kafka cannot tell a kill from a power failure, so it
-# trusts neither broker, and chooses the last leader. This story has `fast_failover_enable=False`,
-# which gives Kafka's answer. By default, minikafka trusts a killed broker whose machine has stayed
-# up, and would keep the orders.
-#
-# `last.search()` finds a loss with the wrong rule by itself.
-# The search finds five of the seven exhibits.
-# Figure 8 needs two leaders to die between two particular messages, so it has a written
-# schedule. So does the delayed EndTxn, which the next chapter explains.
+# Change it to `acks="all"`, and run both cells again. A sweep also measures latency, lag and much
+# more, and the manual's page *Experiments* lists it all.
 
 # %% [markdown]
 # ## Exercises
@@ -253,8 +187,9 @@ from minikafka.lab import check
 # %% [markdown]
 # ### 1 · Make the bakery safe
 #
-# A bakery writes its orders to two brokers. The check plays three schedules that harm it. Change
-# the settings until no acknowledged order is lost, and none is written twice.
+# A bakery writes its orders to two brokers. The check plays three lists of faults that harm it.
+# Change the settings until no acknowledged order is lost, and none is written twice. `min_isr` is
+# the topic's `min.insync.replicas`.
 
 # %%
 settings = {"acks": 1, "min_isr": 1, "idempotence": False}
@@ -270,14 +205,15 @@ check("11.1", settings)
 #
 # `acks=all` waits for the in-sync replicas, `min.insync.replicas=2` makes sure that there are two
 # of them, and idempotence makes a retry harmless. Apache Kafka can still lose orders if one broker
-# is killed and the other then loses power, as you saw above. A third copy makes that much rarer.
+# is killed and the other then loses power. A third copy makes that much rarer.
 # </details>
 #
-# ### 2 · Write a schedule
+# ### 2 · Be the search
 #
-# The museum's shop has two brokers, and broker 1 leads. Its producer repeats a request after one
-# second without a response. The brokers ignore sequence numbers. Make them write a record twice,
-# with at most two acts between 1 s and 5 s.
+# These two brokers have the mistake *retries without sequence numbers*, and broker 1 leads. The
+# producer repeats a request after one second without a response. Make the brokers write a record
+# twice, with at most two acts between 1 s and 5 s. An act can `kill`, `pause`, `isolate` or
+# `restart` a node.
 
 # %%
 acts = ["2 s: pause controller-3"]
@@ -297,8 +233,9 @@ check("11.2", acts)
 #
 # ### 3 · State your own promise
 #
-# A wrong `stays_in_sync` rule keeps a stuck follower in the ISR for ever. That loses no record, so
-# the search sees no harm. Add an `assert` that fails with this rule, and holds with ours.
+# Suppose that a wrong rule keeps a stuck follower in the ISR for ever. That loses no record, so the
+# search sees no harm, but the shop would notice. Write an `assert` that fails with the wrong rule,
+# and holds with the right one. `order` is the [future](glossary.ipynb#future) that `send` returns.
 
 
 # %%
@@ -332,21 +269,10 @@ check("11.3", stuck_follower)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
-#
-# - **Kafka simulates only parts of itself**, such as its Raft implementation. Its system tests
-#   start real brokers, and a failure there may not happen again in the next run.
-# - **Kafka waits for a killed broker's timeout, and distrusts its log.** So it can lose records
-#   where a search with our default finds no harm. `fast_failover_enable=False` predicts Kafka, in a
-#   story that outlasts that timeout.
-# - **An exhibit is not Kafka's old code.** It restores one old decision inside today's protocol.
-# - **These latencies come from a model.** They show how settings compare, and do not predict the
-#   milliseconds of your cluster.
-#
 # ## Summary
 #
-# A story and a seed determine a run. A search tries many schedules, shrinks the one that does harm,
-# and gives you a test. It can show that a rule is wrong, but never that it is right. A sweep shows
-# what a setting costs, and how much of that is chance.
+# Some bugs need bad luck, so let a search try many faults, and keep what it finds as a test. It can
+# show that a rule is wrong, but never that it is right. To learn how much harm a setting does,
+# count it in one run, and then sweep over many.
 #
 # **Next:** [12 · Exactly once: programs and transactions](12_exactly_once.ipynb)

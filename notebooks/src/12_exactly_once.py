@@ -13,358 +13,258 @@
 # %% [markdown]
 # # 12 · Exactly once: programs and transactions
 #
-# A billing program reads orders, and writes an invoice for each. In this chapter you kill it at a
-# bad moment. It loses invoices, then repeats them, and finally does neither.
-#
-# The tool for that is a **transaction**: several writes that count together, or not at all. This
-# producer *commits* one transaction, so its invoices count. It *aborts* the next one.
+# A log never takes a record back. So how can a program write an invoice, and then say that it does
+# not count?
 
 # %%
 import minikafka as mk
 from minikafka.viz import Offsets
 
 sim = mk.Simulator(seed=12)
-sim.broker(transaction_state_log_num_partitions=1)
+sim.broker()
 producer = sim.producer(client_id="billing", transactional_id="billing")
 with producer.transaction():  # commits at the end of the block
-    producer.send("invoices", b"apple")
-    producer.send("invoices", b"bun")
+    producer.send("invoices", b"tea")
+    producer.send("invoices", b"cake")
 producer.begin_transaction()
-producer.send("invoices", b"cake").result()
+producer.send("invoices", b"soup").result()
 producer.abort_transaction()
 sim.run(100)
 Offsets(sim, title="Two transactions")
 
 # %% [markdown]
-# Cake is in the log, but it does not count. Each transaction ends with a **marker**, a record that
-# says *commit* or *abort*. A marker takes an offset, but `poll` never returns it.
+# **You need:** chapters [06](06_replication.ipynb) and [09](09_groups.ipynb). **Time:** 60 minutes.
 #
-# **After this chapter you can**
+# It uses a [transaction](glossary.ipynb#transaction): several writes that count together, or not at
+# all. The producer *commits* the first transaction, so tea and cake count. It *aborts* the second
+# one, so the soup does not count, although it stays in the log. The round boxes are *markers*:
+# special records that say how a transaction has ended. A marker takes an offset, but `poll` never
+# returns it.
 #
-# - run your own loop in the simulator, and kill it,
-# - commit its output and its offsets in one transaction,
-# - explain markers, the last stable offset and fencing,
-# - say what *exactly once* does not cover.
+# ## Why would you need that?
 #
-# **You need:** chapters [06](06_replication.ipynb) and [09](09_groups.ipynb).
-# **Time:** 70 minutes, with a break.
-#
-# ## A program loses records
-#
-# A **program** is an `async def` function. It gets its clients from `app`, and awaits each call
-# that may wait. This one commits its offsets first, and then takes 200 ms for each order.
+# Chapter 09 ended with a compromise: commit your offsets after the work, and expect some orders to
+# come twice. Here is such a program. It reads orders, and writes an invoice for each into another
+# topic. We kill it in the middle of its second poll, and start it again.
 
 # %%
-from minikafka.lab import ask, museum, show_rule
-from minikafka.viz import Theatre
-
-GROUP = {"group_id": "billing", "enable_auto_commit": False, "auto_offset_reset": "earliest",
-         "max_poll_records": 3, "session_timeout_ms": 6_000}  # fmt: skip
+ORDERS = [b"tea", b"cake", b"soup", b"pie", b"bun", b"jam"]
+GROUP = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
 
 
-async def commit_first(app):
-    consumer, producer = app.consumer(**GROUP), app.producer()
-    consumer.subscribe("orders")
-    while True:
-        if records := await consumer.poll(500):
-            await consumer.commit()
-            for record in records:
-                await app.sleep(200)
-                await producer.send("invoices", record.value)
-
-
-# %% [markdown]
-# The shop has six orders, from apple to fig, and a poll returns three. An invoice repeats its
-# order's word. `sim.process` starts the program. `crash` kills it after the invoice for egg, and
-# starts it again.
-
-# %%
-ORDERS = ["apple", "bun", "cake", "date", "egg", "fig"]
-
-
-def shop(sim):
-    sim.broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
-               transaction_state_log_num_partitions=1)  # fmt: skip
-    sim.admin().create_topics([mk.NewTopic("orders"), mk.NewTopic("invoices")])
-    with sim.producer(client_id="shop") as producer:
+def kill_and_restart(program):
+    sim = mk.Simulator(seed=12)
+    sim.broker()
+    with sim.producer(client_id="shop") as shop:
         for order in ORDERS:
-            producer.send("orders", order.encode())
-    return sim
-
-
-def crash(program):
-    sim = shop(mk.Simulator(seed=12))
+            shop.send("orders", order)
     billing = sim.process(program, name="billing")
-    sim.run(1_150)
+    sim.run(4_150)
     billing.kill()
     billing.restart()
-    sim.run(9_000)  # the group waits 6 seconds for the dead member
+    sim.run(50_000)  # the group waits 45 seconds for the dead member
     return sim
 
 
 # %%
-Offsets(crash(commit_first), title="Commit first: the orders and their invoices")
-
-# %% [markdown]
-# The invoice for fig is lost. The committed offset was already 6, so the new process skipped that
-# order.
-#
-# ## It repeats records
-#
-# So commit last, when the broker has acknowledged the invoices.
-
-
-# %%
-async def commit_last(app):
-    consumer, producer = app.consumer(**GROUP), app.producer(enable_idempotence=True)
+async def at_least_once(app):
+    consumer, producer = app.consumer(**GROUP, max_poll_records=3), app.producer()
     consumer.subscribe("orders")
     while True:
-        if records := await consumer.poll(500):
+        if records := await consumer.poll(timeout_ms=500):
             for record in records:
-                await app.sleep(200)
+                await app.sleep(200)  # the work
                 await producer.send("invoices", record.value)
             await producer.flush()
             await consumer.commit()
 
 
-# %%
-Offsets(crash(commit_last), title="Commit last: the orders and their invoices")
+Offsets(kill_and_restart(at_least_once), title="The orders and their invoices")
 
 # %% [markdown]
-# Date and egg have two invoices each, although the producer is idempotent. Idempotence only
-# recognises a batch that the *same* producer sends again. The new process has a new producer id,
-# and starts at the committed offset, 3, which holds date. Fig is read twice too, but the first
-# process died before it wrote that invoice.
+# Pie and bun have two invoices each. The program had written them, but it had not committed its
+# offset yet, so its next process began at the pie again. The producer's
+# [idempotence](glossary.ipynb#idempotence) does not help here, because it recognises only a batch
+# that the *same* producer sends again.
 #
-# ## A transaction does neither
+# ## Commit the offset inside the transaction
 #
-# The invoices and the offsets are two writes, and a program can die between them in either order.
-# But committed offsets are records too, in the topic `__consumer_offsets`. A transaction can write
-# to several partitions, and either all of its records count, or none.
+# The trouble is that the invoices and the offset are separate writes, and a program can die between
+# them. But Kafka stores a committed offset as a record too, in a topic called `__consumer_offsets`.
+# And one transaction can write to several topics. So let us put both into one: then either the
+# invoices count *and* the offset moves, or neither happens.
+#
+# The producer needs a `transactional.id` for that. It is a name that stays the same after a
+# restart, so that Kafka can find what the dead process has left unfinished.
 
 
 # %%
 async def exactly_once(app):
-    consumer = app.consumer(**GROUP, isolation_level="read_committed")
+    consumer = app.consumer(**GROUP, max_poll_records=3, isolation_level="read_committed")
     producer = app.producer(transactional_id=app.name)
-    await producer.init_transactions()  # ends the transaction that a predecessor has left open
+    await producer.init_transactions()  # aborts what the previous process has left open
     consumer.subscribe("orders")
     while True:
-        if records := await consumer.poll(500):
+        if records := await consumer.poll(timeout_ms=500):
             try:
-                async with producer.transaction(consumer):  # commits the offsets too
+                async with producer.transaction(consumer):  # commits the consumer's offsets too
                     for record in records:
                         await app.sleep(200)
                         await producer.send("invoices", record.value)
             except mk.TransactionError as error:
-                if error.action != "abort":  # after an abort, poll returns the records again
+                if error.action != "abort":  # after an abort, poll returns the orders again
                     raise
 
 
+once = kill_and_restart(exactly_once)
+Offsets(once, topic="invoices", title="The same kill, with transactions")
+
 # %% [markdown]
-# An auditor reads the invoices. With `isolation.level=read_committed`, it gets only those that
-# count.
+# Pie and bun are still in the log twice. But the first two belong to a transaction that the new
+# process has aborted, so each order has exactly one invoice that counts.
+#
+# It is the *reader* who has to skip the aborted records, and it does that only with
+# `isolation.level=read_committed`. Here, an auditor reads the invoices in both ways:
 
 
 # %%
-def invoices(sim, isolation_level="read_committed"):
+def audit(sim, isolation_level="read_committed"):
     with sim.consumer(client_id="auditor", isolation_level=isolation_level) as auditor:
         auditor.assign([("invoices", 0)])
         auditor.seek_to_beginning()
-        return [record.value.decode() for record in auditor.poll(1_000)]
+        return " ".join(record.value.decode() for record in auditor.poll(timeout_ms=1_000))
 
 
-once = crash(exactly_once)
-print(*invoices(once))
-Offsets(once, topic="invoices", title="The invoices, with transactions")
-
+for level in "read_committed", "read_uncommitted":
+    print(f"{level}: {audit(once, level)}")
 
 # %% [markdown]
-# Each order has one invoice that counts. The killed process had already written date and egg. A log
-# only grows, so they stay at the offsets 4 and 5. A `read_committed` consumer moves past them, but
-# never gives them to its program.
+# Be careful, because **`read_uncommitted` is the default** in Java's consumer, kafka-python and
+# aiokafka. Only confluent-kafka begins with `read_committed`.
 #
-# Who writes the markers? One broker is the **transaction coordinator** for this `transactional.id`.
-# It first writes its decision to the topic `__transaction_state`, and then sends a marker to each
-# partition. If it dies in between, its successor reads the decision and sends them.
+# ## Who makes sure that it is all or nothing?
+#
+# The invoices and the offset may be on different brokers, and each needs its own marker. If the
+# producer wrote the markers, it could die after the first one. So it leaves this job to a broker,
+# the *transaction coordinator*, which stores its decision before it tells anybody.
 
 # %%
-for event in once.trace.of("transaction_state"):
-    print(f"{event.time / 1e6:5.2f} s  {event.what['state']}")
+from minikafka.lab import show_case
+
+show_case("12.commit")
 
 # %% [markdown]
-# Each `Ongoing` adds a partition: first that of the invoices, then that of the offsets. The abort
-# is caused by the new process's `init_transactions`. After a `Prepare…`, the decision is final:
+# The decision is a record in a replicated topic, `__transaction_state`. So if the coordinator dies
+# at the red note, another broker reads the decision, and writes the missing markers.
+#
+# All these steps take time, and the markers take room. Suppose that a careful programmer gives each
+# invoice a transaction of its own:
 
 # %%
-show_rule("next_transaction_state")
+from minikafka.lab import ask
 
-# %% [markdown]
-# Now a careful programmer gives each invoice a transaction of its own:
-
-# %%
-sim = shop(mk.Simulator(seed=12))
+sim = mk.Simulator(seed=12)
+sim.broker()
 producer = sim.producer(client_id="billing", transactional_id="billing")
 for order in ORDERS[:4]:
     with producer.transaction():
-        sent = producer.send("invoices", order.encode())
+        sent = producer.send("invoices", order)
 sim.run(100)
-view = Offsets(sim, topic="invoices", title="A transaction for each invoice")
+view = Offsets(sim, title="A transaction for each invoice")
 ask("12.each", f"The last invoice has offset {sent.result().offset}.", view)
 
 # %% [markdown]
-# ## The last stable offset
+# ## What holds a reader up?
 #
-# A consumer with `isolation.level=read_committed` skips aborted records. But what about a
-# transaction that is still open? Here, `quick` commits apple, and `slow` writes bun and does not
-# commit. Then `quick` commits cake.
+# The auditor returns committed records, and skips aborted ones. But what can it do with a
+# transaction that has not ended yet? Here, two producers write to one partition, and each has its
+# own colour. `quick` commits tea, `slow` writes cake without a commit, and then `quick` commits
+# soup.
 
 
 # %%
 def undecided():
-    sim = shop(mk.Simulator(seed=12))
-    slow, quick = (sim.producer(client_id=it, transactional_id=it) for it in ("slow", "quick"))
+    sim = mk.Simulator(seed=12)
+    sim.broker()
+    quick = sim.producer(client_id="quick", transactional_id="quick")
+    slow = sim.producer(client_id="slow", transactional_id="slow")
     with quick.transaction():
-        quick.send("invoices", b"apple")
+        quick.send("invoices", b"tea")
     slow.init_transactions()
     slow.begin_transaction()
-    slow.send("invoices", b"bun").result()
+    slow.send("invoices", b"cake").result()
     with quick.transaction():
-        quick.send("invoices", b"cake")
+        quick.send("invoices", b"soup")
     return sim, slow
 
 
 sim, slow = undecided()
-invoices(sim)
-Offsets(sim, topic="invoices", title="An open transaction")
+audit(sim)
+Offsets(sim, title="An open transaction")
 
 # %% [markdown]
-# The auditor reads only apple. Records are read in order, and bun is undecided. The auditor must
-# stop at the first record of the oldest open transaction. That is the **last stable offset** (LSO).
+# The soup is committed, but the auditor does not get it. It has to return the records in order, and
+# nobody knows yet whether the cake will count. So it stops at the first record of the oldest open
+# transaction. That place is called the *last stable offset*.
 #
-# The log ends at offset 5, but the last stable offset is 2. If `slow` has died, the auditor waits
-# until this rule aborts the transaction, by default after about a minute:
-
-# %%
-show_rule("transaction_timed_out")
-
-# %% [markdown]
-# A third producer, the till, uses no transactions at all:
+# If `slow` has died, the auditor waits until the coordinator aborts the transaction by itself,
+# after `transaction.timeout.ms`. That is one minute by default. Meanwhile, a third producer writes
+# an invoice for a pie, without any transaction:
 
 # %%
 sim, slow = undecided()
-sim.producer(client_id="till").send("invoices", b"date").result()
-ask("12.till", invoices(sim), Offsets(sim, topic="invoices", title="The till writes too"))
+sim.producer(client_id="plain").send("invoices", b"pie").result()
+ask("12.plain", f"The auditor reads: {audit(sim)}.", Offsets(sim, title="A third producer"))
 
 # %% [markdown]
-# ## A zombie is fenced
+# ## What if the old process was not dead?
 #
-# An operator thinks that `slow` is dead, and starts a replacement with the same `transactional.id`.
-# But `slow` was only paused. Such a process is called a **zombie**. It wakes up, and commits:
+# An operator thinks that `slow` has died, and starts a replacement with the same
+# `transactional.id`. The replacement writes the cake's invoice again. But `slow` was only frozen,
+# and now it wakes up, and commits its own cake. A process that continues after it has been replaced
+# is called a *zombie*.
 
 # %%
 sim, slow = undecided()
 replacement = sim.producer(client_id="replacement", transactional_id="slow")
-with replacement.transaction():  # the first block calls init_transactions
-    replacement.send("invoices", b"bun")
+replacement.init_transactions()
+with replacement.transaction():
+    replacement.send("invoices", b"cake")
 
 try:
     slow.commit_transaction()
 except mk.TransactionError as error:
-    print(f"slow gets {error.code.name}, and must {error.action}")
-print(*invoices(sim))
-Offsets(sim, topic="invoices", title="The replacement has taken over")
+    print("The zombie gets the error", error.code.name)
+print("The auditor reads:", audit(sim))
+Offsets(sim, title="The replacement has taken over")
 
 # %% [markdown]
-# Bun counts once. For the replacement, the coordinator has aborted the open transaction and
-# raised the id's **epoch**. It refuses requests with an older epoch: the zombie is **fenced**.
-
-# %%
-show_rule("raises_epoch")
-
-# %% [markdown]
-# Two programs that run side by side need different ids, so there the group does the fencing. It
-# refuses the offsets of a member that it has expelled, and that member has to abort. Here `a` is
-# paused within a transaction, `b` takes over, and then `a` wakes up. A `Theatre` plays such *acts*
-# at their times, and draws the machines and their messages.
-
-
-# %%
-def two_programs(sim):
-    shop(sim)
-    for name in "a", "b":
-        sim.process(exactly_once, name=name)
-        sim.run(100)
-    sim.run(14_000)
-
-
-acts = ["1.3 s: pause program a", "11 s: repair program a"]
-pair = Theatre(two_programs, acts=acts, at_ms=10_500, partitions=["invoices-0"], title="A zombie")
-pair
-
-# %%
-billed = invoices(pair.sim)
-print(*billed)
-print(len(billed) - len(set(billed)), "invoices are repeated")
-
-# %% [markdown]
-# The numbers in the picture are offsets. `b` has billed all orders, but the open transaction of `a`
-# holds the last stable offset at 0. Press play to see it aborted.
+# The cake counts only once. The coordinator keeps a number for each `transactional.id`, the
+# [producer epoch](glossary.ipynb#producer-epoch). `init_transactions` raises that number, and
+# aborts the open transaction. The zombie's commit still carries the old number, so it is refused.
+# Kafka says that the zombie is *fenced*.
 #
-# **Break it yourself.** Click a program, and kill, pause or isolate it. Then run the cell above
-# again. Can you get an invoice twice? Try `commit_last` too: the group refuses the commit of `a`,
-# which then fails. If `a` never returns, the auditor reads nothing, because the run ends before its
-# transaction times out.
+# This is also why two copies of a program that run side by side need different ids: otherwise, each
+# would fence the other. If one of them freezes and loses its partitions, the group does the
+# fencing. It refuses that member's offsets, so its transaction has to abort.
 #
-# ## A delayed commit
+# ## What "exactly once" does not promise
 #
-# Since Kafka 4.0, the epoch can also rise with every transaction. An old bug shows why. It is in
-# minikafka's *museum*, a collection of known mistakes that you can run again ([chapter
-# 11](11_the_laboratory.ipynb)). EndTxn is the request that commits or aborts a transaction.
-
-# %%
-delayed = museum.EXHIBITS["the delayed EndTxn"]
-delayed
-
-# %%
-print("old rules:", delayed.play().harm.brief)
-print("our rules:", delayed.play(rules={}).harm or "no harm")
-
-# %% [markdown]
-# ## What the guarantee does not cover
+# Our program did the *work* for pie and bun twice, and only its *output in Kafka* counts once. If
+# it had sent an email or charged a credit card, no abort would take that back. For such work, you
+# have to make the repeat harmless, as in exercise 3.
 #
-# **Effects outside Kafka.** `exactly_once` *processed* date and egg twice. If it had sent an email
-# for each, no abort would take that back.
+# And a commit is only as safe as the records that it is made of, so give all these topics three
+# replicas and `min.insync.replicas=2`.
 #
-# **Readers that do not ask for it.** The Java consumer's default is `read_uncommitted`:
-
-# %%
-print(*invoices(crash(exactly_once), "read_uncommitted"))
-
-# %% [markdown]
-# **A power failure of a single broker.** By default, Kafka does not wait for the disk, not even for
-# a commit. It relies on replicas ([chapter 06](06_replication.ipynb)).
-
-# %%
-sim = shop(mk.Simulator(seed=12))
-bank = sim.producer(transactional_id="bank")
-with bank.transaction():
-    bank.send("invoices", b"apple")
-print("committed:", invoices(sim))
-
-(broker,) = sim.broker_hosts()
-broker.crash()
-broker.restart()
-print("after the power failure:", invoices(sim))
-
-# %% [markdown]
-# Each log can lose its own unflushed end, so the offsets of a transaction may even survive without
-# its invoices. Use three replicas and `min.insync.replicas=2`, also for the internal topics.
-
-# %% [markdown]
-# ## Break
+# <details><summary>Transactions with other clients</summary>
 #
-# This is a good place to stop. The exercises take about 30 minutes.
+# The `transaction` block is minikafka's own. With Java's client or confluent-kafka, you make its
+# calls yourself: begin the transaction, send the records, send the offsets
+# (`send_offsets_to_transaction`), and commit. After an abort, you also have to move the consumer
+# back to its committed offsets. Kafka Streams can do all this for you ([chapter
+# 14](14_streams.ipynb)).
+# </details>
 
 # %% [markdown]
 # ## Exercises
@@ -380,8 +280,9 @@ BILLING = {"group_id": "billing", "group_instance_id": "billing", "enable_auto_c
 # %% [markdown]
 # ### 1 · Write the rule: the last stable offset
 #
-# `undecided_offsets` has the first offset of each open transaction, and may be empty. The result
-# must lie between the log start and the high watermark. The check runs the engine with your rule.
+# `undecided_offsets` has the first offset of each open transaction, and may be empty. Your result
+# must not be below the start of the log, or above the high watermark. The check runs a broker with
+# your rule.
 
 
 # %%
@@ -470,26 +371,15 @@ check("12.3", collect)
 #             await consumer.commit()
 # ```
 #
-# The key must be the same after a restart. The program still calls the bank at least once, and the
-# bank makes the repetition harmless.
+# The key must be the same after a restart, so it has to come from the record. The program may still
+# call the bank twice for an order, but the second call does nothing.
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
-#
-# - **The Java producer has no `transaction` block.** You begin, send the offsets, and commit or
-#   abort yourself. Kafka Streams does that for you with `processing.guarantee=exactly_once_v2`.
-# - **Each internal topic has 50 partitions** by default, which spreads the coordinators over the
-#   brokers. Here each has one.
-# - **Defaults differ between clients.** librdkafka, and so confluent-kafka, uses `read_committed`.
-#
-# `mk.run(exactly_once, "127.0.0.1:9092")` runs the same program on sockets. In a notebook, use
-# `await mk.run_async(…)`.
-#
 # ## Summary
 #
-# A transaction commits a program's output together with its offsets. Aborted records stay in the
-# log, and `read_committed` consumers skip them and stop at the last stable offset. An epoch fences
-# zombies. A record may still be processed twice, but its output in Kafka counts once.
+# A transaction commits a program's output together with its offsets, so after a crash, the output
+# of each record counts once. Aborted records stay in the log. A `read_committed` consumer skips
+# them, and waits at the first open transaction. A new process fences the old one with the same id.
 #
 # **Next:** [13 · Connect: any system to any system](13_connect.ipynb)

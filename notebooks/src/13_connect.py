@@ -13,341 +13,185 @@
 # %% [markdown]
 # # 13 · Connect: any system to any system
 #
-# A shop has systems that produce data (*sources*), and systems that need it (*targets*). You could
-# connect each pair with its own program, a *pipeline*. Or you connect each system to one log.
+# The shop keeps its orders in a database, and the accountants want a copy in theirs. You could
+# write a producer and a consumer for that, but *Kafka Connect* needs only settings.
 
-# %%
-from minikafka.viz import Pipelines
-
-Pipelines(caption="A simplified model, not Kafka")
-
-# %% [markdown]
-# Press **Break search**, and then **play**. The pipelines to `search` fill up, until the sources
-# wait or lose records. With the log, only `search` falls behind.
-#
-# In this chapter you build such connections, with real databases. Then you kill the worker, and
-# finally a whole region.
-#
-# **After this chapter you can**
-#
-# - copy a table to another database, and read its rows over HTTP,
-# - keep the copy exact, although records arrive twice,
-# - say which changes polling misses, and publish them through an outbox,
-# - estimate what a failover to a second region loses and repeats.
-#
-# | word | meaning | here |
-# |---|---|---|
-# | source connector | reads another system, and writes to topics | `JdbcSourceConnector` |
-# | sink connector | reads topics, and writes to another system | `JdbcSinkConnector` |
-# | worker | the process that runs connectors, and stores their offsets in Kafka | `Worker` |
-# | mirror | a source connector that reads another cluster | `MirrorSourceConnector` |
-#
-# **You need:** chapters [09](09_groups.ipynb) and [12](12_exactly_once.ipynb).
-# **Time:** 50 minutes.
-#
-# ## A row travels
-#
-# Most pipelines need the same loop, so **Kafka Connect** provides it, and you only write settings.
-# This source asks twice a second for rows whose `id` is higher than the last one that it has seen.
-# It sends them to a topic with the table's name. The sink inserts them into another database.
-
-# %%
-import json
-
+# %% jupyter={"source_hidden": true}
+# start() sets up two databases, a broker and the connectors
 import minikafka as mk
 from minikafka.connect import Worker
-from minikafka.lab import ask, show_rule
 from minikafka.lab.course.databases import Database
-from minikafka.lab.course.processes import http_server
-from minikafka.viz import Offsets
-
-SOURCE = {"connector.class": "JdbcSourceConnector", "mode": "incrementing", "poll.interval.ms": 500}
-SINK = {"connector.class": "JdbcSinkConnector", "topics": "orders", "auto.create": True}
-TABLE = """CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, item TEXT);
-           INSERT INTO orders VALUES (1, 'tea')"""
-QUICK = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1}
-
-# %% [markdown]
-# A `Database` is a real SQLite file. The broker and the worker run in the simulator, because a
-# worker is a program like those of [chapter 12](12_exactly_once.ipynb).
 
 
-# %%
-def pipeline(sink):
-    sim, shop, copy = mk.Simulator(seed=13), Database(TABLE), Database()
-    sim.broker(**QUICK)
-    connectors = {
-        "shop": SOURCE | {"connection.url": shop.url},
-        "copy": sink | {"connection.url": copy.url},
-    }
-    worker = sim.process(Worker(connectors, allowed_paths=[shop.folder, copy.folder]))
-    sim.run(3_000)
+def start(source, sink):
+    shop = Database("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, item TEXT)")
+    sim, copy = mk.Simulator(seed=13), Database()
+    sim.broker(offsets_topic_num_partitions=1)
+    both = {"in": source | {"connection.url": shop.url}, "out": sink | {"connection.url": copy.url}}
+    worker = sim.process(Worker(both, allowed_paths=[shop.folder, copy.folder]), "worker")
+    shop.run("INSERT INTO orders VALUES (1, 'tea')")
+    sim.run(10_000)
     return sim, shop, copy, worker
 
 
-first_sim, first_shop, copy, worker = pipeline(SINK)
-first_shop.run("INSERT INTO orders VALUES (2, 'scone')")
-first_sim.run(2_000)
-copy.rows("orders")
+# %% jupyter={"source_hidden": true}
+# draw() shows the two tables, and the topic between them
+import json
 
-# %% [markdown]
-# The two connectors know nothing of each other. Between them is an ordinary topic, which anybody
-# can read. A **converter** has written each row as JSON, with its `schema` beside the `payload`.
-# The sink has created its table from that schema.
+from minikafka.lab import show_tables
+
+
+def draw(title, sim, shop, copy, marked=None):
+    values = [json.loads(row["value"]) for row in sim.records() if row["topic"] == "orders"]
+    topic = [tuple(value["payload"].values()) for value in values]
+    marked = marked or set(shop.rows("orders")) ^ set(copy.rows("orders"))
+    places = {
+        "the shop's table": shop.rows("orders"),
+        "the topic orders": topic,
+        "the copy": copy.rows("orders"),
+    }
+    return show_tables(title, places, arrows=["source connector", "sink connector"], marked=marked)
 
 
 # %%
-def values(sim, topic):
-    with sim.consumer(client_id="auditor", auto_offset_reset="earliest") as auditor:
-        auditor.assign([(topic, 0)])
-        return [json.loads(record.value) for record in auditor.poll(1_000)]
+SOURCE = {"connector.class": "JdbcSourceConnector", "mode": "incrementing", "poll.interval.ms": 500}
+SINK = {"connector.class": "JdbcSinkConnector", "topics": "orders", "auto.create": True}
 
-
-values(first_sim, "orders")[-1]
+sim, shop, copy, worker = start(SOURCE, SINK)
+shop.run("INSERT INTO orders VALUES (2, 'cake')")
+sim.run(2_000)
+draw("The way of one row", sim, shop, copy, marked=[(2, "cake")])
 
 # %% [markdown]
-# ## The same row over HTTP
+# **You need:** chapter [09](09_groups.ipynb). **Time:** 35 minutes.
 #
-# Outside the simulator, `minikafka connect` runs a worker, and you give it connectors over HTTP.
-# `minikafka rest` serves programs that have no Kafka client, such as `curl`. This cell starts both
-# commands as processes. It needs sockets, so the website shows its stored output.
-
-# %%
-with mk.local_broker(**QUICK) as real, mk.Admin(real.address) as admin:
-    admin.create_topics([mk.NewTopic("orders")])
-    allowed = f"--set=allowed.paths={first_shop.folder}"
-    with (
-        http_server("connect", "-b", real.address, allowed) as connect,
-        http_server("rest", "-b", real.address) as rest,
-    ):
-        plain = {"connection.url": first_shop.url, "value.converter.schemas.enable": False}
-        connect("PUT", "/connectors/shop/config", SOURCE | plain)
-        records = rest("GET", "/topics/orders/records?offset=1&timeout=60000")
-
-[(record["offset"], record["value"]) for record in records]
-
-# %% [markdown]
-# ## Kill the worker
+# Follow the cake. The shop has only inserted a row with the id 2, and knows nothing of Kafka. Twice
+# a second, the *source connector* asks the database for rows whose id is higher than the last one
+# that it has seen. It sends each of them, as JSON, to a topic with the table's name. The *sink
+# connector* is a consumer of that topic, and inserts each record into the other database. Both run
+# inside a process that is called a *worker*.
 #
-# Back in the simulator, the shop takes a third order. We kill the worker just after the sink has
-# inserted it, and start the worker again.
+# The two connectors know nothing of each other. So if a search engine wants the orders too, you add
+# one more sink, and the shop's database has no extra work.
+#
+# The databases here are real SQLite files. With Apache Kafka, you install connectors as plugins,
+# and there are hundreds of them. JDBC, in the names of these two, is Java's way to talk to a SQL
+# database.
+#
+# ## What if the worker dies?
+#
+# The shop takes an order for soup. We kill the worker just after the soup has reached the copy, and
+# start it again.
 
 
 # %%
-def crash(sink):
-    sim, shop, copy, worker = pipeline(sink)
-    shop.run("INSERT INTO orders VALUES (2, 'scone')")
-    sim.run(2_000)
-    before = copy.rows("orders")
-    shop.run("INSERT INTO orders VALUES (3, 'water')")
-    sim.run_until(lambda: copy.rows("orders") != before, 5_000)
+def kill_the_worker(sink):
+    sim, shop, copy, worker = start(SOURCE, sink)
+    shop.run("INSERT INTO orders VALUES (2, 'soup')")
+    sim.run_until(lambda: len(copy.rows("orders")) == 2, timeout_ms=5_000)
     worker.kill()
     worker.restart()
     sim.run(60_000)
-    return sim, shop, copy
+    return draw("After the kill", sim, shop, copy, marked=[(2, "soup")])
 
 
-crashed, shop, copy = crash(SINK)
-copy.rows("orders")
+kill_the_worker(SINK)
 
 # %% [markdown]
-# The copy has order 3 three times. The row is in SQLite, but the sink's offset is in Kafka, and no
-# transaction covers both. The sink writes first and commits later, so a crash repeats records and
-# never loses one. The source does the same: it stores the last `id` after Kafka has acknowledged
-# the row. Delivery is **at least once**.
+# There is one soup in the shop, two in the topic, and three in the copy. Each connector does its
+# work first, and stores its progress afterwards, like the careful consumer of chapter 09. The kill
+# came in between for both. So the source sent the soup again, and the sink inserted the first
+# record again, and then the second one.
 #
-# Both connectors have repeated their last step. The source has sent order 3 again, so the log has
-# it at the offsets 2 and 3. Both have the badge ×2. (All values begin with the same schema.)
-# Press **replay** to see the second write after the restart.
-
-# %%
-Offsets(crashed, topic="orders", title="The topic between the two connectors")
-
-# %% [markdown]
-# The sink is a consumer in the group `connect-copy`. At the crash, its committed offset was still
-# 2, so it has inserted that record again, and then the new one. This rule chose where it started:
-
-# %%
-show_rule("starting_point")
-
-# %% [markdown]
-# You cannot prevent the repetition, but you can make it harmless. An **upsert** inserts a row, or
-# replaces the row that has the same primary key.
+# That is *at least once*, and the remedy is to make a repeat harmless. With `upsert`, the sink
+# replaces the row that has the same primary key (`pk`), instead of adding another one.
 
 # %%
 UPSERT = SINK | {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id"}
-sim, shop, copy = crash(UPSERT)
-copy.rows("orders")
+kill_the_worker(UPSERT)
 
 # %% [markdown]
-# ## What polling misses
+# ## What does polling miss?
 #
-# The copy survives crashes now, but that is not enough. The shop makes four changes. Order 4 gets
-# its id before order 5, but its transaction commits later. That is common in PostgreSQL. SQLite has
-# only one writer at a time, so we imitate it.
+# The copy now survives a crash, so it is tempting to trust it. But a real shop does not only add
+# rows. Here it changes the tea to coffee, and deletes the cake. Then order 4 is slow, and appears
+# in the table only after order 5. (That is common in a database with several writers: a transaction
+# takes its id early, and commits late.)
 
 # %%
-sim, shop, copy = crash(UPSERT)
+sim, shop, copy, worker = start(SOURCE, UPSERT)
 for change in [
+    "INSERT INTO orders VALUES (2, 'cake'), (3, 'soup')",
     "UPDATE orders SET item = 'coffee' WHERE id = 1",
-    "DELETE FROM orders WHERE id = 3",
-    "INSERT INTO orders VALUES (5, 'soup')",
-    "INSERT INTO orders VALUES (4, 'cake')",
+    "DELETE FROM orders WHERE id = 2",
+    "INSERT INTO orders VALUES (5, 'bun')",
+    "INSERT INTO orders VALUES (4, 'pie')",
 ]:
     shop.run(change)
     sim.run(2_000)
-print("shop:", shop.rows("orders"))
-print("copy:", copy.rows("orders"))
+draw("The marked rows differ between the shop and the copy", sim, shop, copy)
 
 # %% [markdown]
-# Only one of the four changes has reached the copy. The source asks for `id > 3`, finds order 5,
-# and from then on asks for `id > 5`. The update keeps its old id, the deleted row cannot be
-# selected, and order 4 appears behind the source's position. No error is reported.
+# The copy is wrong in three ways, and no error has appeared. Remember that the source only ever
+# asks for higher ids. The coffee has kept its old id, the deleted cake cannot be selected at all,
+# and when the pie arrived, the source was already asking for `id > 5`.
 #
-# Another shop only inserts, but each of its two tills has its own range of ids:
+# Another shop never changes or deletes an order. But it has two tills (cash desks), and one counts
+# its ids from 101, the other from 201.
 
 # %%
-sim, shop, copy, worker = pipeline(UPSERT)
+from minikafka.lab import ask
+
+sim, shop, copy, worker = start(SOURCE, UPSERT)
 for id in 101, 201, 102, 202, 103, 203:
     shop.run(f"INSERT INTO orders VALUES ({id}, 'tea')")
     sim.run(2_000)
-ask("13.tills", f"The copy has the ids {[id for id, item in copy.rows('orders')]}.")
+ask("13.tills", draw("Two tills", sim, shop, copy))
 
 # %% [markdown]
-# A column with the time of the last change reveals updates, and a delay gives late commits time to
-# arrive (exercise 2). But no query finds a row that is gone. A table holds the present state, and a
-# pipeline needs the *changes*.
+# ## Send the changes, and not the rows
 #
-# ## An outbox
+# A column with the time of the last change can reveal updates and late rows, as you will see in
+# exercise 2. But no query finds a row that is gone. A table holds only what is true *now*, and a
+# copy needs to know what has *happened*.
 #
-# The shop could send each change to Kafka itself. But then it writes to two systems, and can die
-# between the two writes. So it inserts the change into an **outbox** table, in the same transaction
-# as the change itself. The outbox only grows, like a log, so polling suits it.
+# The shop could send each change to Kafka itself, but then it writes to two systems, and can die
+# between the two writes. So it writes the change into a second table instead, the *outbox*, in the
+# same database transaction. The outbox only grows, so polling suits it. Here, an item of `None`
+# means that the order was deleted.
 
 # %%
-sim, shop, copy, worker = pipeline(UPSERT)
-shop.run("""CREATE TABLE outbox (number INTEGER PRIMARY KEY AUTOINCREMENT, id INTEGER, item TEXT);
-            INSERT INTO outbox (id, item) SELECT id, item FROM orders""")
+sim, shop, copy, worker = start(SOURCE, UPSERT)
+shop.run("CREATE TABLE outbox (number INTEGER PRIMARY KEY AUTOINCREMENT, id INTEGER, item TEXT)")
 for change, event in [
-    ("INSERT INTO orders VALUES (2, 'scone')", "2, 'scone'"),
+    ("INSERT INTO orders VALUES (2, 'cake')", "2, 'cake'"),
     ("UPDATE orders SET item = 'coffee' WHERE id = 1", "1, 'coffee'"),
     ("DELETE FROM orders WHERE id = 2", "2, NULL"),
 ]:
     shop.run(f"{change}; INSERT INTO outbox (id, item) VALUES ({event})")  # one transaction
     sim.run(2_000)
 
-# %% [markdown]
-# The source has found the new table by itself. A reader that applies the events in order gets the
-# shop's table, with the update and the delete:
-
-# %%
-events = [value["payload"] for value in values(sim, "outbox")]
+events = [json.loads(row["value"])["payload"] for row in sim.records() if row["topic"] == "outbox"]
 latest = {event["id"]: event["item"] for event in events}
-print(*events, sep="\n")
-print("reader:", [(id, item) for id, item in latest.items() if item is not None])
-print("shop:  ", shop.rows("orders"))
+rebuilt = [(id, item) for id, item in latest.items() if item is not None]
+places = {
+    "the shop's table": shop.rows("orders"),
+    "the topic outbox": events,
+    "a reader's table": rebuilt,
+}
+show_tables("An outbox", places, arrows=["outbox and source", "apply in order"])
 
 # %% [markdown]
-# A polled outbox can still miss a late commit. But the database has a log of its own, which has
-# every change, and tells when each transaction committed. **Change data capture** reads that log.
-# minikafka's `PostgresConnector` does this for PostgreSQL.
+# The reader's table now has the update and the delete. But a late commit can still be missed,
+# because the outbox is polled too.
 #
-# ## A second region takes over
-#
-# Replicas protect a partition within one cluster. To survive the loss of the whole cluster, a
-# **mirror** copies it to another region. It runs in the west, and reads the east over a slow link.
-# One connector copies `orders` to `east.orders`. The other one copies the groups' offsets, and
-# translates them, because a record can have another offset in the copy.
-
-
-# %%
-def regions(latency_ms, sync_s):
-    sim = mk.Simulator(seed=13, trace=False)
-    for name in "east", "west":
-        sim.cluster(brokers=1, name=name, **QUICK)
-    sim.admin(cluster="east").create_topics([mk.NewTopic("orders")])
-    east = {"source.cluster.alias": "east", "source.cluster.bootstrap.servers": sim.address("east")}
-    every = {"sync.group.offsets.interval.seconds": sync_s}
-    connectors = {
-        "records": east | {"connector.class": "MirrorSourceConnector", "topics": "orders"},
-        "offsets": east | every | {"connector.class": "MirrorCheckpointConnector"},
-    }
-    sim.process(Worker(connectors), name="mirror", cluster="west")
-    for ends in ("mirror", "east-broker-1"), ("east-broker-1", "mirror"):
-        sim.network.set_link(*ends, mk.Link(latency_us=1_000 * latency_ms))
-    sim.run(10_000 + 30 * latency_ms)  # the mirror needs some round trips to start
-    return sim
-
+# The complete answer is that a database already has a log of its own, with every change in the
+# order of the commits. A connector can read that log instead of the tables, which is called *change
+# data capture*. Debezium is the best-known connector of this kind. The manual's page *Connect*
+# shows that with PostgreSQL, and also how to run a real worker, and how to copy one Kafka cluster
+# to another.
 
 # %% [markdown]
-# The shop sends about 50 orders a second, and billing commits after every poll. After the 400th
-# order, the east fails, and billing starts again in the west.
-
-
-# %%
-def bill(sim, cluster, topic):
-    billed = []
-
-    async def billing(app):
-        consumer = app.consumer(group_id="billing", auto_offset_reset="earliest")
-        consumer.subscribe(topic)
-        while True:
-            if records := await consumer.poll(500):
-                billed.extend(int(record.value) for record in records)
-                await consumer.commit()
-
-    sim.process(billing, cluster=cluster)
-    return billed
-
-
-# %%
-def outage(latency_ms=100, sync_s=5):
-    sim = regions(latency_ms, sync_s)
-    in_east, shop = bill(sim, "east", "orders"), sim.producer(cluster="east", linger_ms=0)
-    for number in range(400):
-        shop.send("orders", str(number).encode()).result()  # acknowledged, with acks=all
-        sim.run(20)
-    sim.cluster_hosts("east")[0].crash()
-    sim.cut("mirror", "east-broker-1")
-    in_west = bill(sim, "west", "east.orders")
-    sim.run(5_000)
-    (copied,) = sim.consumer(cluster="west").end_offsets([("east.orders", 0)]).values()
-    return {"lost": 400 - copied, "read twice": len(set(in_east) & set(in_west))}
-
-
-# %% [markdown]
-# We count the acknowledged orders that the west lacks, and those that billing reads in both
-# regions. `latency_ms` is the delay of the link, and the offsets are copied every `sync_s` seconds.
-
-# %%
-from minikafka.viz.plots import Chart
-
-cases = [(100, 5), (100, 1), (20, 1)]
-results = [outage(latency_ms, sync_s) for latency_ms, sync_s in cases]
-labels = [f"link {latency_ms} ms,<br>offsets every {sync_s} s" for latency_ms, sync_s in cases]
-chart = Chart(layout={"title": "What a failover costs", "yaxis_title": "orders"})
-for harm in "lost", "read twice":
-    counts = [result[harm] for result in results]
-    chart.add_bar(x=labels, y=counts, text=counts, name=harm)
-chart
-
-# %% [markdown]
-# The link decides how much is lost: the orders since the mirror's last fetch. A mirror is only a
-# consumer. The east acknowledges an order without waiting for it, even with `acks=all`.
-#
-# The interval mostly decides how much is repeated. The west knows an offset that is some seconds
-# old, and billing has read 50 orders in each of these seconds. The offset can be older than the
-# interval. It has to cross the link, and it is translated only as far as the mirror has stored its
-# own progress, which it does once a second.
-
-# %%
-result = outage(latency_ms=100, sync_s=60)
-ask("13.minute", f"{result['lost']} orders are lost, and {result['read twice']} are read twice.")
-
-# %% [markdown]
-# **Try it yourself.** Add `(300, 1)` to the chart's `cases`. To lose nothing, the producer has to
-# wait for the other region, so one cluster must span both ([chapter 08](08_failover.ipynb)).
-#
 # ## Exercises
 #
 # The exercises need only this cell, even after a kernel restart.
@@ -358,8 +202,9 @@ from minikafka.lab import check
 # %% [markdown]
 # ### 1 · Mend the sink
 #
-# This sink upserts, and still stores an order twice when the *source* repeats it after a crash. Its
-# key is the record's topic, partition and offset. The shop's table has the columns `id` and `item`.
+# This sink upserts, and still stores an order twice when the *source* repeats it after a crash.
+# With `pk.mode=kafka`, the primary key is the record's topic, partition and offset. Why is that not
+# enough? Mend the settings.
 
 # %%
 sink_settings = {"insert.mode": "upsert", "pk.mode": "kafka"}
@@ -434,24 +279,11 @@ check("13.3", cancel)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
-#
-# - **Apache Kafka has no database connectors.** You install them as plugins: the JDBC connectors
-#   from Confluent or Aiven, and Debezium for change data capture. The REST proxy is a separate
-#   product too.
-# - **Its worker stores offsets every 60 seconds** by default, so a crash repeats more. Ours stores
-#   them every second, and whenever a task is idle.
-# - **A source can write its records and offsets in one transaction**, if the connector supports
-#   that. minikafka's worker cannot.
-# - **MirrorMaker 2 copies group offsets into the other cluster's groups only on request**
-#   (`sync.group.offsets.enabled`), and by default every 60 seconds. Its translation is
-#   approximate, so a group may read more records twice.
-#
 # ## Summary
 #
-# A worker runs sources and sinks, and keeps their offsets in Kafka. It delivers at least once, and
-# an upsert makes the result exact. Polling misses deletes and late commits. An outbox turns deletes
-# into rows, and change data capture sees both. A mirror is always behind: a failover loses the
-# newest records, and repeats those since the last copied offset.
+# A source connector copies from another system to a topic, and a sink connector copies from a topic
+# to another system. Both may repeat a record after a crash, so let the sink upsert. A source that
+# polls a table can miss updates, deletes and late commits without any error. For an exact copy,
+# send the changes themselves.
 #
 # **Next:** [14 · Streams: tables, state and time](14_streams.ipynb)

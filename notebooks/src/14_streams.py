@@ -13,55 +13,69 @@
 # %% [markdown]
 # # 14 · Streams: tables, state and time
 #
-# The programs so far handled each record alone. To count words, a program must remember what it
-# has seen, and must not forget it when it is killed. **Kafka Streams** is a library for such
-# programs. `minikafka.streams` has most of its operators, and gives the same results.
-#
-# **After this chapter you can**
-#
-# - read one topic as a stream or as a table,
-# - count, and explain how the counts survive a kill,
-# - join a stream with a table,
-# - say when a record is too late for its window.
-#
-# **You need:** chapters [10](10_compaction.ipynb) and [12](12_exactly_once.ipynb).
-# **Time:** 40 minutes.
-#
-# ## A table is a stream
-#
-# The topic `prices` gets three records. As a **stream**, they are three events. As a **table**,
-# each record replaces the row of its key, as in a [compacted topic](10_compaction.ipynb). A test
-# driver runs the operators without a broker.
+# The topic `prices` gets four records. You can read them as a *stream* of four events, or as a
+# *table* in which each record replaces the row of its key.
 
 # %%
-import minikafka as mk
-from minikafka.lab import ask, show_rule
-from minikafka.streams import StreamsBuilder, TimeWindows, TopologyTestDriver
-from minikafka.viz import Offsets
+from minikafka.lab import show_tables
+from minikafka.streams import StreamsBuilder, TopologyTestDriver
 
 JSON = {"key_serde": "string", "value_serde": "json"}
+stream = [("tea", 3), ("cake", 5), ("tea", 4), ("soup", 6)]
 
 builder = StreamsBuilder()
-builder.table("prices", **JSON, name="menu").to_stream().to("changes", **JSON)
-
+builder.table("prices", **JSON, name="menu")
 driver = TopologyTestDriver(builder)
-for item, price in ("tea", 3), ("cake", 5), ("tea", 4):
+for item, price in stream:
     driver.pipe("prices", price, key=item)
-changes = driver.read("changes")
-
-dict(driver.store("menu").items())
+both = {"the stream": stream, "the table": driver.store("menu").items()}
+show_tables("One topic, read in two ways", both, arrows=["keep the latest"])
 
 # %% [markdown]
-# The table's changes are a stream again. Whoever reads them can build the same table. The rest of
-# this chapter depends on that.
+# **You need:** chapters [10](10_compaction.ipynb) and [12](12_exactly_once.ipynb). **Time:** 40
+# minutes.
+#
+# The stream says what has happened, and the table says what is true now. You can always rebuild the
+# table from the stream. *Kafka Streams* uses this idea for programs that have to remember
+# something, such as a count, and must not forget it when they are killed. It is a Java library, and
+# `minikafka.streams` has most of its operations in Python.
+#
+# In the code, a *serde* (serializer and deserializer) says how a key or a value becomes bytes. The
+# *test driver* feeds records to your program without a broker.
+#
+# ## A join: look it up in the table
+#
+# An order says how many cups of tea somebody wants. To write the bill, the program needs the price,
+# so it *joins* the stream of orders with the table of prices: for each order, it looks up the row
+# with the same key. Time runs downwards in the picture.
 
 # %%
-[(change.key, change.value) for change in changes]
+builder = StreamsBuilder()
+orders, prices = builder.stream("orders", **JSON), builder.table("prices", **JSON)
+orders.join(prices, lambda cups, price: cups * price).to("bills", **JSON)
+
+driver = TopologyTestDriver(builder)
+rows = {"prices": [], "orders": [], "bills": []}
+for topic, value in ("orders", 1), ("prices", 3), ("orders", 10), ("prices", 4), ("orders", 10):
+    driver.pipe(topic, value, key="tea")
+    rows["prices"].append(("tea costs", value) if topic == "prices" else ())
+    rows["orders"].append(("cups of tea:", value) if topic == "orders" else ())
+    rows["bills"].append([f"pay {bill.value}" for bill in driver.read("bills")])
+show_tables("Each order meets the price of its moment", rows)
 
 # %% [markdown]
-# ## Word count
+# The same order of ten cups costs 30 at first, and 40 later. The new price changes only the table,
+# and does not correct the earlier bill. And the very first order gets no bill at all, because tea
+# had no price yet. To keep such orders, use `left_join`, which passes `None` as the price.
 #
-# These lines process nothing yet. They describe a **topology**, which draws itself.
+# A join works only if the order and the price of tea reach the same process. So both topics need
+# the same keys, the same partitioner and the same number of partitions.
+#
+# ## A count: where does the table live?
+#
+# A program can also make a table of its own. This one splits lines of text into words, and counts
+# each word. These lines process nothing yet. They only describe the steps, and that description is
+# called a *topology*.
 
 # %%
 word_count = StreamsBuilder()
@@ -71,126 +85,81 @@ counts.to_stream().to("counts", **JSON)
 word_count
 
 # %% [markdown]
-# Why is there a topic in the middle? The lines are spread over partitions, so two instances may
-# both see the word "to". `group_by` makes the word the key, and the **repartition topic** brings
-# equal keys together. It uses the default rule of Kafka's Java producer:
+# Why is there a topic in the middle, which you never asked for? At work, several processes share
+# the partitions of `lines`, so two of them may see the word "to", and each would have only a part
+# of its count. `group_by` therefore makes the word the key, and sends it through this *repartition
+# topic*, which brings equal keys to one process.
+#
+# That process keeps its counts in a local *store*, which is lost when its machine dies. So at each
+# commit, it also writes the changes of the store to a compacted topic, the *changelog*. Let us run
+# the program on a broker, kill it, and start a second process that has never seen a word.
 
 # %%
-show_rule("partition_of_key")
-
-# %% [markdown]
-# A topology becomes a program like those of [chapter 12](12_exactly_once.ipynb). We start it twice.
-# The two **instances** form a consumer group, and each counts the words of one partition.
+import minikafka as mk
 
 
-# %%
-def count_words():
+def count_and_kill(after_ms, **configs):
     sim = mk.Simulator(seed=14)
-    sim.broker(offsets_topic_num_partitions=1, transaction_state_log_num_partitions=1)
-    sim.admin().create_topics([mk.NewTopic("lines", 2), mk.NewTopic("counts")])
-    configs = {"processing_guarantee": "exactly_once_v2", "session_timeout_ms": 6_000}
-    program = word_count.program("count", **configs)
-    a, b = sim.process(program, name="a"), sim.process(program, name="b")
-    poet = sim.producer(client_id="poet")
-    poet.send("lines", b"to be or not to be")
-    sim.run(10_000)
-    return sim, program, poet, a, b
+    sim.broker()
+    sim.admin().create_topics([mk.NewTopic("lines"), mk.NewTopic("counts")])
+    sim.producer().send("lines", b"to be or not to be")
+    program = word_count.program("count", session_timeout_ms=6_000, **configs)
+    first = sim.process(program, name="first")
+    sim.run(after_ms)
+    tables = {"the first process": list(program["first"].store("words").items())}
+    first.kill()
+    changes = [row for row in sim.records() if row["topic"].endswith("changelog")]
+    tables["the changelog"] = [(row["key"].decode(), row["value"].decode()) for row in changes]
+    sim.process(program, name="second")
+    sim.run(20_000)
+    tables["the second process"] = program["second"].store("words").items()
+    return show_tables(f"Killed after {after_ms // 1_000} s", tables, arrows=["writes", "reads"])
 
 
-sim, program, poet, a, b = count_words()
-{name: dict(program[name].store("words").items()) for name in "ab"}
-
-# %% [markdown]
-# ## Kill an instance
-#
-# These counts are in the memory of the processes. We kill the one that counts "be", and send that
-# word once more.
-
-# %%
-sim, program, poet, a, b = count_words()
-victim, survivor = (a, b) if program["a"].store("words").get("be") else (b, a)
-victim.kill()
-poet.send("lines", b"be")
-
-history, began_us = [], sim.now
-while sim.now < began_us + 12_000_000:
-    tasks = program[survivor.name].statistics().tasks
-    state = [task.id if task.is_running else f"{task.id} restoring" for task in tasks]
-    if not history or history[-1][1] != state:
-        history.append((f"{(sim.now - began_us) / 1e6:.3f} s", state))
-    sim.run(1)
-
-dict(program[survivor.name].store("words").items())
+count_and_kill(after_ms=40_000)
 
 # %% [markdown]
-# The survivor has all counts, and "be" has reached 3. Each store writes its changes to a compacted
-# **changelog topic**. When the session of the dead instance has expired, the survivor gets its
-# partitions. It reads the changelog, and only then continues. A table is a stream, so the stream
-# can rebuild the table.
+# The second process has the same counts. It has read the changelog, and has rebuilt the table from
+# that stream, as in the first picture.
 #
-# A **task** is one sub-topology for one partition, such as 1_0. These were the survivor's tasks:
+# ## Exactly once is not the default
+#
+# That kill came after 40 quiet seconds. A Streams program commits its offsets only every 30
+# seconds, so what happens if we kill it earlier?
 
 # %%
-for moment, state in history:
-    print(moment, *state, sep="   ")
+count_and_kill(after_ms=8_000)
 
 # %% [markdown]
-# The changelog is an ordinary topic. Here, one transaction writes the changelog, the output and the
-# input's offsets, because we asked for `exactly_once_v2`. So no word is counted twice; by default,
-# a crash can count one again. An instance reads the changelog only to restore a store, so its
-# position then stays behind.
+# Now each count is double what it should be. The first process had committed nothing, but it had
+# already written the six words to the repartition topic. The second one read the line again, wrote
+# the words there a second time, and counted all twelve. **By default, Kafka Streams works *at least
+# once*, so a crash can make a count wrong**, and no error tells you.
+#
+# The remedy is the transaction of chapter 12. With one setting, the program commits its output, its
+# changelog and its offsets together, ten times per second.
 
 # %%
-Offsets(sim, topic="count-words-changelog", title="The changelog of the counts")
+count_and_kill(after_ms=8_000, processing_guarantee="exactly_once_v2")
 
 # %% [markdown]
-# ## A join
+# ## When is a record too late?
 #
-# Each order looks up its price in the table. Tea costs 3. Then somebody orders tea, the price rises
-# to 4, and somebody orders again.
+# A stream never ends, so a count is never final. Usually you want a count for each minute or hour
+# instead, and such a period is called a *window*. A record belongs to the window of its *event
+# time*, the time at which it happened. But a phone without a signal may send its record much later.
+# How long should a window wait?
+#
+# Streams does not use the clock for that, because the result should be the same if you process the
+# topic again tomorrow. It uses *stream time*: the highest event time that it has seen so far. A
+# window closes when stream time reaches the window's end plus some extra time, the *grace*.
+#
+# In the picture, each circle is a record, and the purple steps are stream time. The windows last 10
+# seconds, and the grace is 3 seconds. Record f arrives after its window has closed, so it is
+# dropped. **Drag c to the right** until it is too late as well, and then save it with more grace.
 
 # %%
-builder = StreamsBuilder()
-orders, prices = builder.stream("orders", **JSON), builder.table("prices", **JSON)
-orders.join(prices, lambda cups, price: cups * price).to("bills", **JSON)
-
-driver = TopologyTestDriver(builder)
-for topic, value in ("prices", 3), ("orders", 10), ("prices", 4), ("orders", 10):
-    driver.pipe(topic, value, key="tea")
-bills = [bill.value for bill in driver.read("bills")]
-ask("14.b", f"The bills: {bills}")
-
-# %% [markdown]
-# A task sees only one partition of each topic. The two topics must therefore be **co-partitioned**,
-# so that tea is in the same partition of both. Otherwise the program refuses to start:
-
-# %%
-import logging
-
-uneven = mk.Simulator(seed=14)
-uneven.broker(offsets_topic_num_partitions=1)
-uneven.admin().create_topics([mk.NewTopic("orders", 2), mk.NewTopic("prices", 3)])
-logging.disable()  # hide the traceback
-billing = uneven.process(builder.program("billing"))
-uneven.run(1_000)
-logging.disable(logging.NOTSET)
-print(billing.error)
-
-# %% [markdown]
-# ## Too late
-#
-# A stream never ends, so we count in **windows** of ten seconds. A record belongs to the window of
-# its **event time**, the time when it happened. But a phone without signal sends it later. How long
-# should a window wait?
-#
-# The program has no clock for that. It has **stream time**, the largest event time so far. A window
-# closes when stream time reaches its end plus the **grace**.
-#
-# - Drag record c to the right until it is too late. Which record has closed its window?
-# - Save c with more grace. Which result is now final later?
-# - Move the first record up. How many others can one wrong clock make late?
-
-# %%
+from minikafka.streams import TimeWindows
 from minikafka.viz import EventTime
 
 seconds = [(2, 3), (6, 7), (8, 10), (11, 13), (14, 17), (5, 20), (18, 23), (24, 27), (27, 33)]
@@ -199,39 +168,25 @@ windows = TimeWindows(size_ms=10_000, grace_ms=3_000)
 EventTime(records, windows, selected=2)
 
 # %% [markdown]
-# <details><summary>Answers</summary>
+# Record c is too late as soon as it arrives after e, because e moves stream time to 14 seconds, and
+# the first window closes at 13. A grace of 5 seconds saves c, but then everybody waits longer for
+# that window's final count. Now drag record a to the very top: one phone with a wrong clock can
+# make all the other records late.
 #
-# - c is too late if it arrives after e, at 17 s. e moves stream time to 14 s, and the first window
-#   closes at 10 s plus 3 s of grace.
-# - If c arrives just after e, 5 s of grace save it, and f too. The first window's count is then
-#   final only when g arrives, at 23 s instead of 17 s.
-# - All eight. If a claims 33 s or more, it closes the first three windows at once.
-# </details>
-#
-# This is the same input in a topology. `suppress` holds back each count until its window closes.
-
+# Here are the same windows in a topology that counts clicks. `suppress` holds each count back until
+# its window has closed.
 
 # %%
-def totals(event_times_ms, windows):
-    builder = StreamsBuilder()
-    clicks = builder.stream("clicks", **JSON).group_by_key().windowed_by(windows).count()
-    clicks.suppress().to_stream().to("totals", key_serde="json", value_serde="json")
-    driver = TopologyTestDriver(builder)
-    for event_ms in event_times_ms:
-        driver.pipe("clicks", 1, key="page", timestamp_ms=event_ms)
-    results = [(total.key, total.value) for total in driver.read("totals")]
-    return f"results: {results}, late records: {driver.statistics().late}"
+from minikafka.lab import ask
 
-
-print(totals([event_ms for event_ms, _ in records], windows))
-
-# %% [markdown]
-# Each result has the key, the window's start and end, and the count. The third window has no
-# result. Only records advance stream time, and it stands at 27 s. That window stays open until a
-# record from 33 s or later arrives, however long you wait.
-
-# %%
-ask("14.quiet", totals([1_000, 12_000, 22_000], TimeWindows(size_ms=10_000, grace_ms=3_000)))
+builder = StreamsBuilder()
+clicks = builder.stream("clicks", **JSON).group_by_key().windowed_by(windows).count()
+clicks.suppress().to_stream().to("totals", key_serde="json", value_serde="json")
+driver = TopologyTestDriver(builder)
+for second in 1, 12, 22:
+    driver.pipe("clicks", 1, key="page", timestamp_ms=second * 1_000)
+results = [f"Clicks from {it.key[1]} to {it.key[2]} ms: {it.value}" for it in driver.read("totals")]
+ask("14.quiet", f"Results: {len(results)}", *results)
 
 # %% [markdown]
 # ## Exercises
@@ -292,7 +247,8 @@ check("14.2", residents)
 #     return homes.group_by(lambda person, city: (city, person)).count()
 # ```
 #
-# As a stream, a move is one more event. As a table, it replaces a row.
+# In a stream, a move is just one more event, so the new city gains a resident, and the old one
+# loses none. In a table, the move replaces the person's row, so the old city's count falls.
 # </details>
 #
 # ### 3 · Just enough grace
@@ -317,21 +273,10 @@ check("14.3", grace_ms)
 # </details>
 
 # %% [markdown]
-# ## What real Kafka does differently
-#
-# - **Kafka Streams is a Java library.** It keeps state in RocksDB by default, and needs serdes for
-#   stores and internal topics too.
-# - **It has a cache**, which merges the updates of a key between commits. Here, every update of a
-#   table is an output.
-# - **It can keep standby replicas** of stores, so that another instance takes over without a long
-#   restore.
-# - **It has more operators**: sliding windows, global tables and foreign-key joins.
-#
 # ## Summary
 #
-# A table is the latest value of each key in a stream, and its changes are a stream again. State is
-# local, and a changelog topic rebuilds it on another instance. A repartition topic brings equal
-# keys together, and joined topics must be co-partitioned. Stream time closes a window, and only
-# records advance it.
+# A table is the latest value of each key in a stream. A Streams program keeps its tables locally,
+# and rebuilds them from changelog topics after a crash. It counts exactly only if you ask for
+# `exactly_once_v2`. Windows close by stream time, and only a new record moves that time forward.
 #
 # **Next:** [15 · A service that survives](15_a_service_that_survives.ipynb)

@@ -13,47 +13,74 @@
 # %% [markdown]
 # # 16 · On call
 #
+# This week you are *on call*: when an alarm rings, you have to find the cause and mend it. First,
+# look at a day on which nothing is wrong.
+
+# %%
+from minikafka.lab import Incident
+
+quiet = Incident(0)
+quiet
+
+# %% [markdown]
 # **You need:** chapters [06](06_replication.ipynb), [09](09_groups.ipynb) and
 # [12](12_exactly_once.ipynb). **Time:** 60 minutes.
 #
-# You are *on call*: you must respond to every alarm. A shop sends two records for each order,
-# "placed" and then "paid". A consumer [group](glossary.ipynb#group) handles them, and confirms the
-# order. This is a quiet day.
-
-# %%
-from minikafka import KafkaError
-from minikafka.lab import Incident, ask, show_rule
-from minikafka.viz import GroupView
-
-quiet = Incident(0)
-GroupView(quiet.sim, at_ms=20_000, title="Each member keeps up with its partition")
-
-# %% [markdown]
-# The group forms in the first two seconds (hatched). After that, each partition has one owner, and
-# no lag builds up.
+# A shop sends two records for each order, "placed" and then "paid". A consumer
+# [group](glossary.ipynb#group) handles them, and sends the customer a confirmation for each.
 #
-# ## Your tools
+# The upper graph is the one that operators look at first. It has a line for each partition's
+# [lag](glossary.ipynb#lag): the number of records after the group's committed offset. A few records
+# are always on their way, so the lines tremble, but they do not rise. The lower graph is the shop's
+# own count of the records that it has sent and that are not confirmed yet.
 #
-# `look` prints a report: `"lag"`, `"group"`, `"topic"`, `"configs"`, `"logs"`, `"records"` or
-# `"transactions"`. Try each one now, so that you know a healthy system.
+# ## How do you look closer?
+#
+# A graph tells you *that* something is wrong, but rarely why. For that, `look` prints the reports
+# that Kafka's tools and your own logs would give you: `"lag"`, `"group"`, `"topic"`, `"configs"`,
+# `"logs"`, `"records"` and `"transactions"`. Try each of them now, because it is hard to see what
+# is unusual if you have never seen the usual.
 
 # %%
 Incident(0).look("lag")
 
 # %% [markdown]
-# You can also change the system of an incident, here called `it`:
+# ## How do you change something?
 #
-# - `it.deploy("consumer", instances=3)` restarts the group. It also takes consumer configs. With
-#   `bad_records="dead_letter"`, the group moves unreadable records to another topic.
-# - `it.deploy("producer", key="order")` restarts the shop. It also takes producer configs. The key
-#   is `"customer"`, `"order"` or `"random"`.
-# - `it.admin` is an `Admin`. It needs the names `it.topic` and `it.group`.
-# - `it.brokers[2].restart()` starts a stopped broker, and `it.sim.run(5_000)` waits for 5 s.
+# When you know the cause, you apply a *remedy*. These calls change the system of an incident that
+# is called `it`:
 #
-# One remedy is to set the group's [committed offsets](glossary.ipynb#committed-offset). The members
-# write these offsets too, each time that they commit.
+# - `it.deploy("consumer", instances=3)` restarts the group, here with three members. You can also
+#   pass consumer settings. With `bad_records="dead_letter"`, the group moves records that it cannot
+#   read to another topic.
+# - `it.deploy("producer", key="order")` restarts the shop, and also takes producer settings. The
+#   key can be `"customer"`, `"order"` or `"random"`.
+# - `it.admin` is an admin client. The names that it needs are `it.topic` and `it.group`.
+# - `it.brokers[2].restart()` starts a stopped broker, and `it.sim.run(5_000)` waits for 5 seconds.
+#
+# Let us cause some trouble ourselves. We stop all members for ten seconds, and then start four.
 
 # %%
+it = Incident(0)
+it.deploy("consumer", instances=0)
+it.sim.run(10_000)
+it.deploy("consumer", instances=4)
+it.sim.run(20_000)
+it
+
+# %% [markdown]
+# The lag rises while nobody reads, and it falls when the members catch up. The shop's count does
+# the same, so the orders were only late.
+#
+# Always look at both graphs, because there is a second way to make a lag disappear: move the
+# group's [committed offsets](glossary.ipynb#committed-offset) to the end of the log. The alarm
+# stops at once, but the skipped orders are never confirmed. Could you do that by mistake, while the
+# group is working?
+
+# %%
+from minikafka import KafkaError
+from minikafka.lab import ask
+
 it = Incident(0)
 try:
     it.admin.alter_consumer_group_offsets(it.group, {(it.topic, 0): 10})
@@ -63,21 +90,18 @@ except KafkaError as error:
 ask("16.a", outcome)
 
 # %% [markdown]
-# A restarted consumer follows this rule:
-
-# %%
-show_rule("starting_point")
-
-# %% [markdown]
 # ## Exercises
 #
-# Investigate each incident in a new cell, such as `incident_1.look("lag")`. Then write a remedy,
-# and name one cause: `added partitions`, `hot key`, `idle consumers`, `min.insync.replicas`,
-# `no leader`, `open transaction`, `poison record`, `quota`, `retention` or `slow handler`.
+# Each incident begins with a complaint and its graph. Is one partition behind, or all, or none?
+# Look closer in a new cell, for example with `incident_1.look("logs")`. Then write a remedy, and
+# name one of these causes: `added partitions`, `hot key`, `idle consumers`,
+# `min.insync.replicas`, `no leader`, `open transaction`, `poison record`, `quota`, `retention` or
+# `slow handler`.
 #
-# The check replays the incident, passes it to your remedy as `it`, and runs for another minute. It
-# shows the outcome, so try a tempting remedy too. No record may be lost, late, repeated or out of
-# order. Each acknowledged record needs two copies.
+# The check plays the incident again, calls your remedy, and draws the same graph for another
+# minute. Red marks show harm: records that are lost, late, repeated or out of order, sends that
+# fail, and records that only one broker has. (A lost or late record is marked at the time when it
+# was sent.) Nothing real can break here, so also try a remedy that you think is wrong.
 #
 # The exercises need only this cell. Another seed gives other names and numbers.
 
@@ -119,8 +143,8 @@ check("16.1", (incident_1, cause_1, remedy_1))
 #     it.deploy("consumer", bad_records="dead_letter")
 # ```
 #
-# The handler retries one unreadable record for ever. A restart finds it again, and a jump to the
-# end loses good records. In
+# Only one partition is stuck, because its member tries to read one bad record again and again. A
+# restart would find the same record, and a jump to the end would lose the good ones behind it. In
 # [Wikimedia's post-mortem](https://wikitech.wikimedia.org/wiki/Incident_documentation/20170829-EventStreams),
 # records that were too large stopped MirrorMaker.
 # </details>
@@ -157,8 +181,9 @@ check("16.2", (incident_2, cause_2, remedy_2))
 #     it.deploy("consumer", max_poll_records=5)
 # ```
 #
-# Twenty records take longer than `max.poll.interval.ms`. Each member leaves the group, cannot
-# commit, and gets the same records again. A longer interval also works. See
+# The twenty records of one poll take longer than `max.poll.interval.ms`. So each member is out of
+# the group before it can commit, and then gets the same records again. Smaller polls help, and so
+# does a longer interval. See
 # [a first-hand report](https://github.com/AronChung/blog/issues/97) in Chinese, and
 # [Knative's fix](https://github.com/knative-extensions/eventing-kafka-broker/pull/2432).
 # </details>
@@ -195,8 +220,9 @@ check("16.3", (incident_3, cause_3, remedy_3))
 #     it.admin.alter_configs({("topic", it.topic): {"min.insync.replicas": 2}})
 # ```
 #
-# The topic needs all three replicas, so any stopped broker blocks it. A minimum of 1, or `acks=1`,
-# can leave an order on one broker.
+# There is no lag, because nothing is written. The topic demands all three replicas, so one stopped
+# broker is enough to block it. A minimum of 1, or `acks=1`, would go too far: the upgrade soon
+# stops a second broker, and some orders would have only one copy.
 # [A pull request of PostHog](https://github.com/PostHog/posthog/pull/17744) reports this problem
 # with two replicas.
 # </details>
@@ -233,9 +259,10 @@ check("16.4", (incident_4, cause_4, remedy_4))
 #     it.deploy("producer", key="order")
 # ```
 #
-# One customer fills one partition, and more partitions cannot split a key. Only the records of one
-# order must stay together. Random keys let "paid" overtake "placed". A new key is safe here,
-# because the shop sends both records at once.
+# One customer sends more than one member can handle, and all records with one key go to one
+# partition, however many there are. But only the two records of an order have to stay together, so
+# the order is a better key. (With random keys, "paid" could overtake "placed".) You can change the
+# key at any moment here, because the shop sends both records at once.
 # [A pull request of PostHog](https://github.com/PostHog/posthog/pull/14204) reports such peaks.
 # </details>
 #
@@ -272,8 +299,9 @@ check("16.5", (incident_5, cause_5, remedy_5))
 #         it.admin.force_terminate_transaction(name)
 # ```
 #
-# A `read_committed` consumer waits at the first open transaction. With `read_uncommitted`, it
-# handles orders that were never committed. At work, end only the transaction that blocks you.
+# The graph looks like Monday's, but this member is healthy. It uses `read_committed`, so it waits
+# at a transaction that another program has left open. With `read_uncommitted`, it would handle
+# orders that were never committed. At work, end only the transaction that blocks you.
 # [KIP-664](https://cwiki.apache.org/confluence/display/KAFKA/KIP-664%3A+Provide+tooling+to+detect+and+abort+hanging+transactions)
 # describes a worse case: a transaction that no timeout ends.
 # </details>
@@ -310,8 +338,9 @@ check("16.6", (incident_6, cause_6, remedy_6))
 #     it.admin.alter_configs({("topic", it.topic): {"retention.ms": 3_600_000}})
 # ```
 #
-# Retention does not wait for readers. After the deletion, `auto.offset.reset=latest` skips the
-# remaining records too. See
+# The delay is planned, but it is longer than the topic keeps its records, and retention does not
+# wait for readers. After the deletion, `auto.offset.reset=latest` would skip the remaining records
+# too. See
 # [a first-hand report](https://github.com/confluentinc/confluent-kafka-dotnet/issues/2009), and
 # [Pinot's fix](https://github.com/apache/pinot/pull/19359).
 # </details>
@@ -348,8 +377,9 @@ check("16.7", (incident_7, cause_7, remedy_7))
 #     it.deploy("consumer", auto_offset_reset="earliest")
 # ```
 #
-# This classic group notices new partitions only after `metadata.max.age.ms`. They have no committed
-# offset, so a plain restart begins at their end and loses orders.
+# Somebody has added partitions, and this group will notice them only after `metadata.max.age.ms`.
+# They have no committed offset, so they show no lag. For the same reason, a plain restart would
+# begin at their end, and lose the waiting orders.
 # [This pull request](https://github.com/apache/kafka/pull/10167) has added a warning to Kafka's
 # documentation.
 # </details>
@@ -373,7 +403,7 @@ check("16.8", (incident_8, cause_8, remedy_8))
 # %% [markdown]
 # <details><summary>Hint</summary>
 #
-# How many members work? Remember Sunday.
+# How many members have work? And remember what you learned on Sunday.
 # </details>
 #
 # <details><summary>Answer</summary>
@@ -387,8 +417,9 @@ check("16.8", (incident_8, cause_8, remedy_8))
 #     it.deploy("consumer", auto_offset_reset="earliest")
 # ```
 #
-# In a consumer group, a partition has only one owner, so extra members do nothing. New partitions
-# move keys, which can reorder a customer's orders; this shop allows that.
+# A partition has only one owner, so most of these members do nothing, and only more partitions
+# help. That moves keys to other partitions, so a customer's new order can overtake an older one.
+# This shop allows that.
 # [Sentry's troubleshooting guide](https://develop.sentry.dev/self-hosted/troubleshooting/kafka)
 # warns of idle consumers.
 # </details>
@@ -396,10 +427,11 @@ check("16.8", (incident_8, cause_8, remedy_8))
 # %% [markdown]
 # ## Summary
 #
-# An alarm names a symptom, and one symptom has several causes. Look before you restart. A jump to
-# the end removes the lag, but loses the records.
+# The shape of the lag tells you where to look: at one partition, at the whole group, or at the
+# producer. But one shape can have several causes, so look closer before you restart anything. And a
+# lag that disappears does not prove that the work was done.
 #
-# Here, minutes are shortened to seconds. Kafka's `max.poll.interval.ms` is five minutes by default,
-# and its retention is seven days.
+# These incidents take seconds, so that you do not have to wait. In Kafka, `max.poll.interval.ms` is
+# five minutes by default, and a topic keeps its records for seven days.
 #
 # **Next:** [20 · Looking after a broker](20_looking_after_a_broker.ipynb)

@@ -2,7 +2,7 @@
 
     async def service(db, servers): ...           ordinary asyncio code
     search(shop, {"service": service})            invents faults
-    run(service, poison=True)                     plays one run, and reports what became of it
+    run(service, poison=True)                     plays one run, and draws what became of each order
     run(service, acts).around_kill()              draws the bills and commits around the kill
 
 The database is SQLite, in memory. It is outside of the service's process, so it survives a kill.
@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -21,6 +21,7 @@ from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import asyncio_program
+from minikafka.lab.course.bills import Order, Trouble, picture_of
 from minikafka.lab.course.steps import Step, Steps
 from minikafka.lab.experiments.searching import Harm, Trial
 from minikafka.lab.experiments.work import count_work
@@ -28,6 +29,7 @@ from minikafka.simulator.acts import parse_acts
 from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.supervisor import supervise
+from minikafka.viz.static import svg, themed
 
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 
@@ -36,6 +38,7 @@ POISON = {5: b"{oops", 9: None}
 """The values that follow these orders, counted from 0. They have no key."""
 OUTAGE = {4: "ON", 14: "OFF"}
 """The database is read-only from the first of these orders to the second."""
+TROUBLES = {"process_killed": "killed", "process_failed": "crash", "process_paused": "paused"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +51,8 @@ class Report:
     longest_wait_s: float
     harm: Harm | None = None
     steps: tuple[Step, ...] = ()
+    orders: tuple[Order, ...] = ()
+    troubles: tuple[Trouble, ...] = ()
 
     def __repr__(self) -> str:
         crashes = f"{len(self.errors)} ({self.errors[0]})" if self.errors else "0"
@@ -58,6 +63,11 @@ class Report:
         if self.harm is None:
             return f"{text}\nNo harm."
         return f"{text}\nHarm: {self.harm.words}."
+
+    def _repr_svg_(self) -> str | None:
+        return (
+            themed(svg(picture_of(repr(self), self.orders, self.troubles))) if self.orders else None
+        )
 
     def around_kill(self) -> Steps:
         """The three steps before the first kill, and the three after it. Raises ValueError."""
@@ -143,12 +153,46 @@ def _traced_steps(sim: Simulator, poison: bool) -> list[Step]:
     return steps
 
 
+def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> Iterator[Order]:
+    """A row for each record of the shop. A bad record is named after its value."""
+    sent = sim.records()
+    stored = {(row["topic"], row["value"]) for row in sent if row["copies"]}
+    billed = [step for step in steps if step.kind == "billed"]
+    firsts = [*dict.fromkeys(step.order for step in billed)]
+    for row in (row for row in sent if row["producer"] == "shop"):
+        value = row["value"] or b""
+        name = json.loads(value)["id"] if row["key"] else value.decode() or "null"
+        bills = [step.time / 1e6 for step in billed if step.order == name]
+        is_dead_letter, trouble = ("dead-letters", value) in stored, ""
+        earlier = firsts[: firsts.index(name)] if bills else []
+        if not bills and name in NAMES:
+            trouble = "dead letter, no bill" if is_dead_letter else "no bill"
+        elif len(bills) > 1:
+            trouble = f"{len(bills)} bills"
+        elif later := [it for it in earlier if it[:3] == name[:3] and it > name]:
+            trouble = f"after {later[0]}"
+        elif bills and wants_receipts and ("receipts", name.encode()) not in stored:
+            trouble = "no receipt"
+        yield Order(name, row["sent_ms"] / 1e3, bills, is_dead_letter, trouble)
+
+
+def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Iterator[Trouble]:
+    assert sim.trace is not None
+    for event in sim.trace.of(*TROUBLES):
+        yield Trouble(event.time / 1e6, event.time / 1e6, TROUBLES[event.kind])
+    if outage:
+        since, until = (it.sent for it in orders if it.name in [NAMES[each] for each in OUTAGE])
+        yield Trouble(since, until, "the database is down")
+
+
 @closing_programs()
 def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: Any) -> Report:
     """Play `shop` once, with these acts and settings."""
     reports: list[Report] = []
     trial = Trial.of(lambda sim: reports.append(shop(sim, service, **settings)), None, None, seed)
-    _, harm, error = replace(trial, acts=parse_acts(acts)).play()
+    sim, harm, error = replace(trial, acts=parse_acts(acts)).play()
     if error is not None:
         raise error
-    return replace(reports[0], harm=harm)
+    orders = (*_orders_of(sim, reports[0].steps, settings.get("receipts", False)),)
+    troubles = (*_troubles_of(sim, orders, settings.get("outage", False)),)
+    return replace(reports[0], harm=harm, orders=orders, troubles=troubles)

@@ -122,21 +122,21 @@ CHAPTERS = [
         "11_the_laboratory.ipynb",
         "The laboratory: search, measure, and rerun old bugs",
         "How do I find a bug that needs bad luck?",
-        45,
+        40,
     ),
     Chapter(
         "12",
         "12_exactly_once.ipynb",
         "Exactly once: programs and transactions",
         "Can a killed program neither lose nor repeat a record?",
-        70,
+        60,
     ),
     Chapter(
         "13",
         "13_connect.ipynb",
         "Connect: any system to any system",
         "How does a row get from one database to another?",
-        50,
+        35,
     ),
     Chapter(
         "14",
@@ -164,14 +164,14 @@ CHAPTERS = [
         "20_looking_after_a_broker.ipynb",
         "Looking after a broker",
         "How do I keep a running broker healthy?",
-        55,
+        45,
     ),
     Chapter(
         "21",
         "21_who_may_do_what.ipynb",
         "Who may do what",
         "Who can read my records, and who may?",
-        50,
+        40,
     ),
 ]
 

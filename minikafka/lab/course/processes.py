@@ -9,7 +9,7 @@ import sys
 import time
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
@@ -39,7 +39,8 @@ class RealCluster:
         self.start(*ports)
 
     def start(self, *nodes: int) -> None:
-        """Start these nodes, or restart them after `kill`. Waits until they are ready."""
+        """Start or restart these nodes, or else all that do not run. Waits until they are ready."""
+        nodes = nodes or tuple(node for node in (1, 2, 3) if node not in self._processes)
         self.kill(*nodes)
         with TemporaryFile() as log:
             for node in nodes:
@@ -61,6 +62,12 @@ class RealCluster:
                     return
                 time.sleep(0.05)
         raise RuntimeError(f"the nodes {sorted(nodes)} have not joined the cluster after a minute")
+
+    def stop(self, node: int) -> None:
+        """A clean shutdown, as after SIGTERM. The end of its input tells a node to do that."""
+        with suppress(KeyError, subprocess.TimeoutExpired):
+            self._processes[node].communicate(timeout=60)
+        self.kill(node)
 
     def kill(self, *nodes: int) -> None:
         for node in nodes:

@@ -3,6 +3,7 @@
     exhibit = museum.EXHIBITS["no pre-vote"]
     exhibit                          what went wrong, the source, and the rule's code
     exhibit.play()                   its schedule with the wrong rule: the harm (searching.py)
+    exhibit.draw()                   the same, as a picture
     exhibit.play(rules={})           the same schedule with our rules: no harm
     exhibit.search()                 let the search find a schedule of its own
 
@@ -17,17 +18,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from html import escape
 from inspect import getsource
+from itertools import count
 from typing import Any
 
+from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.experiments.searching import Finding, judge, search
+from minikafka.extras import needs
+from minikafka.lab.experiments.searching import Finding, Trial, judge, search
 from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
+from minikafka.simulator.acts import parse_acts
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
+from minikafka.viz import banners
 from minikafka.viz.timeouts import shortens
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest
@@ -80,9 +87,13 @@ def _open_shop(sim: Simulator, *tills: str, **configs: Any) -> None:
     """Brokers 1 and 2 keep the orders, and each till sends ten a second with acks=all."""
     sim.cluster(brokers=2, controllers=1, min_insync_replicas=2, **configs)
     sim.admin().create_topics([NewTopic("orders", replication_factor=2)])
+    numbers = count(1)
+
+    def order(till: Any) -> None:
+        till.send("orders", b"order %d" % next(numbers))
+
     for name in tills:
-        till = sim.producer(client_id=name, **PRODUCER)
-        sim.arrivals(0.01, partial(till.send, "orders", name.encode()))
+        sim.arrivals(0.01, partial(order, sim.producer(client_id=name, **PRODUCER)))
 
 
 @shortens(PRODUCER)
@@ -190,10 +201,26 @@ class Exhibit:
     rules: Mapping[str, Callable[..., Any]]
     story: Callable[[Simulator], None]
     acts: Sequence[str] = ()  # without them, the story has its own faults
+    view: str = "Failover"  # the one that shows the harm
 
     def play(self, rules: Rules = None) -> Finding:
         """Play the schedule with the wrong rules, or with `rules` instead; `{}` gives ours."""
         return judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
+
+    def draw(self, rules: Rules = None) -> Any:
+        """Like `play`, but it returns the story of the bug, its harm, and a view of the run."""
+        with needs("a picture", "lab"):
+            from ipywidgets import HTML, VBox
+
+        rules = self.rules if rules is None else rules
+        trial = replace(Trial.of(self.story, None, rules, 7), acts=parse_acts(self.acts))
+        sim, harm, _ = trial.play()
+        verdict = (
+            (banners.FAILED, "Harm:", harm.brief) if harm else (banners.PASSED, "No harm.", "")
+        )
+        about = f"<p style='line-height:1.5'>{escape(f'{self.about} ({self.source})')}</p>"
+        view = getattr(viz, self.view)(sim, title=self.name)
+        return VBox([HTML(about + banners.banner(*verdict)), view])
 
     def search(self, seeds: int = 500, **options: Any) -> Finding:
         """Search for a schedule with the wrong rules. `options` are those of `lab.search`."""
@@ -219,6 +246,7 @@ _EXHIBITS = [
         {"batch_verdict": always_new},
         shop,
         [f"2 s: cut {LINK}", f"3.5 s: repair {LINK}"],
+        view="Offsets",
     ),
     Exhibit(
         "truncation to the high watermark",
@@ -269,24 +297,26 @@ _EXHIBITS = [
         {"wins_election": no_pre_vote},
         steady_quorum,
         ["3 s: isolate broker-3", "8 s: reconnect broker-3"],
+        view="Election",
     ),
     Exhibit(
         "committing an older term by counting",
         "the Raft paper, figure 8",
         "A majority can have a record of an older term, and a later leader can still overwrite it. "
-        "The paper warns of this mistake. The search does not find it, so the story has a written "
-        "schedule.",
+        "So a leader must not call it committed yet. The paper warns of this mistake.",
         {"committed_offset": count_any_epoch},
         figure_8,
+        view="Election",
     ),
     Exhibit(
         "the delayed EndTxn",
         "KIP-890, Kafka 4.0; Jepsen's report on Bufstream",
         "All transactions of a producer had the same epoch. A commit that arrived late could not "
         "be told from that of the next transaction, and committed the part that was written so "
-        "far. The search delays no single request, so the story has a written schedule.",
+        "far. (EndTxn is the request that commits or aborts.)",
         {"raises_epoch": same_epoch, "marker_error": trust_same_epoch},
         delayed_end,
+        view="Offsets",
     ),
 ]
 EXHIBITS = {exhibit.name: exhibit for exhibit in _EXHIBITS}

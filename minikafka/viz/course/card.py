@@ -22,7 +22,7 @@ class Card(VBox):  # type: ignore[misc]
     """`shown` has views, boxes of views, and any other values."""
 
     def __init__(self, question: Question, shown: Sequence[object]) -> None:
-        self.question = question
+        self.question, self._shown = question, shown
         super().__init__([question, *map(_as_widget, shown)], _dom_classes=["mk-card"])
         cells.use(self)
 
@@ -38,10 +38,7 @@ class Card(VBox):  # type: ignore[misc]
             "<details><summary>The answer, and why</summary>",
             f"<p><b>The answer: {_with_code(question.actual)}.</b></p>",
             *(f"<p>{_with_code(each)}</p>" for each in paragraphs),
-            *(
-                part.value if isinstance(part, HTML) else saved_html(saved_forms(part))
-                for part in self.children[1:]
-            ),
+            *map(_saved, self._shown, self.children[1:]),
         ]
         return '<div class="mk-saved">' + "\n".join(lines) + "</details></blockquote></div>"
 
@@ -53,8 +50,21 @@ class Card(VBox):  # type: ignore[misc]
 def _as_widget(value: Any) -> Any:
     if isinstance(value, DOMWidget):
         return value
-    html = getattr(value, "_repr_html_", str)() or f"<pre>{escape(str(value))}</pre>"
+    html = getattr(value, "_repr_html_", str)() or _svg_of(value)
+    html = html or f"<pre>{escape(str(value))}</pre>"
     return HTML(f'<div class="mk-value">{html}</div>')
+
+
+def _saved(value: object, widget: Any) -> str:
+    if not isinstance(widget, HTML):
+        return saved_html(saved_forms(widget))
+    if drawing := _svg_of(value):
+        return saved_html({"text/plain": str(value), "image/svg+xml": drawing})
+    return str(widget.value)
+
+
+def _svg_of(value: object) -> str:
+    return str(getattr(value, "_repr_svg_", str)() or "")
 
 
 def _with_code(text: str) -> str:

@@ -9,6 +9,7 @@ from minikafka.lab.course.exercises.loops import limited
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, not_yet
 from minikafka.lab.course.incidents import Incident
 from minikafka.lab.course.incidents.faults import CAUSES, FAULTS
+from minikafka.lab.course.incidents.graph import graph_of
 from minikafka.lab.course.incidents.outcome import HARMS, RECOVERY_MS, harms_after
 
 
@@ -28,12 +29,6 @@ def _judge(number: int, answer: Any) -> Verdict:
         with limited(remedy):
             remedy(incident)
 
-    def draw() -> object:
-        from minikafka.viz import GroupView
-
-        title, end_ms = "The run with your remedy", int(incident._system.now_ms)
-        return GroupView(incident.sim, group=incident.group, at_ms=end_ms, title=title)
-
     harms = harms_after(incident._system, apply)
     is_right = cause == FAULTS[number].cause
     found = "the cause is right, but the remedy does harm." if harms else "you found the cause."
@@ -43,6 +38,7 @@ def _judge(number: int, answer: Any) -> Verdict:
         + ("these records are harmed:" if harms else "the group keeps up, and has every record."),
         *(f"{count:5} {HARMS[name]}" for name, count in harms.items()),
     ]
+    draw = partial(graph_of, incident._system, "The run with your remedy")
     return Verdict(is_right and not harms, "\n".join(lines), draw)
 
 

@@ -1,12 +1,13 @@
 """Incidents for chapter 16, On call: a running system with one fault, and the tools to find it.
 
-    incident = Incident(1, seed=7)      the complaint and the alarm
+    incident = Incident(1, seed=7)      the complaint, the alarm and the graph
     incident.look("lag")                investigate
     incident.deploy("consumer", instances=6)
 
     services.py   the shop and the consumer group, and the ledger of their records
     faults.py     what goes wrong in each incident
     views.py      what `look` prints
+    graph.py      the picture of the lag and of the harm
     outcome.py    the alarm before a remedy, and the harm after it
 
 Nothing here knows which remedy is right. The run continues, and the ledger shows what came of it.
@@ -18,6 +19,7 @@ from __future__ import annotations
 from typing import Any
 
 from minikafka.lab.course.incidents.faults import ALARM_MS, FAULTS
+from minikafka.lab.course.incidents.graph import graph_of
 from minikafka.lab.course.incidents.outcome import alarm
 from minikafka.lab.course.incidents.services import System
 from minikafka.lab.course.incidents.views import VIEWS
@@ -31,7 +33,8 @@ class Incident:
         incident.look("lag")
         incident.deploy("consumer", instances=6)
 
-    Incidents 1 to 8 begin at the moment of their alarm. Number 0 is a quiet day.
+    Incidents 1 to 8 begin at the moment of their alarm. Number 0 is a quiet day. As the last line
+    of a cell, an incident draws its lag up to now.
 
     The `seed` varies the names and the numbers, but not the cause. `topic` and `group` are names,
     `admin` is an `Admin`, `brokers` has the machines by id, and `sim` is the simulator.
@@ -56,6 +59,10 @@ class Incident:
             f"Incident {self._number}: topic {self.topic}, group {self.group}\n"
             f"Complaint: {FAULTS[self._number].complaint}\nAlarm: {self._alarm}"
         )
+
+    def _repr_svg_(self) -> str:
+        name, complaint, raised = repr(self).splitlines()
+        return graph_of(self._system, f"{complaint}\n{raised}. {name}")._repr_svg_()
 
     def look(self, view: str) -> None:
         """Print "lag", "group", "topic", "configs", "logs", "records" or "transactions"."""

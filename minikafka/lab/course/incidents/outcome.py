@@ -57,12 +57,13 @@ def harms_after(system: System, remedy: Callable[[], object]) -> dict[str, int]:
     for entry in entries:
         entry.repeats = 0
     remedy()
+    system.remedy_ms = began_ms, system.now_ms
     system.sim.run(RECOVERY_MS)
-    harms, places = system.harms.copy(), progress(system)
+    harms, places = system.harms, progress(system)
     harms["failed"] = sum(it.has_failed and it.sent_ms > began_ms for it in entries)
     harms["repeated"] = sum(it.repeats > 0 for it in entries)
     for entry in _overdue(system):
         row = entry.place and places.get(entry.place[0])
         is_behind = entry.place and row and entry.place[1] < max(row.start, row.committed or 0)
-        harms["lost" if is_behind else "late"] += 1
+        system.harm("lost" if is_behind else "late", entry.sent_ms)
     return {name: harms[name] for name in HARMS if harms[name]}

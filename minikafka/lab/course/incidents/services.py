@@ -15,6 +15,7 @@ import json
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from string import ascii_uppercase
 from typing import TYPE_CHECKING, Any
 
@@ -74,11 +75,19 @@ class Entry:
     sent_ms: float
     place: tuple[TopicPartition, int] | None = None
     """The partition and the offset, once the record is acknowledged."""
-    has_failed: bool = False
-    is_handled: bool = False
+    failed_ms: float = inf
+    handled_ms: float = inf
     is_committed: bool = False
     repeats: int = 0
     """A deployment sets -1 if the record is not committed. No remedy can avoid its next repeat."""
+
+    @property
+    def has_failed(self) -> bool:
+        return self.failed_ms < inf
+
+    @property
+    def is_handled(self) -> bool:
+        return self.handled_ms < inf
 
 
 class System:
@@ -102,6 +111,10 @@ class System:
         }
         self.ledger: dict[tuple[int, str], Entry] = {}
         self.harms: Counter[str] = Counter()
+        self.mistakes: defaultdict[str, list[float]] = defaultdict(list)
+        """The times of each kind of harm, for the graph. It keeps those from before a remedy."""
+        self.remedy_ms: tuple[float, float] | None = None
+        """When a remedy began and ended."""
         self.logs: defaultdict[str, list[str]] = defaultdict(list)
         self._running: dict[str, list[Process]] = {"producer": [], "consumer": []}
         self._member_names = (
@@ -166,6 +179,10 @@ class System:
         )
         self._running[service] = [self.sim.process(program, name) for name in names]
 
+    def harm(self, kind: str, time_ms: float) -> None:
+        self.harms[kind] += 1
+        self.mistakes[kind].append(time_ms)
+
     def log(self, app: App, text: str) -> None:
         self.logs[app.name].append(f"{app.now_ms / 1_000:5.1f} s  {app.name}  {text}")
 
@@ -194,11 +211,13 @@ class System:
 
     def _on_delivery(self, app: App, entry: Entry, future: Any) -> None:
         if error := future.error():
-            entry.has_failed = True
+            entry.failed_ms = app.now_ms
+            self.mistakes["failed"].append(entry.sent_ms)
             self.log(app, f"ERROR send failed: {error}")
         else:
             entry.place = TopicPartition(future.topic, future.partition), future.offset
-            self.harms["one_copy"] += sum(broker.alive for broker in self.brokers.values()) < 2
+            if sum(broker.alive for broker in self.brokers.values()) < 2:
+                self.harm("one_copy", app.now_ms)
 
     # --- the consumer group ---
     async def _consume(self, release: int, bad: str, configs: dict[str, Any], app: App) -> None:
@@ -248,11 +267,13 @@ class System:
             case other:
                 raise ValueError(f"{other!r} is not an order")
         if (entry := self.ledger.get((order, step))) is None:
-            self.harms["unreal"] += 1
+            self.harm("unreal", app.now_ms)
             return []
         if entry.is_handled:
             entry.repeats += 1
-        elif step == STEPS[0]:
-            self.harms["reordered"] += self.ledger[order, STEPS[1]].is_handled
-        entry.is_handled = True
+            if entry.repeats > 0:
+                self.mistakes["repeated"].append(app.now_ms)
+        elif step == STEPS[0] and self.ledger[order, STEPS[1]].is_handled:
+            self.harm("reordered", app.now_ms)
+        entry.handled_ms = min(entry.handled_ms, app.now_ms)
         return [entry]

@@ -1,0 +1,87 @@
+"""A plain diagram for the chapters about databases and streams: small tables, side by side."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any
+
+from minikafka.lab.course.scratch.diagrams import Diagram
+from minikafka.viz.shapes import Picture
+
+TOP, ROW, PADDING, GAP, LETTER, NARROWEST = 50, 26, 10, 40, 8.4, 120  # in pixels
+
+Row = Sequence[Any] | Mapping[str, Any]
+
+
+def show_tables(
+    title: str,
+    tables: Mapping[str, Iterable[Row]],
+    *,
+    arrows: Sequence[str] = (),
+    marked: Collection[Row] = (),
+) -> Diagram:
+    """Draw tables from left to right. Use it as the last line of a cell.
+
+        show_tables("A copy", {"shop": [(1, "tea")], "copy": [(1, "tea")]}, arrows=["Connect"])
+
+    A row is a tuple, or a dict whose keys are the names of the columns. An empty row leaves a gap.
+    `arrows` has the words between the tables. The `marked` rows get a thick frame.
+    """
+    picture = Picture(LETTER * len(title), label=title)
+    picture.text(0, 12, title, size=14, bold=1)
+    left = 0.0
+    for place, (name, rows) in enumerate(tables.items()):
+        if place:
+            left = (
+                _draw_arrow(picture, left, arrows[place - 1]) if arrows[place - 1 :] else left + GAP
+            )
+        left = _draw_table(picture, left, name, [*rows], [*marked])
+    picture.width = max(picture.width, left)
+    return Diagram(picture)
+
+
+def _draw_arrow(picture: Picture, left: float, words: str) -> float:
+    """Each word has a line, so that a row of tables stays narrow. Returns the right edge."""
+    right = left + max(GAP, LETTER * max(map(len, ["", *words.split()])) + 2 * PADDING)
+    tip, y = right - 6, TOP + ROW / 2
+    picture.line(left + 6, y, tip, y, stroke="ink-2")
+    picture.polygon([(tip, y), (tip - 10, y - 4), (tip - 10, y + 4)], fill="ink-2")
+    for word in words.split():
+        y += 16
+        picture.text((left + right) / 2, y + 2, word, "ink-2", text_anchor="middle")
+    picture.height = max(picture.height, y + 6)
+    return right
+
+
+def _draw_table(
+    picture: Picture, left: float, name: str, rows: list[Row], marked: list[Row]
+) -> float:
+    """Returns the right edge."""
+    head = next(([*row] for row in rows if row and isinstance(row, Mapping)), [])
+    cells = [[*map(str, row.values() if isinstance(row, Mapping) else row)] for row in rows]
+    edges = [left + PADDING]
+    for column in range(max(map(len, cells), default=0)):
+        longest = max(len(line[column]) for line in [head, *cells] if line[column:])
+        edges.append(edges[-1] + LETTER * longest + PADDING)
+    right = max(edges[-1], left + LETTER * len(name), left + NARROWEST)
+    picture.text(left, TOP - 8, name, size=13, bold=1)
+    picture.label += f"\n{name}: " + ("; ".join(" ".join(it) for it in cells if it) or "empty")
+    for x, words in zip(edges, head if rows else ["empty"], strict=False):
+        picture.text(x, TOP + 15, words, "ink-2")
+    y = TOP + ROW * bool(head or not rows)
+    for row, line in zip(rows, cells, strict=True):
+        is_marked = row in marked
+        if line:
+            frame = (
+                {"stroke": "ink", "fill": "cell"}
+                if is_marked
+                else {"stroke": "edge", "fill": "raised"}
+            )
+            picture.rect(
+                left, y, right - left, ROW - 4, rx=4, stroke_width=1 + 1.5 * is_marked, **frame
+            )
+        for x, words in zip(edges, line, strict=False):
+            picture.text(x, y + 15.5, words, size=13, bold=is_marked)
+        y += ROW
+    picture.height = max(picture.height, y)
+    return right
