@@ -49,7 +49,7 @@ def bill(db, name, cents):
 async def dead_letter(record, error, producer):
     origin = f"{record.topic}-{record.partition}@{record.offset}"
     headers = [("origin", origin.encode()), ("error", str(error).encode())]
-    # Neither null nor too large, or the send could fail. `origin` leads to the whole record.
+    # Replace null and cut large values, so that this send succeeds. `origin` names the original.
     value, key = (record.value or b"")[:500_000], (record.key or b"")[:1_000]
     await producer.send_and_wait("dead-letters", value, key, headers=headers)
 

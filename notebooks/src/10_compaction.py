@@ -40,37 +40,47 @@ def write(sim, shop, changes):
 from minikafka.viz import Compaction
 
 compacted = {"cleanup.policy": "compact", "segment.ms": 35_000, "min.cleanable.dirty.ratio": 0}
-CHANGES = (
-    "tea=$3 jam=$2 tea=$4 bun=$1 jam=$3 tea=$5 pie=$6 tea=$6 bun=$2 tea=$7 pie=$5 tea=$8 jam=$4"
-)
+CHANGES = "tea=3 jam=2 tea=4 bun=1 jam=3 tea=5 pie=6 tea=6 bun=2 tea=7 pie=5 tea=8 jam=4"
 
-sim, shop = prices(compacted)
-write(sim, shop, CHANGES)
-Compaction(sim, "prices")
+first_day, shop = prices(compacted)
+write(first_day, shop, CHANGES)
+Compaction(first_day, "prices")
 
 # %% [markdown]
 # **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
 # 45 minutes.
 #
 # [Retention](glossary.ipynb#retention) would be the wrong tool, because it deletes by age, and a
-# price that has not changed for a week is still the price. With `cleanup.policy=compact`, the
-# broker deletes a record only when a newer one has the same key. That is called
+# price from last week may still be the current price. With `cleanup.policy=compact`, the broker
+# deletes a record only when a newer one has the same key. That is called
 # [compaction](glossary.ipynb#compaction), and the part of the broker that does it is the
 # [cleaner](glossary.ipynb#cleaner).
 #
 # The picture shows one partition, with a row for each key. Tea has had six prices, and only the
 # last one is left. The column *table* is what a new consumer knows after it has read the whole log.
-# Drag the slider to the start, and press **play**: each new record changes the table, but the
-# cleaner never does.
+# Drag the slider to the start, and press **play**: new records change the table, but cleaning never
+# changes it. (The shop sends a price every 10 seconds, and `segment.ms` closes a
+# [segment](glossary.ipynb#segment) after four records.)
 #
 # ## Is there only one record for each key?
 #
-# No: jam still has two. The cleaner works on whole files. It notes the last offset of each key,
-# copies the closed [segments](glossary.ipynb#segment) without the older records, and replaces them
-# with the copy. It never looks into the *active* segment, to which the broker is still writing.
+# No: jam still has two. The cleaner works on whole files, in three steps:
 #
-# So let us give it more time. The price of tea changes ten times, and a segment holds four records.
-# Then we wait for an hour, and start a consumer, the shop's price board.
+# 1. It notes the last offset of each key.
+# 2. It copies the closed segments into one new file, and leaves out each record whose key comes
+#    again later.
+# 3. It replaces the old segments with that file.
+#
+# Here is the same run in the middle of step 2.
+
+# %%
+Compaction(first_day, "prices", at="record_discarded", title="The cleaner is copying")
+
+# %% [markdown]
+# The cleaner never looks into the *active* segment, to which the broker is still writing. Would
+# more time help? The price of tea changes ten times, and a segment holds four records. Then we wait
+# for an hour, and start a consumer. It shows the prices on a board in the shop, so we call it
+# `board`.
 
 # %%
 from minikafka.lab import ask
@@ -108,14 +118,14 @@ write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7")
 Compaction(sim, "prices", title="A tombstone for jam")
 
 # %% [markdown]
-# The cleaner has removed jam's price, as it would for any newer record, and jam is no longer in the
-# table. The tombstone itself is still there, because consumers that have seen the price must learn
-# that it is gone.
+# The tombstone is jam's newest record, so the cleaner has removed the older price, and jam is no
+# longer in the table. The tombstone itself is still there, because consumers that have seen the
+# price must learn that it is gone.
 #
 # But tombstones cannot stay for ever either, or the log would keep every key that has ever existed.
-# So the cleaner removes a tombstone after `delete.retention.ms`. That is one day by default, and we
-# shorten it to 30 seconds. Now the board reads that jam costs 2, and then pauses for 100 seconds.
-# Meanwhile, the shop deletes jam.
+# So after the cleaner has first seen a tombstone, it keeps it only for `delete.retention.ms`. That
+# is one day by default, and we shorten it to 30 seconds. Now the board reads that jam costs 2, and
+# then pauses. Meanwhile, the shop deletes jam, and goes on selling for a minute and a half.
 
 # %%
 sim, shop = prices(compacted | {"delete.retention.ms": 30_000})
@@ -135,14 +145,14 @@ ask("10.c", Compaction(sim, "prices", title="The log and the board"))
 # %% [markdown]
 # ## When does the cleaner run?
 #
-# Copying a large log to remove a few records would be a waste. So the cleaner waits until enough of
-# the log is *dirty*, which means that it has not cleaned that part yet. `min.cleanable.dirty.ratio`
-# says how much is enough. We have used 0, but the default is 0.5: half of the bytes in the closed
-# segments.
+# Copying a large log to remove a few records would be a waste. The part of a log that has not been
+# cleaned yet is called *dirty*, and the cleaner waits until that part is large enough.
+# `min.cleanable.dirty.ratio` says how large. We have used 0, but the default is 0.5, so a log grows
+# to about twice the size of its table.
 #
 # In a large topic with few changes, that can take months. If an old value *must* disappear, set
-# `max.compaction.lag.ms`. When a dirty record is older than that, the next write closes its
-# segment, and the cleaner runs whatever the ratio is.
+# `max.compaction.lag.ms`. When a dirty record is older than that, the next write closes the active
+# segment, and the cleaner runs even if the ratio is low.
 
 # %% [markdown]
 # ## Exercises

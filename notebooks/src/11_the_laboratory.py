@@ -13,40 +13,41 @@
 # %% [markdown]
 # # 11 · The laboratory: search, measure, and rerun old bugs
 #
-# Here are seven real mistakes: Kafka once had six of them, and the Raft paper warns of the other.
-# Choose one, and then tick **mended**.
+# Here are seven real bugs: Kafka once had six of them, and the Raft paper warns of the other.
+# Choose one, and then turn on **fixed**.
 
 # %% jupyter={"source_hidden": true}
-# The code of the museum
+# The code of the seven bugs' menu
 from ipywidgets import Checkbox, Dropdown
 
 from minikafka.lab import LiveChart, museum
 
 
-def exhibit(mistake, mended):
-    return museum.EXHIBITS[mistake].draw(rules={} if mended else None)
+def exhibit(bug, fixed):
+    return museum.EXHIBITS[bug].draw(rules={} if fixed else None)
 
 
-mistakes = Dropdown(options=list(museum.EXHIBITS), value="the last replica standing")
-LiveChart(exhibit, mistake=mistakes, mended=Checkbox(False))
+bugs = Dropdown(options=list(museum.EXHIBITS), value="the last replica standing")
+LiveChart(exhibit, bug=bugs, fixed=Checkbox(False))
 
 # %% [markdown]
 # **You need:** chapters [06](06_replication.ipynb), [07](07_who_leads.ipynb) and
 # [08](08_failover.ipynb). **Time:** 40 minutes.
 #
-# Each choice puts one wrong decision into our brokers, and then plays the faults that reveal it.
-# Press **replay** to follow one step by step.
+# Each example gives our brokers one old bug, and plays the faults that trigger it. When the cell
+# has run, **replay** tells the run step by step.
 #
-# In *the last replica standing*, broker 2 freezes, and leaves the [ISR](glossary.ipynb#ISR) with
-# all the acknowledged orders. Then broker 1 loses power, and with it the orders that were not on
-# its disk yet. It still becomes the leader again, because it was the last member of the ISR. So
-# broker 2 deletes its own, good copies, to match the leader. Today's Kafka would wait for broker 2
-# instead.
+# In the first picture, a shop's cash register (the *till*) sends orders. Broker 2 freezes, and is
+# removed from the [ISR](glossary.ipynb#ISR), although it has every acknowledged order. Then broker
+# 1 has a power failure, so it loses the orders that were not on its disk yet. It still becomes the
+# leader again, because it was the last member of the ISR. So broker 2 deletes its own, good copies,
+# to match the leader. Today's Kafka would wait for the frozen broker instead. (But if broker 2 had
+# been killed, Kafka would not trust it, and could still lose these orders.)
 #
 # Good engineers wrote these rules, and the rules worked for years, because they fail only if the
 # faults come at just the wrong moments. So how do you find a bug that needs bad luck?
 #
-# ## Let the computer try the bad luck
+# ## Let the computer search for bad timing
 #
 # First, write down a normal day as a function that takes a simulator. We call it a
 # [story](glossary.ipynb#story). In this one, a shop sends ten orders per second to three brokers.
@@ -61,34 +62,21 @@ def shop(sim):
     sim.cluster(brokers=3, controllers=1, min_insync_replicas=2)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
     producer, numbers = sim.producer(client_id="shop"), count()
-    sim.arrivals(0.01, lambda: producer.send("orders", b"tea %d" % next(numbers)))  # per ms
+    sim.arrivals(0.01, lambda: producer.send("orders", b"tea %d" % next(numbers)))  # 0.01 per ms
     sim.run(4_000)
 
 
-sim = mk.Simulator(seed=11)
-shop(sim)
-sim
-
 # %% [markdown]
-# Nothing goes wrong on such a day. But `search` plays the story again and again, and invents other
-# faults each time: it kills brokers, freezes them, and cuts their links. Each run has a number, its
-# [seed](glossary.ipynb#seed), from which all its random choices follow.
+# Then we need a bug to find. With `acks=all`, the leader acknowledges a batch when the [high
+# watermark](glossary.ipynb#high-watermark) has reached the batch's end. Waiting for the followers
+# takes time, so our "improved" rule lets the leader be just one record ahead of them.
+#
+# `search` plays the story again and again, each time with another random
+# [seed](glossary.ipynb#seed), and with other faults. It stops when an acknowledged record is lost,
+# a record is written twice, or an `assert` in the story fails.
 
 # %%
 from minikafka.lab import search
-
-search(shop, seeds=10)
-
-# %% [markdown]
-# The search looks for acknowledged records that are lost, for records that are written twice, and
-# for any `assert` in your story that fails. It has found nothing, but would it notice a real bug?
-# Let us make one.
-#
-# With `acks=all`, the leader acknowledges a batch when the [high
-# watermark](glossary.ipynb#high-watermark) has reached the batch's end. Waiting for the followers
-# takes time, so our "improved" rule lets the leader be just one record ahead of them.
-
-# %%
 from minikafka.viz import Failover
 
 
@@ -101,25 +89,27 @@ print(found.harm.brief, *found.acts, sep="\n")
 Failover(found.theatre().sim, title="The run that the search has found")
 
 # %% [markdown]
-# Each stripe is an order. The old leader acknowledged the red one, which no follower had yet, and
-# then the fault came. On a normal day you would never have seen this.
+# Each stripe is an order. The old leader acknowledged the red one, which broker 2 did not have yet,
+# because its link was slow. Then the leader died, and broker 2 was elected. On a normal day you
+# would never have seen this.
 #
-# The run that failed had more faults than are printed here. The search has removed them one by one,
-# for as long as the order was still lost, so only those that matter are left. Each line is called
-# an [act](glossary.ipynb#act).
+# A fault with its time, such as the two that are printed above the picture, is called an
+# [act](glossary.ipynb#act). The run that failed had more of them. But the search tries it again
+# without each act, and drops those that make no difference.
 #
 # The same seed and the same acts always give the same run, so this bad luck can be repeated
 # whenever you like. `print(found.pytest())` writes it down as a test, which fails until the rule is
-# mended.
+# fixed. With the right rule, `search(shop, seeds=10)` finds nothing.
 #
 # ## How bad can it get?
 #
-# A search tells you *that* something can go wrong. To decide whether you can live with it, you have
-# to measure. For example, many shops use `acks=1`, although it can lose orders. How many does it
-# lose if the leader is cut off from the other servers, but the shop can still reach it?
+# A search tells you *that* something can go wrong. To decide whether that risk is acceptable, you
+# have to measure. For example, many shops use `acks=1`, although it can lose orders. How many does
+# it lose if the leader is cut off from the other servers, but the shop can still reach it?
 #
-# This story takes the length of the outage as an argument, and uses Apache Kafka's timeouts.
-# Afterwards, `sim.records()` has a row for each record that was sent, with its *fate*.
+# This story takes the length of the outage as an argument, and `fast_failover_enable=False` gives
+# it Apache Kafka's timing. Afterwards, `sim.records()` has a row for each record that was sent,
+# with a *fate* such as `stored` or `lost`.
 
 # %%
 from collections import Counter
@@ -145,9 +135,9 @@ for fate, number in Counter(row["fate"] for row in sim.records()).items():
 Failover(sim, title="Twelve seconds without the other servers")
 
 # %% [markdown]
-# The old leader went on acknowledging orders that nobody could copy, and deleted them when it came
-# back. But that is one run, with one length. Before you measure more, make a guess, because a wrong
-# guess shows you what you have not understood yet.
+# The old leader continued to acknowledge orders that nobody could copy, and had to delete them when
+# it came back. But that is one run, with one length. Before you measure more, make a guess, because
+# a wrong guess shows you what you have not understood yet.
 
 # %%
 from minikafka.lab import ask
@@ -158,7 +148,7 @@ ask("11.half", Failover(sim, title="Six seconds without the other servers"))
 
 # %% [markdown]
 # `sweep` does the same counting for many runs. It plays the story for each value that you give it,
-# and with several seeds, so that you also see how much is chance.
+# and with several seeds, so that you also see how much the result varies.
 
 # %%
 from minikafka.lab import sweep
@@ -167,13 +157,13 @@ rows = sweep(outage, {"seconds": [2, 4, 6, 8, 10, 12, 14]}, seeds=3)
 rows.figure("lost", against="seconds", title="How many orders does acks=1 lose?")
 
 # %% [markdown]
-# The line joins the middle result of each three runs, and a bar reaches from the lowest to the
-# highest. Nothing is lost until the controller gives up on the leader, and then everything since
-# the beginning of the outage is lost at once. A test with one short outage would have told you that
+# Each point is the median of three runs, and its bar shows the minimum and the maximum. Up to 6
+# seconds, nothing is lost. But if the outage is long enough for the controller to replace the
+# leader, every order since the cut is lost. A test with one short outage would have told you that
 # `acks=1` is safe.
 #
-# Change it to `acks="all"`, and run both cells again. A sweep also measures latency, lag and much
-# more, and the manual's page *Experiments* lists it all.
+# Write `acks="all"` in `outage`, and then run that cell and the sweep again. A sweep also measures
+# latency, lag and much more, and the manual's page *Experiments* lists it all.
 
 # %% [markdown]
 # ## Exercises
@@ -208,9 +198,9 @@ check("11.1", settings)
 # is killed and the other then loses power. A third copy makes that much rarer.
 # </details>
 #
-# ### 2 · Be the search
+# ### 2 · Choose the faults yourself
 #
-# These two brokers have the mistake *retries without sequence numbers*, and broker 1 leads. The
+# These two brokers have the bug *retries without sequence numbers*, and broker 1 leads. The
 # producer repeats a request after one second without a response. Make the brokers write a record
 # twice, with at most two acts between 1 s and 5 s. An act can `kill`, `pause`, `isolate` or
 # `restart` a node.
@@ -235,7 +225,7 @@ check("11.2", acts)
 #
 # Suppose that a wrong rule keeps a stuck follower in the ISR for ever. That loses no record, so the
 # search sees no harm, but the shop would notice. Write an `assert` that fails with the wrong rule,
-# and holds with the right one. `order` is the [future](glossary.ipynb#future) that `send` returns.
+# and passes with the right one. `order` is the [future](glossary.ipynb#future) that `send` returns.
 
 
 # %%

@@ -13,8 +13,7 @@
 # %% [markdown]
 # # 12 · Exactly once: programs and transactions
 #
-# A log never takes a record back. So how can a program write an invoice, and then say that it does
-# not count?
+# A producer cannot delete a record that it has written. So how can it cancel an invoice?
 
 # %%
 import minikafka as mk
@@ -35,21 +34,22 @@ Offsets(sim, title="Two transactions")
 # %% [markdown]
 # **You need:** chapters [06](06_replication.ipynb) and [09](09_groups.ipynb). **Time:** 60 minutes.
 #
-# It uses a [transaction](glossary.ipynb#transaction): several writes that count together, or not at
-# all. The producer *commits* the first transaction, so tea and cake count. It *aborts* the second
-# one, so the soup does not count, although it stays in the log. The round boxes are *markers*:
-# special records that say how a transaction has ended. A marker takes an offset, but `poll` never
-# returns it.
+# The producer uses a [transaction](glossary.ipynb#transaction): a group of writes that are all
+# valid, or all cancelled. It *commits* the first transaction, so tea and cake are valid. It
+# *aborts* the second one, so the soup is cancelled, although it stays in the log. The round boxes
+# are *markers*: special records that say how a transaction has ended. A marker takes an offset, but
+# `poll` never returns it.
 #
 # ## Why would you need that?
 #
 # Chapter 09 ended with a compromise: commit your offsets after the work, and expect some orders to
 # come twice. Here is such a program. It reads orders, and writes an invoice for each into another
-# topic. We kill it in the middle of its second poll, and start it again.
+# topic. As in that chapter, it is an `async` function that gets its clients from `app`. We kill it
+# after the fifth invoice, and start it again.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# kill_and_restart() sends six orders, and kills the program once
 ORDERS = [b"tea", b"cake", b"soup", b"pie", b"bun", b"jam"]
-GROUP = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
 
 
 def kill_and_restart(program):
@@ -67,6 +67,9 @@ def kill_and_restart(program):
 
 
 # %%
+GROUP = {"group_id": "billing", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+
+
 async def at_least_once(app):
     consumer, producer = app.consumer(**GROUP, max_poll_records=3), app.producer()
     consumer.subscribe("orders")
@@ -83,16 +86,18 @@ Offsets(kill_and_restart(at_least_once), title="The orders and their invoices")
 
 # %% [markdown]
 # Pie and bun have two invoices each. The program had written them, but it had not committed its
-# offset yet, so its next process began at the pie again. The producer's
-# [idempotence](glossary.ipynb#idempotence) does not help here, because it recognises only a batch
-# that the *same* producer sends again.
+# offset yet, so after the restart, it began at the pie again. (It also read the jam twice, but died
+# before that invoice.) [Idempotence](glossary.ipynb#idempotence) does not help here, because it
+# recognises only a batch that the *same* producer sends again, and the restarted program has a new
+# producer id.
 #
 # ## Commit the offset inside the transaction
 #
 # The trouble is that the invoices and the offset are separate writes, and a program can die between
 # them. But Kafka stores a committed offset as a record too, in a topic called `__consumer_offsets`.
-# And one transaction can write to several topics. So let us put both into one: then either the
-# invoices count *and* the offset moves, or neither happens.
+# And one transaction can write to several topics. So we can put the invoices and the offset into
+# one transaction. When that transaction commits, both writes become valid, and if it aborts, both
+# are cancelled.
 #
 # The producer needs a `transactional.id` for that. It is a name that stays the same after a
 # restart, so that Kafka can find what the dead process has left unfinished.
@@ -112,7 +117,7 @@ async def exactly_once(app):
                         await app.sleep(200)
                         await producer.send("invoices", record.value)
             except mk.TransactionError as error:
-                if error.action != "abort":  # after an abort, poll returns the orders again
+                if error.action != "abort":  # an abort is harmless: poll returns the orders again
                     raise
 
 
@@ -121,10 +126,11 @@ Offsets(once, topic="invoices", title="The same kill, with transactions")
 
 # %% [markdown]
 # Pie and bun are still in the log twice. But the first two belong to a transaction that the new
-# process has aborted, so each order has exactly one invoice that counts.
+# process has aborted, so each order has exactly one valid invoice.
 #
 # It is the *reader* who has to skip the aborted records, and it does that only with
-# `isolation.level=read_committed`. Here, an auditor reads the invoices in both ways:
+# `isolation.level=read_committed`. (Our program uses that for the orders, in case the shop uses
+# transactions too.) Here, an auditor reads the invoices in both ways:
 
 
 # %%
@@ -140,13 +146,13 @@ for level in "read_committed", "read_uncommitted":
 
 # %% [markdown]
 # Be careful, because **`read_uncommitted` is the default** in Java's consumer, kafka-python and
-# aiokafka. Only confluent-kafka begins with `read_committed`.
+# aiokafka. Only confluent-kafka has `read_committed` as its default.
 #
 # ## Who makes sure that it is all or nothing?
 #
 # The invoices and the offset may be on different brokers, and each needs its own marker. If the
-# producer wrote the markers, it could die after the first one. So it leaves this job to a broker,
-# the *transaction coordinator*, which stores its decision before it tells anybody.
+# producer wrote the markers, it could die after the first one. So a broker writes them, the
+# *transaction coordinator*, and it stores its decision before it tells anybody.
 
 # %%
 from minikafka.lab import show_case
@@ -157,8 +163,8 @@ show_case("12.commit")
 # The decision is a record in a replicated topic, `__transaction_state`. So if the coordinator dies
 # at the red note, another broker reads the decision, and writes the missing markers.
 #
-# All these steps take time, and the markers take room. Suppose that a careful programmer gives each
-# invoice a transaction of its own:
+# These steps happen for each transaction. Suppose that a careful programmer gives each invoice a
+# transaction of its own:
 
 # %%
 from minikafka.lab import ask
@@ -174,12 +180,11 @@ view = Offsets(sim, title="A transaction for each invoice")
 ask("12.each", f"The last invoice has offset {sent.result().offset}.", view)
 
 # %% [markdown]
-# ## What holds a reader up?
+# ## What blocks a consumer?
 #
-# The auditor returns committed records, and skips aborted ones. But what can it do with a
-# transaction that has not ended yet? Here, two producers write to one partition, and each has its
-# own colour. `quick` commits tea, `slow` writes cake without a commit, and then `quick` commits
-# soup.
+# The auditor reads committed records, and skips aborted ones. But what can it do with a transaction
+# that has not ended yet? Here, two producers write to one partition, and each has its own colour.
+# `quick` commits tea, `slow` writes cake without a commit, and then `quick` commits soup.
 
 
 # %%
@@ -203,9 +208,9 @@ audit(sim)
 Offsets(sim, title="An open transaction")
 
 # %% [markdown]
-# The soup is committed, but the auditor does not get it. It has to return the records in order, and
-# nobody knows yet whether the cake will count. So it stops at the first record of the oldest open
-# transaction. That place is called the *last stable offset*.
+# The soup is committed, but the auditor does not get it. It has to read the records in sequence,
+# and nobody knows yet whether the cake will be valid. So it stops at the cake, at offset 2. That
+# place is called the *last stable offset*.
 #
 # If `slow` has died, the auditor waits until the coordinator aborts the transaction by itself,
 # after `transaction.timeout.ms`. That is one minute by default. Meanwhile, a third producer writes
@@ -221,8 +226,8 @@ ask("12.plain", f"The auditor reads: {audit(sim)}.", Offsets(sim, title="A third
 #
 # An operator thinks that `slow` has died, and starts a replacement with the same
 # `transactional.id`. The replacement writes the cake's invoice again. But `slow` was only frozen,
-# and now it wakes up, and commits its own cake. A process that continues after it has been replaced
-# is called a *zombie*.
+# and now it wakes up, and tries to commit its own cake. A process that continues after it has been
+# replaced is called a *zombie*.
 
 # %%
 sim, slow = undecided()
@@ -239,31 +244,37 @@ print("The auditor reads:", audit(sim))
 Offsets(sim, title="The replacement has taken over")
 
 # %% [markdown]
-# The cake counts only once. The coordinator keeps a number for each `transactional.id`, the
+# The zombie's cake, at offset 2, is aborted. The valid one is the replacement's, which has the same
+# colour because it has the same id. The coordinator keeps a number for each `transactional.id`, the
 # [producer epoch](glossary.ipynb#producer-epoch). `init_transactions` raises that number, and
 # aborts the open transaction. The zombie's commit still carries the old number, so it is refused.
 # Kafka says that the zombie is *fenced*.
 #
-# This is also why two copies of a program that run side by side need different ids: otherwise, each
-# would fence the other. If one of them freezes and loses its partitions, the group does the
-# fencing. It refuses that member's offsets, so its transaction has to abort.
+# This is also why two copies of a program that run at the same time need different ids: otherwise,
+# each would fence the other. With different ids, the epoch cannot stop a zombie, but the consumer
+# group can. It refuses the offsets of a member that it has expelled, so that member's transaction
+# has to abort.
 #
 # ## What "exactly once" does not promise
 #
-# Our program did the *work* for pie and bun twice, and only its *output in Kafka* counts once. If
-# it had sent an email or charged a credit card, no abort would take that back. For such work, you
-# have to make the repeat harmless, as in exercise 3.
+# Our program did the *work* for pie and bun twice, and the abort has cancelled only its *output in
+# Kafka*. If it had sent an email or charged a credit card, that would have happened twice. For such
+# work, you have to make the repeat harmless, as in exercise 3.
 #
-# And a commit is only as safe as the records that it is made of, so give all these topics three
-# replicas and `min.insync.replicas=2`.
+# And a broker that loses power can lose a commit, like any other record. So give your topics and
+# Kafka's two internal ones three replicas and `min.insync.replicas=2`.
 #
 # <details><summary>Transactions with other clients</summary>
 #
-# The `transaction` block is minikafka's own. With Java's client or confluent-kafka, you make its
-# calls yourself: begin the transaction, send the records, send the offsets
-# (`send_offsets_to_transaction`), and commit. After an abort, you also have to move the consumer
-# back to its committed offsets. Kafka Streams can do all this for you ([chapter
-# 14](14_streams.ipynb)).
+# Only minikafka's `transaction` block takes a consumer. With other clients, you make its calls
+# yourself: begin the transaction, send the records, send the offsets with the consumer's group
+# metadata (`send_offsets_to_transaction`), and commit. After an abort, you also have to move the
+# consumer back to its committed offsets.
+#
+# aiokafka has a block of the same name, which does *not* send the offsets. And it can send only the
+# group's name with them, so the group cannot stop a zombie. There, you need one `transactional.id`
+# for each input partition.
+# Kafka Streams can do all this for you ([chapter 14](14_streams.ipynb)).
 # </details>
 
 # %% [markdown]
@@ -297,10 +308,10 @@ check("12.1", rule=last_stable_offset)
 show_rule("last_stable_offset", folded=True)
 
 # %% [markdown]
-# ### 2 · Mend the program
+# ### 2 · Fix the program
 #
-# This program uses transactions, and still bills orders twice. The check kills and restarts it
-# after each write that it causes. An invoice must have the same value as its order.
+# This program uses transactions, and still bills orders twice. The check kills the program after
+# each of its writes, and restarts it. An invoice must have the same value as its order.
 
 
 # %%
@@ -341,7 +352,7 @@ check("12.2", bill)
 # ### 3 · Charge each order once
 #
 # The bank is outside Kafka, so no transaction helps. But `charge(order, key=…)` does nothing if the
-# bank has seen that key before. Make the program charge each order once, wherever it is killed.
+# bank has seen that key before. Charge each order once, even if the program is killed at any line.
 
 
 # %%
@@ -378,8 +389,9 @@ check("12.3", collect)
 # %% [markdown]
 # ## Summary
 #
-# A transaction commits a program's output together with its offsets, so after a crash, the output
-# of each record counts once. Aborted records stay in the log. A `read_committed` consumer skips
-# them, and waits at the first open transaction. A new process fences the old one with the same id.
+# A transaction commits a program's output together with its offsets, so even after a crash, each
+# record has exactly one valid output. Aborted records stay in the log. A `read_committed` consumer
+# skips them, and waits at the first open transaction. A new process fences the old one with the
+# same id.
 #
 # **Next:** [13 · Connect: any system to any system](13_connect.ipynb)

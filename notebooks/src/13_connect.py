@@ -60,23 +60,21 @@ SINK = {"connector.class": "JdbcSinkConnector", "topics": "orders", "auto.create
 sim, shop, copy, worker = start(SOURCE, SINK)
 shop.run("INSERT INTO orders VALUES (2, 'cake')")
 sim.run(2_000)
-draw("The way of one row", sim, shop, copy, marked=[(2, "cake")])
+draw("The path of one row", sim, shop, copy, marked=[(2, "cake")])
 
 # %% [markdown]
 # **You need:** chapter [09](09_groups.ipynb). **Time:** 35 minutes.
 #
-# Follow the cake. The shop has only inserted a row with the id 2, and knows nothing of Kafka. Twice
-# a second, the *source connector* asks the database for rows whose id is higher than the last one
-# that it has seen. It sends each of them, as JSON, to a topic with the table's name. The *sink
-# connector* is a consumer of that topic, and inserts each record into the other database. Both run
-# inside a process that is called a *worker*.
+# Follow the cake. The shop just inserts a row with the id 2, and does not know about Kafka. Twice a
+# second, the *source connector* asks the database for rows whose id is higher than the last one
+# that it has seen. Asking again and again is called *polling*. It sends each row, as JSON, to a
+# topic with the table's name. The *sink connector* is a consumer of that topic, and inserts each
+# record into the other database. Both run inside a process that is called a *worker*.
 #
-# The two connectors know nothing of each other. So if a search engine wants the orders too, you add
-# one more sink, and the shop's database has no extra work.
-#
-# The databases here are real SQLite files. With Apache Kafka, you install connectors as plugins,
-# and there are hundreds of them. JDBC, in the names of these two, is Java's way to talk to a SQL
-# database.
+# The two connectors share only the topic. So if a search engine wants the orders too, you add one
+# more sink, and the shop's database has no extra work. That is how Kafka connects any system to any
+# other. With Apache Kafka, you install each connector as a plugin. These two have the names and
+# settings of Confluent's plugins for SQL databases.
 #
 # ## What if the worker dies?
 #
@@ -92,19 +90,27 @@ def kill_the_worker(sink):
     worker.kill()
     worker.restart()
     sim.run(60_000)
-    return draw("After the kill", sim, shop, copy, marked=[(2, "soup")])
+    return draw(
+        f"After the kill, with {sink.get('insert.mode', 'insert')}",
+        sim,
+        shop,
+        copy,
+        marked=[(2, "soup")],
+    )
 
 
 kill_the_worker(SINK)
 
 # %% [markdown]
 # There is one soup in the shop, two in the topic, and three in the copy. Each connector does its
-# work first, and stores its progress afterwards, like the careful consumer of chapter 09. The kill
-# came in between for both. So the source sent the soup again, and the sink inserted the first
-# record again, and then the second one.
+# work first, and stores its progress afterwards, like the careful consumer of chapter 09. We killed
+# both after their work, but before they had stored their progress. So the source sent a second
+# soup. And the sink inserted the first soup twice, and the second soup once.
 #
-# That is *at least once*, and the remedy is to make a repeat harmless. With `upsert`, the sink
-# replaces the row that has the same primary key (`pk`), instead of adding another one.
+# That is *at least once*. A Kafka transaction cannot help the sink, because it does not cover a
+# database, so we make the repeat harmless. With `upsert`, the sink replaces the row that has the
+# same primary key (`pk`), instead of adding another one. It takes that key from the field `id` in
+# the record's value.
 
 # %%
 UPSERT = SINK | {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id"}
@@ -113,10 +119,10 @@ kill_the_worker(UPSERT)
 # %% [markdown]
 # ## What does polling miss?
 #
-# The copy now survives a crash, so it is tempting to trust it. But a real shop does not only add
-# rows. Here it changes the tea to coffee, and deletes the cake. Then order 4 is slow, and appears
-# in the table only after order 5. (That is common in a database with several writers: a transaction
-# takes its id early, and commits late.)
+# The topic still has two soups, but the copy is right. Can you trust it now? A real shop does not
+# only add rows. Here it changes the tea to coffee, and deletes the cake. Then a pie gets the id 4,
+# but appears in the table only after the bun, which has the id 5. (Such a *late row* is common in a
+# database with several writers, because one of them can take its id early, and finish late.)
 
 # %%
 sim, shop, copy, worker = start(SOURCE, UPSERT)
@@ -132,12 +138,12 @@ for change in [
 draw("The marked rows differ between the shop and the copy", sim, shop, copy)
 
 # %% [markdown]
-# The copy is wrong in three ways, and no error has appeared. Remember that the source only ever
-# asks for higher ids. The coffee has kept its old id, the deleted cake cannot be selected at all,
-# and when the pie arrived, the source was already asking for `id > 5`.
+# The copy is wrong in three ways, and no error has appeared. Remember that the source asks only for
+# higher ids. The coffee has kept its old id, the deleted cake cannot be selected at all, and when
+# the pie arrived, the source was already asking for `id > 5`.
 #
-# Another shop never changes or deletes an order. But it has two tills (cash desks), and one counts
-# its ids from 101, the other from 201.
+# Another shop never changes or deletes an order. But it has two tills (cash registers), which take
+# orders in turn. One counts its ids from 101, and the other from 201.
 
 # %%
 from minikafka.lab import ask
@@ -156,9 +162,10 @@ ask("13.tills", draw("Two tills", sim, shop, copy))
 # copy needs to know what has *happened*.
 #
 # The shop could send each change to Kafka itself, but then it writes to two systems, and can die
-# between the two writes. So it writes the change into a second table instead, the *outbox*, in the
-# same database transaction. The outbox only grows, so polling suits it. Here, an item of `None`
-# means that the order was deleted.
+# between the two writes. So whenever it changes `orders`, it also adds a row to a second table, the
+# *outbox*, in the same database transaction. The outbox only grows, so polling works for it, and
+# the source finds the new table by itself. An item of `NULL` (`None` in Python) means that the
+# order was deleted.
 
 # %%
 sim, shop, copy, worker = start(SOURCE, UPSERT)
@@ -177,19 +184,19 @@ rebuilt = [(id, item) for id, item in latest.items() if item is not None]
 places = {
     "the shop's table": shop.rows("orders"),
     "the topic outbox": events,
-    "a reader's table": rebuilt,
+    "a consumer's table": rebuilt,
 }
-show_tables("An outbox", places, arrows=["outbox and source", "apply in order"])
+show_tables("An outbox", places, arrows=["outbox table, source", "apply one by one"])
 
 # %% [markdown]
-# The reader's table now has the update and the delete. But a late commit can still be missed,
-# because the outbox is polled too.
+# A consumer that applies these events one by one gets the same table as the shop. But the outbox is
+# polled too, so it can still miss a late row.
 #
-# The complete answer is that a database already has a log of its own, with every change in the
-# order of the commits. A connector can read that log instead of the tables, which is called *change
-# data capture*. Debezium is the best-known connector of this kind. The manual's page *Connect*
-# shows that with PostgreSQL, and also how to run a real worker, and how to copy one Kafka cluster
-# to another.
+# The complete answer is that a database already has a log of its own, with every change, in the
+# sequence in which the changes became final. A connector can read that log instead of the tables,
+# which is called *change data capture*. Debezium is the best-known connector of this kind. The
+# manual's page *Connect* shows that with PostgreSQL, and also how to run a real worker, and how to
+# copy one Kafka cluster to another.
 
 # %% [markdown]
 # ## Exercises
@@ -200,11 +207,11 @@ show_tables("An outbox", places, arrows=["outbox and source", "apply in order"])
 from minikafka.lab import check
 
 # %% [markdown]
-# ### 1 · Mend the sink
+# ### 1 · Fix the sink
 #
 # This sink upserts, and still stores an order twice when the *source* repeats it after a crash.
 # With `pk.mode=kafka`, the primary key is the record's topic, partition and offset. Why is that not
-# enough? Mend the settings.
+# enough? Fix the settings.
 
 # %%
 sink_settings = {"insert.mode": "upsert", "pk.mode": "kafka"}
@@ -221,12 +228,12 @@ check("13.1", sink_settings)
 # A record that the source repeats gets a new offset. Only a key from the row itself stays the same.
 # </details>
 #
-# ### 2 · Find updates and late commits
+# ### 2 · Find updates and late rows
 #
 # The table now has a column `changed`, with the time at which the row's last transaction began. A
 # transaction takes up to 3 seconds. Make the source find every insert and update. You need
-# `mode`, `timestamp.column.name` and `timestamp.delay.interval.ms`. The modes are `incrementing`,
-# `timestamp` and `timestamp+incrementing`.
+# `mode`, `timestamp.column.name` and `timestamp.delay.interval.ms`. The mode says what the source
+# compares: the id (`incrementing`), the time (`timestamp`), or both (`timestamp+incrementing`).
 
 # %%
 source_settings = {"mode": "incrementing"}
@@ -250,8 +257,8 @@ check("13.2", source_settings)
 #
 # ### 3 · Cancel an order
 #
-# `db` is a `sqlite3` connection. The check makes each statement fail in turn. The outbox must have
-# the event if, and only if, the order is gone.
+# `db` is a `sqlite3` connection. The check runs your function several times, and each time a
+# different SQL statement fails. The delete and its event must both happen, or neither.
 
 
 # %%
@@ -282,8 +289,8 @@ check("13.3", cancel)
 # ## Summary
 #
 # A source connector copies from another system to a topic, and a sink connector copies from a topic
-# to another system. Both may repeat a record after a crash, so let the sink upsert. A source that
-# polls a table can miss updates, deletes and late commits without any error. For an exact copy,
-# send the changes themselves.
+# to another system. By default, both may repeat a record after a crash, so let the sink upsert. A
+# source that polls a table can miss updates, deletes and late rows without any error. An outbox
+# catches the first two, and change data capture all three.
 #
 # **Next:** [14 · Streams: tables, state and time](14_streams.ipynb)

@@ -13,8 +13,8 @@
 # %% [markdown]
 # # 14 · Streams: tables, state and time
 #
-# The topic `prices` gets four records. You can read them as a *stream* of four events, or as a
-# *table* in which each record replaces the row of its key.
+# How can a program remember something, even if it is killed? The answer begins with two ways to
+# read a topic: as a *stream* of events, or as a *table*.
 
 # %%
 from minikafka.lab import show_tables
@@ -35,19 +35,20 @@ show_tables("One topic, read in two ways", both, arrows=["keep the latest"])
 # **You need:** chapters [10](10_compaction.ipynb) and [12](12_exactly_once.ipynb). **Time:** 40
 # minutes.
 #
-# The stream says what has happened, and the table says what is true now. You can always rebuild the
-# table from the stream. *Kafka Streams* uses this idea for programs that have to remember
-# something, such as a count, and must not forget it when they are killed. It is a Java library, and
+# The stream says what has happened. In the table, each record replaces the row of its key, so the
+# table says what is true now. You can always rebuild the table from the stream, and *Kafka Streams*
+# uses this idea for programs that count or join records. It is a Java library, and
 # `minikafka.streams` has most of its operations in Python.
 #
-# In the code, a *serde* (serializer and deserializer) says how a key or a value becomes bytes. The
-# *test driver* feeds records to your program without a broker.
+# In the code, the `builder` collects the steps of a program. A *serde* (serializer and
+# deserializer) says how a key or a value becomes bytes. The *test driver* feeds records to your
+# program without a broker.
 #
 # ## A join: look it up in the table
 #
 # An order says how many cups of tea somebody wants. To write the bill, the program needs the price,
 # so it *joins* the stream of orders with the table of prices: for each order, it looks up the row
-# with the same key. Time runs downwards in the picture.
+# with the same key. Read the picture from top to bottom.
 
 # %%
 builder = StreamsBuilder()
@@ -61,21 +62,22 @@ for topic, value in ("orders", 1), ("prices", 3), ("orders", 10), ("prices", 4),
     rows["prices"].append(("tea costs", value) if topic == "prices" else ())
     rows["orders"].append(("cups of tea:", value) if topic == "orders" else ())
     rows["bills"].append([f"pay {bill.value}" for bill in driver.read("bills")])
-show_tables("Each order meets the price of its moment", rows)
+show_tables("Each order uses the latest price", rows)
 
 # %% [markdown]
-# The same order of ten cups costs 30 at first, and 40 later. The new price changes only the table,
-# and does not correct the earlier bill. And the very first order gets no bill at all, because tea
-# had no price yet. To keep such orders, use `left_join`, which passes `None` as the price.
+# The two orders of ten cups get different bills. The new price changes only the table, and does not
+# correct the earlier bill. And the first order gets no bill at all, because tea had no price yet.
+# To keep such orders, use `left_join`, which passes `None` as the price.
 #
 # A join works only if the order and the price of tea reach the same process. So both topics need
-# the same keys, the same partitioner and the same number of partitions.
+# the same keys, the same partitioner and the same number of partitions. Kafka calls such topics
+# *co-partitioned*.
 #
 # ## A count: where does the table live?
 #
 # A program can also make a table of its own. This one splits lines of text into words, and counts
-# each word. These lines process nothing yet. They only describe the steps, and that description is
-# called a *topology*.
+# each word. The code does not run anything yet. It only describes the steps, and that description
+# is called a *topology*.
 
 # %%
 word_count = StreamsBuilder()
@@ -85,64 +87,77 @@ counts.to_stream().to("counts", **JSON)
 word_count
 
 # %% [markdown]
-# Why is there a topic in the middle, which you never asked for? At work, several processes share
-# the partitions of `lines`, so two of them may see the word "to", and each would have only a part
-# of its count. `group_by` therefore makes the word the key, and sends it through this *repartition
-# topic*, which brings equal keys to one process.
+# The upper row ends in a topic that you never asked for, and the lower row reads it. Why? Usually,
+# several processes share the partitions of `lines`. Two of them may see the same word, and each
+# would count only a part. `group_by` therefore makes the word the key, and sends it through this
+# *repartition topic*, which brings equal keys to one process.
 #
-# That process keeps its counts in a local *store*, which is lost when its machine dies. So at each
-# commit, it also writes the changes of the store to a compacted topic, the *changelog*. Let us run
-# the program on a broker, kill it, and start a second process that has never seen a word.
+# That process keeps its counts in a local *store*, which is lost when its machine dies. So before
+# it commits its offsets, it writes the changes of the store to a compacted topic, the *changelog*.
+# Let us give the program the line "to be or not to be", and kill it 40 seconds later. Then we start
+# a second process, which has never seen a word.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# count_and_kill() runs two processes of a program, and draws their stores and one topic
 import minikafka as mk
 
 
-def count_and_kill(after_ms, **configs):
+def count_and_kill(program, after_s, topic, title):
     sim = mk.Simulator(seed=14)
     sim.broker()
     sim.admin().create_topics([mk.NewTopic("lines"), mk.NewTopic("counts")])
     sim.producer().send("lines", b"to be or not to be")
-    program = word_count.program("count", session_timeout_ms=6_000, **configs)
     first = sim.process(program, name="first")
-    sim.run(after_ms)
-    tables = {"the first process": list(program["first"].store("words").items())}
+    sim.run(after_s * 1_000)
+    before = list(program["first"].store("words").items())
     first.kill()
-    changes = [row for row in sim.records() if row["topic"].endswith("changelog")]
-    tables["the changelog"] = [(row["key"].decode(), row["value"].decode()) for row in changes]
     sim.process(program, name="second")
-    sim.run(20_000)
-    tables["the second process"] = program["second"].store("words").items()
-    return show_tables(f"Killed after {after_ms // 1_000} s", tables, arrows=["writes", "reads"])
+    sim.run(55_000)  # the group waits 45 seconds for the dead member
+    after = list(program["second"].store("words").items())
+    rows = [it for it in sim.records() if it["topic"].endswith(topic) and it["fate"] != "aborted"]
+    if topic == "changelog":
+        log = [(it["key"].decode(), it["value"].decode()) for it in rows]
+    else:
+        log = [(it["key"].decode(), f"from the {it['producer'].split('-')[0]}") for it in rows]
+    tables = {"the first process": before, f"the {topic} topic": log, "the second process": after}
+    return show_tables(title, tables, arrows=["writes", "reads"], marked=set(after) - set(before))
 
 
-count_and_kill(after_ms=40_000)
+# %%
+count_and_kill(word_count.program("count"), 40, "changelog", title="Killed after 40 seconds")
 
 # %% [markdown]
 # The second process has the same counts. It has read the changelog, and has rebuilt the table from
 # that stream, as in the first picture.
 #
-# ## Exactly once is not the default
+# ## What if the kill comes earlier?
 #
-# That kill came after 40 quiet seconds. A Streams program commits its offsets only every 30
-# seconds, so what happens if we kill it earlier?
+# A Streams program commits only every 30 seconds, so that kill came after a commit. Now we kill it
+# after 8 seconds. It has counted the words, but it has not committed yet, and the changelog is
+# still empty.
 
 # %%
-count_and_kill(after_ms=8_000)
+from minikafka.lab import ask
+
+program = word_count.program("count")
+ask("14.kill", count_and_kill(program, 8, "repartition", title="Killed after 8 seconds"))
 
 # %% [markdown]
-# Now each count is double what it should be. The first process had committed nothing, but it had
-# already written the six words to the repartition topic. The second one read the line again, wrote
-# the words there a second time, and counted all twelve. **By default, Kafka Streams works *at least
-# once*, so a crash can make a count wrong**, and no error tells you.
+# **Exactly once is not the default.** Kafka Streams works *at least once* unless you tell it
+# otherwise, so a crash can make a count wrong, and no error tells you.
 #
-# The remedy is the transaction of chapter 12. With one setting, the program commits its output, its
-# changelog and its offsets together, ten times per second.
+# One setting turns on the transactions of chapter 12. The program then commits everything that it
+# writes together with its offsets, ten times per second. If a kill comes between two commits, the
+# words of that last moment are aborted, and the next process does not count them.
 
 # %%
-count_and_kill(after_ms=8_000, processing_guarantee="exactly_once_v2")
+program = word_count.program("count", processing_guarantee="exactly_once_v2")
+count_and_kill(program, 8, "repartition", title="The same kill, with exactly_once_v2")
 
 # %% [markdown]
+# This time, the line's offset was committed together with its words, so nobody reads the line
+# again.
+#
 # ## When is a record too late?
 #
 # A stream never ends, so a count is never final. Usually you want a count for each minute or hour
@@ -150,13 +165,16 @@ count_and_kill(after_ms=8_000, processing_guarantee="exactly_once_v2")
 # time*, the time at which it happened. But a phone without a signal may send its record much later.
 # How long should a window wait?
 #
-# Streams does not use the clock for that, because the result should be the same if you process the
-# topic again tomorrow. It uses *stream time*: the highest event time that it has seen so far. A
-# window closes when stream time reaches the window's end plus some extra time, the *grace*.
+# Kafka Streams does not use the computer's clock to close a window, because the result should be
+# the same if you process the topic again tomorrow. It uses *stream time*: the highest event time
+# that it has seen so far. A window closes when stream time reaches the window's end plus some extra
+# time, the *grace period*.
 #
-# In the picture, each circle is a record, and the purple steps are stream time. The windows last 10
-# seconds, and the grace is 3 seconds. Record f arrives after its window has closed, so it is
-# dropped. **Drag c to the right** until it is too late as well, and then save it with more grace.
+# In the picture, each circle is a record. It is higher if it happened later, and further right if
+# it arrived later. The purple steps are stream time. Each window is 10 seconds long, and the grace
+# period is 3 seconds. Record `f` arrives after its window has closed, so it is dropped. **Drag `c`
+# to the right**, just far enough to be too late as well. Then increase the grace period until it is
+# counted again.
 
 # %%
 from minikafka.streams import TimeWindows
@@ -168,17 +186,15 @@ windows = TimeWindows(size_ms=10_000, grace_ms=3_000)
 EventTime(records, windows, selected=2)
 
 # %% [markdown]
-# Record c is too late as soon as it arrives after e, because e moves stream time to 14 seconds, and
-# the first window closes at 13. A grace of 5 seconds saves c, but then everybody waits longer for
-# that window's final count. Now drag record a to the very top: one phone with a wrong clock can
-# make all the other records late.
+# Record `c` is too late if it arrives after `e`. That is because `e` moves stream time to 14
+# seconds, and the first window closes at a stream time of 13. With a grace period of 5 seconds, the
+# window stays open until `g` arrives, but then everybody waits longer for its final count. Now drag
+# `a` to the top: one phone with a wrong clock can make all the other records late.
 #
-# Here are the same windows in a topology that counts clicks. `suppress` holds each count back until
-# its window has closed.
+# Here are the same windows in a topology that counts clicks. `suppress` writes each count only
+# once, when its window has closed.
 
 # %%
-from minikafka.lab import ask
-
 builder = StreamsBuilder()
 clicks = builder.stream("clicks", **JSON).group_by_key().windowed_by(windows).count()
 clicks.suppress().to_stream().to("totals", key_serde="json", value_serde="json")
@@ -201,8 +217,8 @@ from minikafka.lab import check
 #
 # An order's key is its number, and its value looks like `{"customer": "kim", "won": 5}`. Return a
 # table of each customer's total. You need `group_by`, and `aggregate(initializer, aggregator)`.
-# The aggregator takes the key, the order and the total so far. A record's value can be `None`;
-# `filter` takes a function of the key and the value, as `group_by` does.
+# The initializer is a function that returns the first total, and the aggregator takes the key, the
+# order and the total so far. Skip the values that are `None`, with `filter(lambda key, value: …)`.
 
 
 # %%
@@ -226,7 +242,7 @@ check("14.1", spending)
 # ### 2 · People move
 #
 # The topic `homes` has a person as the key, and a city as the value. This topology should count the
-# residents of each city, but its counts never fall. Mend it. A table's `group_by` takes a function
+# residents of each city, but its counts never fall. Fix it. A table's `group_by` takes a function
 # that returns a pair: the group, and a value.
 
 
@@ -253,7 +269,7 @@ check("14.2", residents)
 #
 # ### 3 · Just enough grace
 #
-# Windows last 10 s. Records arrive in this order of event times: 3, 14, 2, 26 and 19 s. What is the
+# A window has 10 s. Records arrive in this order of event times: 3, 14, 2, 26 and 19 s. What is the
 # smallest grace, in ms, for which none is late?
 
 # %%
@@ -276,7 +292,8 @@ check("14.3", grace_ms)
 # ## Summary
 #
 # A table is the latest value of each key in a stream. A Streams program keeps its tables locally,
-# and rebuilds them from changelog topics after a crash. It counts exactly only if you ask for
-# `exactly_once_v2`. Windows close by stream time, and only a new record moves that time forward.
+# and rebuilds them from changelog topics after a crash. Its counts are then sure to be right only
+# with `exactly_once_v2`. Windows close by stream time, and only a new record moves that time
+# forward.
 #
 # **Next:** [15 · A service that survives](15_a_service_that_survives.ipynb)

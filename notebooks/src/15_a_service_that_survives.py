@@ -14,7 +14,7 @@
 # # 15 · A service that survives
 #
 # This service reads orders, writes a bill for each into a database, and then commits. It looks
-# correct, so let us kill it once.
+# correct, but what happens if we kill it?
 
 # %%
 import json
@@ -43,29 +43,36 @@ run(version_1, KILL, unique=False).around_kill()
 # minutes.
 #
 # The order `dev-1` has two bills. The service wrote the first one, and died before it could commit,
-# so after its restart it got that order again. You know this from chapter 09: a service that
-# commits last loses nothing, but it repeats. In this chapter you mend that, and then five more
-# things that go wrong at work. At the end you have a file that you can take with you.
+# so after its restart it got that order again. You know this from chapter 09: if a service commits
+# after its work, it loses nothing, but it may do the work twice. In this chapter you fix that, and
+# five other common problems. At the end you have a file that you can take with you.
 #
-# The service uses aiokafka, an ordinary Kafka client, and knows nothing of minikafka. `run` starts
-# it in the simulator, with three brokers and a SQLite database, and restarts it if it crashes. Four
-# customers (ann, bob, cho and dev) send five orders each, such as `{"id": "ann-1", "cents": 300}`,
-# with their name as the key. "At step 2" makes the kill wait until the service reaches its second
-# `await` after that time.
+# The service uses aiokafka, an ordinary Kafka client, and imports nothing from minikafka. `run`
+# starts it in the simulator, with three brokers and a SQLite database, and restarts it if it
+# crashes. Four customers (ann, bob, cho and dev) send five orders each, such as `{"id": "ann-1",
+# "cents": 300}`, with their name as the key. `KILL` says: after 3.5 seconds, kill the service at
+# its second `await`.
 #
 # (aiokafka cannot load on the website, so there you see the stored pictures. To change the code,
 # use `minikafka lab`.)
 #
 # ## An order comes twice
 #
+# Here is that whole run. Each row is an order, its line shows how long it waited, and each dot is a
+# bill. (We will come back to the long wait after the kill.)
+
+# %%
+run(version_1, KILL, unique=False)
+
+# %% [markdown]
 # The bill and the commit are two writes to two systems, and the service can always die between
-# them. So you cannot prevent the repeat, but you can make it harmless. From now on, the column `id`
-# is `UNIQUE`, and `bill` ignores an id that the table already has.
+# them. So you cannot prevent the repeat, but you can make it harmless. From now on, we leave out
+# `unique=False`, so the table's column `id` is `UNIQUE`. The new function `bill` ignores an id that
+# the table already has.
 #
 # We also split the service in two. `loop` talks to Kafka, and the *handler* does the work for one
 # record. A handler that may safely get a record twice is called
-# [idempotent](glossary.ipynb#idempotent-handler). (The loop also gives it a producer, which it will
-# soon need.)
+# [idempotent](glossary.ipynb#idempotent-handler). The handler also gets a producer, for later.
 
 # %%
 from functools import partial
@@ -98,23 +105,21 @@ version_2 = partial(loop, handle)  # the loop, with this handler
 run(version_2, KILL)
 
 # %% [markdown]
-# Each row is an order, and each dot is a bill. The kill was the same, but now no row has two dots.
-# This works because the id comes from the order itself. The record's offset would be a worse id,
-# because an order that the shop sends twice has two offsets.
-#
-# The lines show how long each order waited. We will come back to the long wait after the kill.
+# The kill was the same, but now `dev-1` has only one dot. This works because the id comes from the
+# order itself. The record's offset would be a worse id, because an order that the shop sends twice
+# has two offsets.
 #
 # ## A record is not an order
 #
-# Kafka stores any bytes, so sooner or later somebody sends nonsense. Today, one record is not JSON,
-# and another one is null.
+# Kafka stores any bytes, so one day somebody will send nonsense. Here, one record is not JSON, and
+# another one is null.
 
 # %%
 run(version_2, poison=True)
 
 # %% [markdown]
 # The service crashes on the first bad record, so it never commits it. After each restart it gets
-# the same record, and crashes again, until `run` gives up. One such [poison
+# the same record, and crashes again. (`run` tries only four times.) One such [poison
 # record](glossary.ipynb#poison-record) stops all the orders behind it.
 #
 # You could catch the error and go on, but then nobody would learn that something was thrown away.
@@ -126,7 +131,7 @@ run(version_2, poison=True)
 async def dead_letter(record, error, producer):
     origin = f"{record.topic}-{record.partition}@{record.offset}"
     headers = [("origin", origin.encode()), ("error", str(error).encode())]
-    # Neither null nor too large, or the send could fail. `origin` leads to the whole record.
+    # Replace null and cut large values, so that this send succeeds. `origin` names the original.
     value, key = (record.value or b"")[:500_000], (record.key or b"")[:1_000]
     await producer.send_and_wait("dead-letters", value, key, headers=headers)
 
@@ -145,12 +150,11 @@ version_3 = partial(loop, handle)
 run(version_3, poison=True)
 
 # %% [markdown]
-# ## The orders change their form
+# ## The format changes
 #
 # Now the two bad records harm nobody. But a month later, the shop's programmers prepare for other
 # currencies. After the tenth order, they replace `cents` with `"price": {"cents": 300, "currency":
-# "EUR"}`, and forget to tell you. The form of a topic's records is called its
-# [schema](glossary.ipynb#schema).
+# "EUR"}`. The format of a topic's records is called its [schema](glossary.ipynb#schema).
 
 # %%
 from minikafka.lab import ask
@@ -158,9 +162,9 @@ from minikafka.lab import ask
 ask("15.b", run(version_3, new_schema=True))
 
 # %% [markdown]
-# The service has to understand both forms, because old records stay in the log. So we move the
-# reading into a function, `parse`, which also refuses prices that cannot be right. The next time,
-# deploy the readers of a new form first, and its writers afterwards.
+# The service has to understand both formats, because old records stay in the log. So we move the
+# reading into a function, `parse`, which also refuses prices that cannot be right. And whenever a
+# format changes, update the consumers first, and the producers afterwards.
 
 
 # %%
@@ -180,7 +184,7 @@ def parse(value):
 async def handle(record, db, producer):
     try:
         name, cents = parse(record.value)
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:  # deeply nested JSON raises the second one
         await dead_letter(record, error, producer)
     else:
         bill(db, name, cents)
@@ -192,8 +196,9 @@ run(version_4, new_schema=True)
 # %% [markdown]
 # ## A receipt is lost
 #
-# The shop now wants a receipt for each bill, in the topic `receipts`. That seems to need only one
-# more line. We try it in a short handler, and kill the service just after a commit.
+# All twenty orders have their bills again. The shop now wants a receipt for each bill, in the topic
+# `receipts`. That seems to need only one more line. We try it in a short handler, and kill the
+# service just after a commit.
 
 
 # %%
@@ -208,8 +213,8 @@ run(partial(loop, hasty), EARLY_KILL, receipts=True)
 
 # %% [markdown]
 # The order `bob-1` has a bill, but it will never get a receipt. As you saw in chapter 04, `send`
-# only puts the record into a batch, even when you `await` it. So the loop committed the order while
-# its receipt was still in memory.
+# only puts the record into a batch, and returns a [future](glossary.ipynb#future), even when you
+# `await` it. So the loop committed the order while its receipt was still in memory.
 #
 # `send_and_wait` waits for the broker's acknowledgement, or raises an error. This is the finished
 # handler:
@@ -230,14 +235,15 @@ version_5 = partial(loop, handle)
 run(version_5, EARLY_KILL, receipts=True)
 
 # %% [markdown]
-# The red note is gone. But an order that comes twice now gets two receipts, so whoever reads
-# `receipts` must be idempotent too.
+# This time, the kill came while the service was still waiting for the receipt of `ann-1`. It had
+# not committed that order, so it handled it again, and every order has a receipt. But `ann-1` has
+# two, so whoever reads `receipts` must be idempotent too.
 #
 # ## The database is down
 #
 # For two seconds, the database refuses to write. Version 5 would crash again and again, and dead
-# letters are no answer either, because these orders are good. A popular idea is to send a failed
-# order to the topic again, so that the service can go on with the next one.
+# letters would be wrong, because these orders are good. A popular idea is to send a failed order to
+# the topic again, so that the service can go on with the next one.
 
 # %%
 import sqlite3
@@ -257,10 +263,10 @@ run(partial(loop, send_again), outage=True)
 # same customer. If one record says "buy" and the next one says "cancel", that is a real mistake. A
 # separate topic for retries has the same problem.
 #
-# To keep the order, the service has to wait, and try the same record again. That is a job for the
-# loop, so here is a better one. After a failure, `seek` moves the consumer back, and the next
-# `getmany` (aiokafka's `poll`) returns the same record. Because the loop keeps polling, the service
-# stays in its group, however long the database is down.
+# To keep the sequence, the service has to wait, and try the same record again. It must not wait
+# inside the handler, because a member that does not poll for five minutes leaves its group. So we
+# replace `loop` with `consume`. After a failure, `seek` moves the consumer back, and the next
+# `getmany` (aiokafka's `poll`) returns the same record.
 
 # %%
 import asyncio
@@ -289,8 +295,8 @@ async def consume(handle, db, consumer, producer, stop):
 
 # %% [markdown]
 # The last two lines are for a commit that fails because another member now owns the partition. That
-# is normal, and harmless. After any other Kafka error, `serve` starts again with new clients. We
-# will use `stop` in the next section.
+# is normal, and harmless. One more function, `serve`, starts the clients for `consume`, and
+# replaces them after any other Kafka error. We will use `stop` in the next section.
 
 
 # %%
@@ -316,16 +322,15 @@ version_6 = partial(serve, handle)
 run(version_6, outage=True, receipts=True)
 
 # %% [markdown]
-# Now the orders simply wait for the database, and keep their order.
+# Now the orders simply wait for the database, and are billed in the right sequence.
 #
-# <details><summary>What are the three settings in serve for?</summary>
+# <details><summary>What are the new settings in this cell for?</summary>
 #
 # - `enable_idempotence` stops the producer's own retries from writing twice. It also sets
 #   `acks=all`, and aiokafka's default is `acks=1`.
 # - `read_committed` skips the orders of aborted transactions ([chapter 12](12_exactly_once.ipynb)).
 # - `metadata_max_age_ms` makes the consumer ask every 10 seconds which broker leads the partition.
-#   If the leader changes just when aiokafka 0.14 starts, it can otherwise keep asking the old
-#   leader for five minutes.
+#   The default is five minutes, and aiokafka 0.14 can keep asking an old leader for that long.
 # </details>
 #
 # ## You deploy a new version
@@ -348,7 +353,7 @@ run(version_6, ["4 s: kill program billing", "4.1 s: restart program billing"], 
 # %%
 async def deploy(db, servers):
     stop = asyncio.Event()
-    asyncio.get_running_loop().call_later(3.5, stop.set)  # on a real machine, SIGTERM sets it
+    asyncio.get_running_loop().call_later(2, stop.set)  # on a real machine, SIGTERM sets it
     await version_6(db, servers, stop)  # the old process
     await version_6(db, servers)  # the new process
 
@@ -356,25 +361,28 @@ async def deploy(db, servers):
 run(deploy, receipts=True)
 
 # %% [markdown]
-# ## Take it to work
+# The new process took over at the same moment, but the orders waited for about one second instead
+# of ten.
 #
-# The deployment happened at about 5 seconds, and no order waited much longer than usual. Finally,
-# here are the bad records, the new schema, the receipts, the failing database and the kill, all on
-# one day:
+# ## The finished service
+#
+# Finally, here are all the problems in one run: bad records, a new format, receipts, a failing
+# database, and a kill.
 
 # %%
-run(version_6, KILL, poison=True, new_schema=True, receipts=True, outage=True)
+late_kill = ["6.5 s: kill program billing", "7 s: restart program billing"]
+run(version_6, late_kill, poison=True, new_schema=True, receipts=True, outage=True)
 
 # %% [markdown]
-# The service is finished, and it is in the folder `order_service`, beside this notebook:
+# Each order has one bill and a receipt. You can take this service to work: it is in the folder
+# `order_service`, beside this notebook:
 #
 # - [order_service.py](order_service/order_service.py) has the last version of each function, and a
 #   `main` in which SIGTERM sets `stop`. It needs only aiokafka, and runs unchanged on Apache Kafka:
 #   `python order_service.py localhost:9092 bills.db`.
-# - [test_order_service.py](order_service/test_order_service.py) is its test. You have chosen each
-#   fault in this chapter yourself, but the test lets the simulator invent faults that nobody has
-#   thought of, as in [chapter 11](11_the_laboratory.ipynb). It needs no Kafka server, so just run
-#   `pytest` in that folder.
+# - [test_order_service.py](order_service/test_order_service.py) is its test. The faults in this
+#   chapter were chosen by hand, but the test lets the simulator invent its own, as in [chapter
+#   11](11_the_laboratory.ipynb). It needs no Kafka server, so just run `pytest` in that folder.
 #
 # Copy both files, and put your own work into `parse` and `bill`. If you already have a service, the
 # manual's page *Test your own service* shows how to run it under the same faults.
@@ -420,9 +428,9 @@ check("15.1", add)
 #
 # ### 2 · Send a batch safely
 #
-# `send_and_wait` takes a round trip for each record. `forward` gets up to 50 records, and the
-# caller commits when it returns. It must forward 200 records in 2 seconds, and raise an error if
-# the broker refuses one. This exercise needs aiokafka.
+# `send_and_wait` takes a round trip for each record. `forward` is called with at most 50 records
+# at a time, and they are committed after each call. Make it forward 200 records in 2 seconds, and
+# raise an error if the broker refuses one. This exercise needs aiokafka.
 
 
 # %%
@@ -451,7 +459,7 @@ check("15.2", forward)
 # ## Summary
 #
 # Do the work, wait for your writes, and then commit. Make the work idempotent, because some records
-# will come twice. Set a bad record aside, but wait with a good one until it succeeds. And when you
-# stop the service, let it leave its group.
+# will come twice. Move a bad record to the dead letters, and retry a good record until it succeeds.
+# And when you stop the service, let it leave its group.
 #
 # **Next:** [16 · On call](16_on_call.ipynb)

@@ -13,7 +13,7 @@
 # %% [markdown]
 # # 16 · On call
 #
-# This week you are *on call*: when an alarm rings, you have to find the cause and mend it. First,
+# This week you are *on call*: when an alarm rings, you have to find the cause and fix it. First,
 # look at a day on which nothing is wrong.
 
 # %%
@@ -27,19 +27,20 @@ quiet
 # [12](12_exactly_once.ipynb). **Time:** 60 minutes.
 #
 # A shop sends two records for each order, "placed" and then "paid". A consumer
-# [group](glossary.ipynb#group) handles them, and sends the customer a confirmation for each.
+# [group](glossary.ipynb#group) handles them, and sends the customer a confirmation for each record.
 #
 # The upper graph is the one that operators look at first. It has a line for each partition's
 # [lag](glossary.ipynb#lag): the number of records after the group's committed offset. A few records
-# are always on their way, so the lines tremble, but they do not rise. The lower graph is the shop's
-# own count of the records that it has sent and that are not confirmed yet.
+# are always being handled, so the lines move a little, but they stay low. The lower graph comes
+# from the shop. It counts the records that are sent, and are neither confirmed nor reported as
+# failed.
 #
 # ## How do you look closer?
 #
 # A graph tells you *that* something is wrong, but rarely why. For that, `look` prints the reports
 # that Kafka's tools and your own logs would give you: `"lag"`, `"group"`, `"topic"`, `"configs"`,
-# `"logs"`, `"records"` and `"transactions"`. Try each of them now, because it is hard to see what
-# is unusual if you have never seen the usual.
+# `"logs"`, `"records"` and `"transactions"`. Try each of them now, so that you know what a healthy
+# system looks like.
 
 # %%
 Incident(0).look("lag")
@@ -47,47 +48,70 @@ Incident(0).look("lag")
 # %% [markdown]
 # ## How do you change something?
 #
-# When you know the cause, you apply a *remedy*. These calls change the system of an incident that
-# is called `it`:
+# When you know the cause, you try a *remedy*: a change that should help. In these calls, the
+# variable `it` is an incident.
 #
 # - `it.deploy("consumer", instances=3)` restarts the group, here with three members. You can also
 #   pass consumer settings. With `bad_records="dead_letter"`, the group moves records that it cannot
 #   read to another topic.
 # - `it.deploy("producer", key="order")` restarts the shop, and also takes producer settings. The
 #   key can be `"customer"`, `"order"` or `"random"`.
-# - `it.admin` is an admin client. The names that it needs are `it.topic` and `it.group`.
+# - `it.admin` is an admin client. `it.topic` and `it.group` are the names of the topic and the
+#   group.
 # - `it.brokers[2].restart()` starts a stopped broker, and `it.sim.run(5_000)` waits for 5 seconds.
 #
-# Let us cause some trouble ourselves. We stop all members for ten seconds, and then start four.
+# Let us cause some trouble ourselves. At 35 seconds, we stop all members, and ten seconds later we
+# start five new ones.
 
 # %%
 it = Incident(0)
 it.deploy("consumer", instances=0)
 it.sim.run(10_000)
-it.deploy("consumer", instances=4)
+it.deploy("consumer", instances=5)
 it.sim.run(20_000)
 it
 
 # %% [markdown]
-# The lag rises while nobody reads, and it falls when the members catch up. The shop's count does
-# the same, so the orders were only late.
+# Both graphs rise while nobody reads, and fall when the new members have done the waiting work. So
+# these orders were only late.
 #
-# Always look at both graphs, because there is a second way to make a lag disappear: move the
-# group's [committed offsets](glossary.ipynb#committed-offset) to the end of the log. The alarm
-# stops at once, but the skipped orders are never confirmed. Could you do that by mistake, while the
-# group is working?
+# There is a second way to make a lag disappear: move the group's [committed
+# offsets](glossary.ipynb#committed-offset) forward, so that the group skips the waiting records.
+# First we try that while the members are running.
 
 # %%
 from minikafka import KafkaError
 from minikafka.lab import ask
 
-it = Incident(0)
+
+def skip_to_the_end(it):
+    with it.sim.consumer() as helper:
+        ends = helper.end_offsets(helper.partitions_for(it.topic))
+    it.admin.alter_consumer_group_offsets(it.group, ends)
+
+
 try:
-    it.admin.alter_consumer_group_offsets(it.group, {(it.topic, 0): 10})
-    outcome = "The offset is set."
+    skip_to_the_end(Incident(0))
+    outcome = "The offsets are set."
 except KafkaError as error:
     outcome = f"The broker refuses: {error.code.name}"
 ask("16.a", outcome)
+
+# %% [markdown]
+# Now we repeat the outage from above, and skip to the end just before the new members start.
+
+# %%
+it = Incident(0)
+it.deploy("consumer", instances=0)
+it.sim.run(10_000)
+skip_to_the_end(it)
+it.deploy("consumer", instances=5)
+it.sim.run(20_000)
+it
+
+# %% [markdown]
+# The lag disappears at once, so Kafka's alarm would stop. But the shop's count stays high, because
+# those customers will never get a confirmation. **Always look at both graphs.**
 
 # %% [markdown]
 # ## Exercises
@@ -96,12 +120,13 @@ ask("16.a", outcome)
 # Look closer in a new cell, for example with `incident_1.look("logs")`. Then write a remedy, and
 # name one of these causes: `added partitions`, `hot key`, `idle consumers`,
 # `min.insync.replicas`, `no leader`, `open transaction`, `poison record`, `quota`, `retention` or
-# `slow handler`.
+# `slow handler`. (A *hot key* is a very frequent key, a *poison record* is one that a consumer
+# cannot read, and a *quota* is a broker's limit on a client's speed.)
 #
 # The check plays the incident again, calls your remedy, and draws the same graph for another
-# minute. Red marks show harm: records that are lost, late, repeated or out of order, sends that
-# fail, and records that only one broker has. (A lost or late record is marked at the time when it
-# was sent.) Nothing real can break here, so also try a remedy that you think is wrong.
+# minute. No record may be lost, late, repeated or out of order. No send may fail, and each
+# acknowledged record needs two copies. Red marks show where that goes wrong; for a lost or late
+# record, they show when it was sent. Nothing real can break here, so try a wrong remedy too.
 #
 # The exercises need only this cell. Another seed gives other names and numbers.
 
@@ -427,9 +452,10 @@ check("16.8", (incident_8, cause_8, remedy_8))
 # %% [markdown]
 # ## Summary
 #
-# The shape of the lag tells you where to look: at one partition, at the whole group, or at the
-# producer. But one shape can have several causes, so look closer before you restart anything. And a
-# lag that disappears does not prove that the work was done.
+# The shape of the lag tells you where to look. If one line rises, look at that partition, and if
+# all rise, look at the group. If customers complain although no line rises, look at the producer
+# and the topic. But one shape can have several causes, so look closer before you restart anything.
+# And a lag that disappears does not prove that the work was done.
 #
 # These incidents take seconds, so that you do not have to wait. In Kafka, `max.poll.interval.ms` is
 # five minutes by default, and a topic keeps its records for seven days.

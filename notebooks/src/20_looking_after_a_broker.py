@@ -13,8 +13,8 @@
 # %% [markdown]
 # # 20 · Looking after a broker
 #
-# This chapter does not use the simulator. The cell starts three real brokers on your computer, and
-# it is your job to keep them healthy.
+# This cell starts three real brokers on your computer, with three topics. It is your job to keep
+# them healthy.
 
 # %% tags=["nbval-ignore-output"]
 import minikafka as mk
@@ -33,11 +33,14 @@ watch
 # **You need:** chapters [06](06_replication.ipynb) and [08](08_failover.ipynb). **Time:** 45
 # minutes.
 #
-# The circles are the [controllers](glossary.ipynb#controller), which run inside the same three
-# processes. Below them are the brokers, and then each partition with its leader (the crown) and its
-# [ISR](glossary.ipynb#ISR). The picture is live, so it will follow whatever you do below, and its
-# slider goes back in time. It only uses Kafka's protocol, so you can point it at an Apache Kafka
-# cluster too.
+# `replicas` lists the brokers of each partition. So `orders` has two partitions with three copies
+# each, `ledger` has one with three copies, and `clicks` has only one copy, on broker 2.
+#
+# At the top of the picture are the [controllers](glossary.ipynb#controller), which run inside the
+# same three processes. Below them are the brokers, and then each partition with its leader (the
+# crown) and its [ISR](glossary.ipynb#ISR). The picture is live, so it follows whatever you do
+# below, and its slider goes back in time. It works with Apache Kafka too, and `minikafka watch -b
+# ADDRESS` shows it as a web page.
 #
 # (A web page cannot start processes, so the website shows stored results. To run the cells, use
 # `minikafka lab`.)
@@ -45,14 +48,14 @@ watch
 # ## Which alarms do you need?
 #
 # Nobody can look at a picture all day, so operators set *alarms* on a few numbers that the brokers
-# report. Let us kill broker 2, and see which ones ring. Before you run the cell, look at the three
-# topics above, and guess which of them will suffer most.
+# report. Let us kill broker 2, and wait until the controller has noticed. The cell draws that
+# moment as a still picture.
 
 # %% jupyter={"source_hidden": true}
-# Two helpers: wait_until(), and report(), which draws the partitions and the alarms
+# Two helpers: wait_until() and picture()
 import time
 
-from minikafka.lab import show_tables
+from minikafka.lab.course.processes import still_of
 
 
 def wait_until(condition):
@@ -62,27 +65,20 @@ def wait_until(condition):
         time.sleep(0.05)
 
 
-def report(title):
+def picture():
     time.sleep(1)  # so that each broker has reported its alarms
-    rows = []
-    for name, topic in admin.describe_topics(["orders", "ledger", "clicks"]).items():
-        for it in topic.partitions:
-            in_sync = f"{len(it.in_sync_replicas) * (it.leader > 0)} of {len(it.replicas)}"
-            leader = it.leader if it.leader > 0 else "none"
-            rows.append({"name": f"{name}-{it.partition}", "leader": leader, "in sync": in_sync})
-    names = "UnderReplicatedPartitions", "UnderMinIsrPartitionCount", "OfflinePartitionsCount"
-    alarms = [{"name": name, "value": watch.alarms[name]} for name in names]
-    raised = [it for it in alarms if it["value"]]
-    return show_tables(title, {"the partitions": rows, "the alarms": alarms}, marked=raised)
+    for name in "UnderReplicatedPartitions", "UnderMinIsrPartitionCount", "OfflinePartitionsCount":
+        print(f"{name}: {watch.alarms[name]}")
+    return still_of(watch)
 
 
 # %% tags=["nbval-ignore-output"]
 cluster.kill(2)
 wait_until(lambda: watch.alarms["OfflinePartitionsCount"] and watch.alarms["ActiveControllerCount"])
-report("Broker 2 is dead")
+picture()
 
 # %% [markdown]
-# The three alarms go from "soon" to "now":
+# Three alarms ring. From the least urgent to the most urgent, they are:
 #
 # - Three partitions are **under-replicated**: they have a leader, but one of their copies is
 #   missing. `orders` still works, so repair the broker before a second one fails.
@@ -90,25 +86,26 @@ report("Broker 2 is dead")
 #   refuses every write with `acks=all`.
 # - `clicks` is **offline**. Its only copy was on broker 2, so nobody can read it or write to it.
 #
-# Two more numbers deserve an alarm: `ActiveControllerCount`, which must be exactly 1 in the whole
-# cluster, and the lag of your groups ([chapter 16](16_on_call.ipynb)).
+# You also need alarms on `ActiveControllerCount`, which must be exactly 1 in the whole cluster, and
+# the lag of your groups ([chapter 16](16_on_call.ipynb)).
 #
-# The ledger's setting was meant to be extra safe, but it makes each broker necessary. You can
-# change it while the cluster runs, and the second alarm stops although broker 2 is still dead.
+# Somebody chose `min.insync.replicas=3` to make the ledger extra safe, but now one dead broker
+# stops all its writes. You can change that setting while the cluster runs, and the second alarm
+# stops although broker 2 is still dead.
 
 # %% tags=["nbval-ignore-output"]
 admin.alter_configs({("topic", "ledger"): {"min.insync.replicas": 2}})
 wait_until(lambda: watch.alarms["UnderMinIsrPartitionCount"] == 0)
-report("The ledger needs only two copies")
+picture()
 
 # %% [markdown]
 # ## How do you restart all brokers?
 #
 # Sooner or later, every broker needs a new version. The shop cannot close for that, so you restart
-# one broker after the other, which is called a *rolling restart*. It has two rules. Stop each
-# broker cleanly, so that it first hands its partitions to other leaders. And before you stop the
-# next one, wait until no partition is under-replicated, because a broker that has just started is
-# still catching up.
+# one broker after the other, which is called a *rolling restart*. It has two rules. First, do not
+# kill a broker, but ask it to stop (with SIGTERM), so that other brokers become the leaders before
+# it leaves. Second, before you stop the next one, wait until no partition is under-replicated,
+# because a broker that has just started is still catching up.
 
 
 # %%
@@ -127,7 +124,7 @@ def rolling_restart():
 
 # %% [markdown]
 # First we bring broker 2 back. Then the restart runs in a second thread, while the shop sends one
-# order after the other, and notes the alarm.
+# order after the other. After each order, we record the value of the first alarm.
 
 # %% tags=["nbval-ignore-output"]
 import logging
@@ -155,42 +152,43 @@ chart.update_layout(xaxis_title="seconds", yaxis_title="under-replicated partiti
 # %% [markdown]
 # The alarm rises three times, once for each broker, and falls to 0 in between. The orders go on all
 # the time, and none has failed. Without the wait, two brokers could be out of sync at once, and
-# `orders` would refuse them. (`clicks` was offline again while broker 2 was down, because no order
-# of restarts can help a topic with one copy.)
+# writes to `orders` would fail. (A topic with one copy, such as `clicks`, is always offline while
+# its broker restarts.)
 #
 # ## How do you slow down one client?
 #
-# Somebody starts a job called `reports`, which writes as fast as it can, and leaves little room for
-# the shop. You cannot change that program, but you can give it a *quota*: here, 100,000 bytes per
-# second on each broker. It writes 30 records of 50,000 bytes, so you might expect that to take 15
-# seconds.
+# Somebody starts a job called `reports`, which writes as fast as it can, and could slow down the
+# shop. You cannot change that program, but you can give it a *quota*: here, 100,000 bytes per
+# second on each broker. The job writes 2 MB, in 40 records. How long do you expect that to take?
 
 # %% tags=["nbval-ignore-output"]
 admin.alter_quotas({"client-id": "reports"}, {"producer_byte_rate": 100_000})
 time.sleep(1)  # until each broker knows the quota
 began, seconds = time.monotonic(), []
 with mk.Producer(cluster.address, client_id="reports") as reports:
-    for _ in range(30):
+    for _ in range(40):
         reports.send("orders", b"." * 50_000, partition=0).result()
         seconds.append(time.monotonic() - began)
 
-chart = Chart(layout={"title": "A quota allows a burst, and then slows the client down"})
-chart.add_scatter(x=seconds, y=[0.05 * n for n in range(1, 31)], mode="markers", name="reports")
-chart.add_scatter(x=[0, 15], y=[0, 1.5], mode="lines", line_dash="dash", name="the quota")
+chart = Chart(layout={"title": "Each dot is an acknowledged record"})
+chart.add_scatter(x=seconds, y=[0.05 * n for n in range(1, 41)], mode="markers", name="reports")
+chart.add_scatter(x=[0, 20], y=[0, 2], mode="lines", line_dash="dash", name="the quota")
 chart.update_layout(xaxis_title="seconds", yaxis_title="MB written")
 
 # %% [markdown]
-# The first megabyte goes through at once. The broker measures the *average* rate over at least the
-# last ten seconds, so a client that has been quiet may send ten seconds' worth of bytes together.
-# After that, the dots rise only as fast as the dashed line.
+# Exactly at the quota, it would take 20 seconds, like the dashed line. But the broker limits the
+# *average* rate of the last ten or eleven seconds, so a client that has been quiet may send 10 ×
+# 100,000 bytes at once. After this burst, it has to wait longer and longer, because the burst still
+# counts in the average. When the broker has forgotten the first burst, the next one can begin. So
+# the client moves in steps, and keeps to its quota only on average.
 #
 # No record was refused. The broker accepts the request, and then ignores that connection for a
-# while, the *throttle time*. It is just long enough to bring the average back to the quota. For
+# while, the *throttle time*. The further the average is above the quota, the longer that is. For
 # example, 1,050,000 bytes in ten seconds are 5 % too much, so the client waits for 5 % of ten
-# seconds.
+# seconds, which is 0.5 seconds.
 #
-# A client can choose any id, so this quota only stops accidents. To enforce a limit, give it to a
-# user who has to log in, as in the next chapter.
+# A client could avoid this quota by changing its id. To prevent that, set the quota for a user name
+# instead, and let the clients log in, as in the next chapter.
 #
 # The brokers run until you shut down this notebook's kernel, or call `watch.close()` and
 # `cluster.close()`.
@@ -284,8 +282,9 @@ check("20.3", keep)
 # ### 4 · The weak topic
 #
 # It is better to find a topic like `ledger` before a broker dies. `SHOP` describes six brokers in
-# three racks, and `rehearse(SHOP)` lets each broker and each rack fail in a simulated copy. Find
-# the weak topic, and look at `SHOP.nodes` and `SHOP.topics` to see why it is weak. Then mend it
+# three [racks](glossary.ipynb#rack), and `rehearse(SHOP)` lets each broker and each rack fail in a
+# simulated copy. A topic passes (✓) if it only pauses until new leaders are elected. Find
+# the weak topic, and look at `SHOP.nodes` and `SHOP.topics` to see why it is weak. Then fix it
 # with `SHOP.with_topic(name, replicas=[[…], …])`, which lists the brokers of each partition.
 
 # %%

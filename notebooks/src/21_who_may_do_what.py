@@ -13,38 +13,43 @@
 # %% [markdown]
 # # 21 · Who may do what
 #
-# Alice logs in to a broker, and you are on the same network. These are the bytes that you see. Can
-# you find her password?
+# Alice logs in to a broker, and you are on the same network. These are the bytes that you see.
 
 # %%
 from minikafka.viz import WireExplorer
 
-login_request = b"\0\0\0\x21\0\x24\0\2\0\0\0\3\0\4shop\0\x11\0alice\0green-tea\0"
+login_request = bytes.fromhex(
+    "00000021 0024 0002 00000003 0004 73686f70 00 11 00616c696365 00677265656e2d746561 00"
+)
 WireExplorer(login_request, field="auth_bytes", title="Where is the password?")
 
 # %% [markdown]
 # **You need:** chapters [03](03_the_wire.ipynb) and [09](09_groups.ipynb). **Time:** 40 minutes.
 #
-# It is `green-tea`, just as she typed it. So a password alone does not make Kafka safe. A broker
-# has to answer three separate questions: who is this client, who else can listen, and what may this
-# client do? By default it asks none of them, so anybody who can reach it may read and delete
-# everything.
+# Her password is `green-tea`, and you can simply read it. So a password alone does not make Kafka
+# safe. Security has three parts: *authentication* (who are you?), *encryption* (who else can read
+# this?) and *authorization* (what may you do?). By default, all three are off, so anybody who can
+# reach a broker may read and delete everything.
 #
 # ## Who are you?
 #
 # A broker's *listener* is a port with a protocol. On a `SASL_PLAINTEXT` listener, each connection
-# must begin with a login. SASL is the standard for such logins, and it offers several *mechanisms*.
-# The simplest is PLAIN, whose users and passwords are listed in the broker's settings.
+# must begin with a login (SASL is the standard for such logins), and is not encrypted (PLAINTEXT).
+# SASL offers several *mechanisms*. The simplest is PLAIN, whose users and passwords are listed in
+# the broker's settings.
 
 # %%
 import minikafka as mk
 
 PASSWORDS = {"alice": "green-tea", "bob": "mocha", "root": "f7kq-29xm"}
-USERS = 'PlainLoginModule required user_alice="green-tea" user_bob="mocha" user_root="f7kq-29xm";'
+USERS = """org.apache.kafka.common.security.plain.PlainLoginModule required
+    user_alice="green-tea" user_bob="mocha" user_root="f7kq-29xm";"""
+SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 SECURED = {
     "listeners": "SASL_PLAINTEXT://:9092",
     "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
     "listener.name.sasl_plaintext.plain.sasl.jaas.config": USERS,
+    "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": SCRAM,
 }
 
 
@@ -58,11 +63,11 @@ def login(user, mechanism="PLAIN"):
 
 
 # %% [markdown]
-# Alice logs in, and orders two teas. You play the *eavesdropper*: somebody who sees every byte that
-# she sends, and searches them for her secrets.
+# Alice logs in, and orders two teas. You are an *eavesdropper*: somebody who sees every byte that
+# she sends, and searches them for her secrets. What you find gets a thick frame.
 
 # %% jupyter={"source_hidden": true}
-# Your tools: overheard() records, and search_in() draws what you find
+# Two helpers: overheard() returns her bytes, and search_in() searches them
 from minikafka.lab import show_tables
 from minikafka.wire.connection import encode_request
 from minikafka.wire.types import joined
@@ -77,8 +82,7 @@ def overheard(sim, client):
 
 def search_in(data, title):
     found = [(name, word if word.encode() in data else "?") for name, word in SECRETS.items()]
-    tables = {"what alice uses": SECRETS.items(), "what you can read": found}
-    return show_tables(title, tables, arrows=["the network"], marked=[(it, "?") for it in SECRETS])
+    return show_tables(title, {"what you can read": found}, marked=SECRETS.items())
 
 
 # %%
@@ -90,7 +94,7 @@ search_in(overheard(plain, "shop"), "A login with PLAIN")
 # %% [markdown]
 # ## Prove it, but do not say it
 #
-# You can read everything, and from now on you can log in as alice. Could she prove that she knows
+# You can read everything, and from now on you can log in as Alice. Could she prove that she knows
 # the password, without sending it? She could send a hash of it, but then you would simply record
 # that hash, and send it yourself. So the proof has to be different each time. That is the idea of a
 # second mechanism, SCRAM, which needs four messages:
@@ -101,10 +105,10 @@ from minikafka.lab import show_case
 show_case("21.scram")
 
 # %% [markdown]
-# Each side adds a random text that it never uses again, so a recorded proof is useless for the next
-# login. The *salt* is a random value for each user, which is mixed into the hash so that two equal
-# passwords look different. The broker stores only keys that are computed from that hash, and not
-# the password.
+# Each side adds a random text that it never uses again (a *nonce*), so a recorded proof is useless
+# for the next login. The *salt* is a fixed random value for each user, so that two equal passwords
+# have different hashes. The broker does not store the password, but only values that are computed
+# from its hash.
 #
 # You can add a SCRAM user while the broker runs. Alice gets the same password, and orders again.
 
@@ -117,12 +121,12 @@ shop.send("orders", b"two teas").result()
 search_in(overheard(scram, "shop"), "A login with SCRAM")
 
 # %% [markdown]
-# The password is hidden, but the order is not, because **SCRAM protects only the login**. And even
-# the password is not quite safe. You have heard everything else that went into the proof, so you
-# can compute the proof for a *guess*, and compare the two.
+# The password is hidden, but the order is not, because **SCRAM protects only the login**. And a
+# weak password is still in danger. You have seen the salt and both random texts, so you can try
+# whether a guess gives the same proof. Here are four guesses.
 
 # %% jupyter={"source_hidden": true}
-# Your third tool: fits() says whether a guess gives the overheard proof
+# fits() says whether a guess gives Alice's proof
 from minikafka.engine.security.scram import client
 
 sent = [event.what for event in scram.trace.of("sent") if hasattr(event.what.body, "auth_bytes")]
@@ -144,15 +148,15 @@ failures = scram.trace.of("authentication_failed")
 ask("21.guess", f"You have found {password}. The broker has seen {len(failures)} failures.")
 
 # %% [markdown]
-# ## Who else can listen?
+# ## Who else can read this?
 #
-# The real remedy is to encrypt the whole connection with TLS, as a browser does for `https`. Kafka
-# uses its older name, SSL, so a listener with a login inside TLS is called `SASL_SSL`. The broker
-# needs a *certificate*: a statement that a key belongs to its host name, signed by an *authority*
-# that the client trusts.
+# The real solution is to encrypt the whole connection with TLS, as a browser does for `https`. SSL
+# is the old name of TLS, and Kafka still uses it, so a listener with a login inside TLS is called
+# `SASL_SSL`. The broker also needs a *certificate*, which proves its address or host name. The
+# certificate is signed by an *authority* that the client trusts.
 #
-# The simulator has no TLS, so this cell starts a real broker, and records the bytes on their way.
-# Alice uses PLAIN again.
+# The simulator has no TLS, so this cell starts a real broker, and records the bytes that cross the
+# network. Alice uses PLAIN again.
 
 
 # %% jupyter={"source_hidden": true}
@@ -186,13 +190,13 @@ from IPython.display import display
 
 from minikafka.lab.course.librdkafka import has_trustme
 
-if has_trustme():  # the package that plays the authority
+if has_trustme():  # the package that makes our certificates
     display(search_in(order_with_tls(certified_host="127.0.0.1"), "PLAIN inside TLS"))
 
 # %% [markdown]
-# Now you see only which machines talk, when, and how much. But encryption is useless if alice talks
-# to the wrong machine. Suppose that you pretend to be the broker. You have a valid certificate from
-# the same authority, but it is for your own host name. Does she send you her password?
+# Now you cannot read anything. But encryption is useless if Alice talks to the wrong machine.
+# Suppose that you pretend to be the broker at 127.0.0.1. You have a valid certificate from the same
+# authority, but it is for your own host name. Does she send you her password?
 
 # %%
 import logging
@@ -206,20 +210,21 @@ if has_trustme():
     logging.disable(logging.NOTSET)
 
 # %% [markdown]
-# No, because her client checks the name in the certificate before it sends any request. When this
-# error appears at work, people often turn the check off, with an empty
-# `ssl.endpoint.identification.algorithm`. That would let you in again, so mend the certificate
-# instead.
+# No, because her client checks the certificate before it sends any request. When this error appears
+# at work, people often turn the check off, with the setting
+# `ssl.endpoint.identification.algorithm`. But then an attacker could pretend to be the broker, so
+# fix the certificate instead.
 #
 # ## What may you do?
 #
-# The broker now knows that this is alice, but she could still delete every topic. To prevent that,
-# the broker needs an *authorizer*, which refuses whatever is not allowed. You allow something with
-# an *ACL*, an entry in an access control list. It is one sentence: this user may (or may not) do
-# this operation with this topic or group.
+# The broker now knows her as `User:alice` (Kafka calls that her *principal*), but she could still
+# delete every topic. To prevent that, the broker needs an *authorizer* (the setting
+# `authorizer.class.name`), which refuses whatever is not allowed. You allow something with an
+# *ACL*, an entry in an access control list. It names a user, an operation, and a topic or a group.
+# Its permission is ALLOW, unless you write DENY.
 #
-# Here, everybody may write to the topics whose names begin with `shop-`, except bob. Later,
-# somebody allows bob just one of them. root is a *super user*, so no ACL applies to it.
+# Our first ACL allows every user (`*`) to write to all topics whose names begin with `shop-`. The
+# user `root` is listed in the broker's `super.users`, so it needs no ACL.
 
 # %% jupyter={"source_hidden": true}
 # who_may_write() lets each user try each topic, under some ACLs
@@ -248,24 +253,24 @@ def who_may_write(topics, acls):
 # %%
 from minikafka.engine.admin import Acl
 
-acls = [
-    Acl("User:*", "write", "topic", "shop-", pattern="prefixed"),
-    Acl("User:bob", "write", "topic", "shop-", pattern="prefixed", permission="deny"),
-    Acl("User:bob", "write", "topic", "shop-orders"),
-]
-who_may_write(["shop-orders", "shop-prices", "salaries"], acls)
+everybody = Acl("User:*", "write", "topic", "shop-", pattern="prefixed")
+TOPICS = ["shop-orders", "shop-prices", "salaries"]
+who_may_write(TOPICS, [everybody])
 
 # %% [markdown]
-# No ACL names `salaries`, so only root can write there. And bob is refused even for `shop-orders`.
-# His last ACL is newer and more specific, but that does not matter: **a DENY that matches always
-# wins.**
+# No ACL names `salaries`, so only `root` can write there.
 #
-# Now an operator wants to reserve the topic `salaries` for alice, and writes two ACLs:
+# Then Bob makes a mistake, and an operator forbids him the shop's topics. A week later, another
+# operator allows him just one of them again.
 
 # %%
-for_everybody = Acl("User:*", "all", "topic", "salaries", permission="deny")
-for_alice = Acl("User:alice", "write", "topic", "salaries")
-ask("21.salaries", who_may_write(["salaries"], [for_everybody, for_alice]))
+forbid = Acl("User:bob", "write", "topic", "shop-", pattern="prefixed", permission="deny")
+allow_one = Acl("User:bob", "write", "topic", "shop-orders")
+ask("21.bob", who_may_write(TOPICS, [everybody, forbid, allow_one]))
+
+# %% [markdown]
+# So use DENY rarely. For example, to reserve `salaries` for Alice, just allow it for her. A DENY
+# for `User:*` would match her too.
 
 # %% [markdown]
 # ## Exercises
@@ -324,10 +329,10 @@ check("21.2", for_kitchen)
 # offsets.
 # </details>
 #
-# ### 3 · A corner of her own
+# ### 3 · Topics of her own
 #
-# ann may create, write and delete all topics whose names begin with `ann-`, with one exception: she
-# must not delete `ann-audit`. The topics of her colleague anna begin with `anna-`. Mend these ACLs.
+# Ann may create, write and delete all topics whose names begin with `ann-`, with one exception: she
+# must not delete `ann-audit`. The topics of her colleague Anna begin with `anna-`. Fix these ACLs.
 
 # %%
 for_ann = [Acl("User:ann", "all", "topic", "ann", pattern="prefixed")]
@@ -345,7 +350,7 @@ check("21.3", for_ann)
 # ```
 #
 # The prefix `ann` also matches `anna-`, so it needs its hyphen. For a real audit log, deny
-# `alter_configs` too, or ann could shorten its retention.
+# `alter_configs` too, or Ann could shorten its retention.
 # </details>
 
 # %% [markdown]
@@ -353,9 +358,9 @@ check("21.3", for_ann)
 #
 # A login tells the broker who you are. PLAIN sends the password itself, and SCRAM sends only a
 # proof, but neither hides your records, so use TLS with both. ACLs then say what each user may do:
-# nothing without an ALLOW, and nothing against a DENY. The manual's page *Security* has the files
+# an action needs a matching ALLOW, and no matching DENY. The manual's page *Security* has the files
 # for a real broker.
 #
-# You have now seen each piece of Kafka. In the last eight notebooks, you build one yourself.
+# You have now seen each piece of Kafka. In the next eight notebooks, you build your own Kafka.
 #
 # **Next:** [B1 · Segments: a log that survives](from_scratch/1_segments.ipynb)

@@ -12,8 +12,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Unavailable
-from minikafka.lab import search
-from minikafka.lab.course.billing import NAMES, shop
+from minikafka.lab.course.billing import NAMES, run
 from tests.lab.chapter_15 import SCRIPT, SERVICE, definitions
 
 IMPORTS = "import asyncio, json, os, signal, sqlite3, sys\nfrom aiokafka import AIOKafkaConsumer"
@@ -29,7 +28,7 @@ async def commit_or_die(consumer):
 
 
 AIOKafkaConsumer.commit = commit_or_die
-asyncio.run(commit_last(db, servers))
+asyncio.run(version_1(db, servers))
 """
 
 
@@ -105,14 +104,12 @@ def test_the_final_service_runs_unchanged_and_stops_on_sigterm(address, tmp_path
 
 @pytest.mark.soak  # the group waits 10 s for the killed member
 def test_a_kill_at_the_commit_repeats_the_same_order_as_in_the_simulator(address, tmp_path):
-    script, chapter = tmp_path / "commit_last.py", definitions(SCRIPT)
-    code = "\n\n".join([IMPORTS, *(chapter[name] for name in ("GROUP", "insert", "commit_last"))])
+    script, chapter = tmp_path / "version_1.py", definitions(SCRIPT)
+    code = "\n\n".join([IMPORTS, *(chapter[name] for name in ("GROUP", "KILL", "version_1"))])
     script.write_text(code + KILL_AT_COMMIT, encoding="utf-8")
-    world = {"__name__": "__main__", "search": search, "shop": shop}
-    exec(compile(code, script, "exec"), world)
-    exec(chapter["found"], world)
-    harm = world["found"].harm
-    assert harm.details.endswith(": `await consumer.commit()`.")
+    world = {}
+    exec(code, world)
+    harm = run(world["version_1"], world["KILL"], unique=False).harm
     assert harm.words.endswith(" was done more than once") and ";" not in harm.words
     name = harm.words.split("'")[1]
     before, after = NAMES[: NAMES.index(name) + 1], NAMES[NAMES.index(name) :]

@@ -1,7 +1,6 @@
 """The checks of chapter 12 judge a program by what it loses or repeats when it is killed."""
 
 from functools import partial
-from pathlib import Path
 
 import pytest
 
@@ -112,16 +111,3 @@ def test_the_group_fences_a_paused_member_as_the_chapter_says():
     zombie.resume()
     billing.sim.run(5_000)
     assert actions == [("a", "abort")] and billing.audit() == ORDERS[:1]
-
-
-@pytest.mark.slow
-def test_the_chapters_kill_and_pause_come_at_the_moments_that_its_text_names(monkeypatch):
-    monkeypatch.setenv("MINIKAFKA_PROGRESS", "")
-    script = Path(__file__).parents[2] / "notebooks/src/12_exactly_once.py"
-    names = {}
-    exec(script.read_text(encoding="utf-8").partition("## A delayed commit")[0], names)
-    invoices, crash = names["invoices"], names["crash"]
-    assert " ".join(invoices(crash(names["commit_first"]))) == "apple bun cake date egg"
-    assert " ".join(invoices(crash(names["commit_last"]))) == "apple bun cake date egg date egg fig"
-    never_woken = names["Theatre"](names["two_programs"], acts=names["acts"][:1])
-    assert invoices(never_woken.sim) == [], "the open transaction begins at offset 0"

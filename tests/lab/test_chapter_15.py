@@ -254,7 +254,7 @@ def test_the_sites_kernel_skips_what_needs_a_client_library():
     )
     assert done.returncode == 0, done.stderr
     for code, status in zip(cells, json.loads(done.stdout), strict=True):
-        needs = ("from aiokafka", "import kafka", "search(", "run(partial", "run(commit_", '"15.2"')
+        needs = ("from aiokafka", "run(", '"15.2"')
         is_skipped = any(text in code for text in needs)
         assert status == ("skipped" if is_skipped else "ok"), code
 

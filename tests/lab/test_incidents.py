@@ -11,6 +11,7 @@ import minikafka as mk
 from minikafka.lab import Incident, check
 from minikafka.lab.course import progress
 from minikafka.lab.course.incidents.faults import CAUSES
+from minikafka.lab.course.incidents.graph import WORDS, graph_of, lags_of
 from minikafka.lab.course.incidents.outcome import HARMS, harms_after
 from minikafka.lab.course.incidents.views import VIEWS
 from minikafka.lab.course.incidents.views import progress as places
@@ -124,6 +125,7 @@ def test_a_right_remedy_passes(number: int, n: int, seed: int) -> None:
     assert alarm in repr(incident)
     assert incident._system.now_ms < 40_000, "measuring the alarm must not wait for the recovery"
     assert harms_after(incident._system, lambda: RIGHT[number][n](incident)) == {}
+    assert red_words_in(incident) == set()
 
 
 @each_seed
@@ -133,6 +135,26 @@ def test_a_wrong_remedy_fails_with_its_consequence(number: int, n: int, seed: in
     incident = Incident(number, seed)
     harms = harms_after(incident._system, lambda: remedy(incident))
     assert harm in harms, harms
+    assert red_words_in(incident) == {WORDS.get(kind, kind) for kind in harms}
+
+
+def red_words_in(incident: Incident) -> set[str]:
+    shapes = graph_of(incident._system, "").picture.shapes
+    return {each.text for each in shapes if each.attributes.get("fill") == "lost-text"}
+
+
+@each_seed
+@pytest.mark.parametrize("number", range(9))
+def test_the_graph_ends_at_the_lag_that_kafkas_tools_report(number: int, seed: int) -> None:
+    system = Incident(number, seed)._system
+    for process in system.sim.processes.values():  # so that no offset moves while we ask
+        if process.alive:
+            process.pause()
+    system.sim.run(1_000)
+    drawn = {index: curve[-1][1] for index, curve in lags_of(system, [system.now_ms]).items()}
+    assert drawn == {
+        tp.partition: it.lag for tp, it in places(system).items() if it.lag is not None
+    }
 
 
 @each_seed
@@ -150,7 +172,7 @@ def test_a_verdict_needs_both_the_cause_and_the_remedy(monkeypatch: pytest.Monke
     assert not guessed.is_accepted and "the cause is not 'open transaction'" in guessed.why
     skipped = check("16.1", (incident, "poison record", skip))
     assert not skipped.is_accepted and HARMS["lost"] in skipped.why
-    assert repr(skipped.outputs()[1]) == f"GroupView({incident.group})"
+    assert repr(skipped.outputs()[1]) == "The run with your remedy\nlost"
     assert accepted == []
     assert check("16.1", (incident, "poison record", RIGHT[1][0])).is_accepted
     assert accepted == ["16.1"]

@@ -163,6 +163,19 @@ def test_the_course_shows_public_code_and_collapses_only_its_playgrounds(chapter
         assert ("jupyter" in cell["metadata"]) == (section == "Playground")
 
 
+@pytest.mark.parametrize("chapter", CHAPTERS[10:], ids=lambda it: it.number)
+def test_a_further_chapter_opens_with_a_picture_and_prints_no_tuples(chapter: Chapter) -> None:
+    first, *others = [
+        output
+        for cell in cells(ROOT / "notebooks" / chapter.file)
+        for output in cell.get("outputs", [])
+    ]
+    assert "image/png" in first["data"]
+    for output in others:
+        if (data := output.get("data", {})).keys() <= {"text/plain"}:
+            assert not re.search(r"(?m)^[\[({]", "".join(data.get("text/plain") or output["text"]))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("chapter", COURSE[1:3] + COURSE[4:], ids=lambda it: it.number)
 def test_a_playground_has_a_goal_that_its_folded_solution_meets(chapter: Chapter) -> None:

@@ -84,12 +84,14 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
     patch.setattr("logging.disable", lambda level=0: None)
     patch.setattr("ipywidgets.Widget._widget_construction_callback", made.append)
     patch.setattr(viz.Microscope, "store", lambda self: None)  # slow, and not measured
-    for number, cell in enumerate(cells):  # all of them, because the last ones stop servers
+    for number, cell in enumerate(cells):
         file = f"<{chapter} {number}>"
         patch.setitem(linecache.cache, file, (len(cell), None, cell.splitlines(True), file))
         exec(compile(cell, file, "exec"), names)
         widgets, made[:] = [each for each in made if isinstance(each, Widget)], []
         yield from (each for each in widgets if each.files != "course")  # not questions
+    for name in names.keys() & {"watch", "admin", "cluster"} if "watch" in names else ():
+        names[name].close()  # chapter 20 leaves its brokers running for the reader
 
 
 @pytest.mark.sample(where=lambda chapter: chapter[:2] in ("00", "10"))

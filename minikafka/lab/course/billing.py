@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
@@ -65,9 +66,12 @@ class Report:
         return f"{text}\nHarm: {self.harm.words}."
 
     def _repr_svg_(self) -> str | None:
-        return (
-            themed(svg(picture_of(repr(self), self.orders, self.troubles))) if self.orders else None
-        )
+        if not self.orders:
+            return None
+        title = f"{len(NAMES)} orders, {self.bill_count} bills"
+        if all(order.bills for order in self.orders if order.name in NAMES):
+            title += f". The longest wait for a bill was {self.longest_wait_s:.1f} s."
+        return themed(svg(picture_of(repr(self), title, self.orders, self.troubles)))
 
     def around_kill(self) -> Steps:
         """The three steps before the first kill, and the three after it. Raises ValueError."""
@@ -156,24 +160,28 @@ def _traced_steps(sim: Simulator, poison: bool) -> list[Step]:
 def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> Iterator[Order]:
     """A row for each record of the shop. A bad record is named after its value."""
     sent = sim.records()
-    stored = {(row["topic"], row["value"]) for row in sent if row["copies"]}
+    stored = defaultdict(list)
+    for row in sent:
+        if row["copies"]:
+            stored[row["topic"], row["value"]].append(row["left_ms"] / 1e3)
     billed = [step for step in steps if step.kind == "billed"]
     firsts = [*dict.fromkeys(step.order for step in billed)]
     for row in (row for row in sent if row["producer"] == "shop"):
         value = row["value"] or b""
         name = json.loads(value)["id"] if row["key"] else value.decode() or "null"
         bills = [step.time / 1e6 for step in billed if step.order == name]
-        is_dead_letter, trouble = ("dead-letters", value) in stored, ""
+        receipts, letters = stored["receipts", name.encode()], stored["dead-letters", value]
+        trouble = ""
         earlier = firsts[: firsts.index(name)] if bills else []
         if not bills and name in NAMES:
-            trouble = "dead letter, no bill" if is_dead_letter else "no bill"
+            trouble = "dead letter, no bill" if letters else "no bill"
         elif len(bills) > 1:
             trouble = f"{len(bills)} bills"
         elif later := [it for it in earlier if it[:3] == name[:3] and it > name]:
             trouble = f"after {later[0]}"
-        elif bills and wants_receipts and ("receipts", name.encode()) not in stored:
+        elif bills and wants_receipts and not receipts:
             trouble = "no receipt"
-        yield Order(name, row["sent_ms"] / 1e3, bills, is_dead_letter, trouble)
+        yield Order(name, row["sent_ms"] / 1e3, bills, receipts, letters, trouble)
 
 
 def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Iterator[Trouble]:

@@ -17,7 +17,8 @@ class Order(NamedTuple):
     name: str
     sent: float
     bills: list[float]
-    is_dead_letter: bool
+    receipts: list[float]
+    dead_letters: list[float]
     trouble: str
 
 
@@ -29,16 +30,18 @@ class Trouble(NamedTuple):
     words: str
 
 
-def picture_of(summary: str, orders: Sequence[Order], troubles: Sequence[Trouble]) -> Picture:
-    times = [time for it in orders for time in (it.sent, *it.bills)]
+def picture_of(
+    label: str, title: str, orders: Sequence[Order], troubles: Sequence[Trouble]
+) -> Picture:
+    times = [time for it in orders for time in (it.sent, *it.bills, *it.receipts, *it.dead_letters)]
     first, last = int(min(times)), ceil(max(times + [it.until for it in troubles]))
     bottom = TOP + ROW * len(orders)
-    picture = Picture(WIDTH, bottom + 38, summary)
+    picture = Picture(WIDTH, bottom + 38, label)
 
     def x_of(time: float) -> float:
         return LEFT + (RIGHT - LEFT) * (max(time, first) - first) / (last - first)
 
-    picture.text(0, 12, summary.partition("\n")[0], size=13, bold=1)
+    picture.text(0, 12, title, size=13, bold=1)
     free = 0.0
     for since, until, words in sorted(troubles):
         x = x_of(since)
@@ -53,23 +56,31 @@ def picture_of(summary: str, orders: Sequence[Order], troubles: Sequence[Trouble
     for row, order in enumerate(orders):
         y, start = TOP + ROW * (row + 0.5), x_of(order.sent)
         picture.text(0, y + 4, order.name, size=11, bold=bool(order.trouble))
-        end = (
-            RIGHT
-            if not (order.bills or order.is_dead_letter)
-            else x_of(max([order.sent, *order.bills]))
-        )
+        done = order.bills or order.dead_letters
+        end = x_of(max(done)) if done else RIGHT
         picture.line(start, y, end, y, stroke="edge", stroke_width=2)
         picture.line(start, y - 4, start, y + 4, stroke="write", stroke_width=2)
         for time in order.bills:
             picture.circle(x_of(time), y, 3.5, fill="commit")
+        for time in order.receipts:
+            _draw_receipt(picture, x_of(time), y)
+        x = max([end, *map(x_of, order.receipts)]) + 14
         if order.trouble:
-            picture.text(end + 8, y + 4, order.trouble, "lost-text", 11, bold=1)
-        elif order.is_dead_letter:
-            picture.text(end + 8, y + 4, "dead letter", "ink", 11)
+            picture.text(x, y + 4, order.trouble, "lost-text", 11, bold=1)
+        elif order.dead_letters:
+            picture.text(x, y + 4, "dead letter", "ink", 11)
     y = bottom + 31
     picture.line(LEFT, y - 4, LEFT, y + 4, stroke="write", stroke_width=2)
     picture.line(LEFT + 150, y, LEFT + 170, y, stroke="edge", stroke_width=2)
     picture.circle(LEFT + 250, y, 3.5, fill="commit")
     for x, words in (8, "the order is sent"), (176, "it waits"), (260, "a bill is written"):
         picture.text(LEFT + x, y + 4, words, "ink-2")
+    if any(order.receipts for order in orders):
+        _draw_receipt(picture, LEFT + 380, y)
+        picture.text(LEFT + 396, y + 4, "a receipt is sent", "ink-2")
     return picture
+
+
+def _draw_receipt(picture: Picture, x: float, y: float) -> None:
+    """It stands to the right of its time, so that it does not hide its bill."""
+    picture.rect(x + 4, y - 3, 6, 6, fill="surface", stroke="ink")

@@ -1,4 +1,4 @@
-"""For chapters 13 and 20: minikafka's servers as real processes on this machine."""
+"""minikafka's servers as real processes, for chapter 20 and for older copies of chapter 13."""
 
 from __future__ import annotations
 
@@ -78,6 +78,16 @@ class RealCluster:
     def close(self) -> None:
         self.kill(*self._processes)
         self._folder.cleanup()
+
+
+def still_of(watch: Any) -> object:
+    """A ClusterWatch's picture of this moment. It stays as it is, while the widget moves on."""
+    from minikafka.lab.course.scratch.diagrams import Diagram
+    from minikafka.viz.engine import still
+
+    with suppress(ImportError):  # a still picture needs QuickJS
+        return Diagram(still("cluster_watch", width=692, view=watch.view))
+    return watch.alarms
 
 
 def _kill(processes: dict[int, subprocess.Popen[bytes]], *nodes: int) -> None:

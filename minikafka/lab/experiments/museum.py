@@ -275,7 +275,7 @@ _EXHIBITS = [
     ),
     Exhibit(
         "the last replica standing",
-        "KIP-966, the default since Kafka 4.1",
+        "KIP-966, the default for new clusters since Kafka 4.1",
         "Only the last member of the ISR could become the leader again. If it had lost unflushed "
         "records in a power failure, the other replicas deleted their copies too. Today, Kafka "
         "waits for an eligible replica. But a replica that was killed is no longer eligible when "
@@ -303,7 +303,9 @@ _EXHIBITS = [
         "committing an older term by counting",
         "the Raft paper, figure 8",
         "A majority can have a record of an older term, and a later leader can still overwrite it. "
-        "So a leader must not call it committed yet. The paper warns of this mistake.",
+        "Here, node 4 copies such a record to node 2, calls it committed, and dies. Node 3 is "
+        "elected, and overwrites it. The right rule leads to the same elections, but never calls "
+        "that record committed.",
         {"committed_offset": count_any_epoch},
         figure_8,
         view="Election",

@@ -7,12 +7,13 @@ from xml.etree import ElementTree
 import pytest
 
 from minikafka.lab import show_case, show_logs
+from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.lab.course.scratch import READING_ORDER, TASKS
 from minikafka.lab.course.scratch.diagrams import CASES
 from minikafka.lab.course.scratch.judging import stages_of
 from minikafka.lab.course.scratch.lessons import STORIES
 
-from .test_stories import cells_of, place_of
+from .test_stories import NOTEBOOKS, cells_of, place_of
 
 each_hard_task = pytest.mark.parametrize(
     "exercise", [each for each in TASKS if each == "B2.2" or each > "B4"]
@@ -64,8 +65,11 @@ def test_each_name_in_the_table_has_been_at_work(exercise):
 
 @pytest.mark.parametrize("file", sorted(CASES.glob("*.toml")), ids=lambda file: file.stem)
 def test_each_case_is_shown_with_all_of_its_words(file):
+    (chapter,) = (each for each in IN_READING_ORDER if each.number == file.stem)
     for key, case in tomllib.loads(file.read_text(encoding="utf-8")).items():
-        assert f'show_case("{file.stem}.{key}")' in "".join(cells_of(file.stem)[1])
+        assert f'show_case("{file.stem}.{key}")' in (NOTEBOOKS / chapter.file).read_text(
+            "utf-8"
+        ).replace('\\"', '"')
         shapes = show_case(f"{file.stem}.{key}").picture.shapes
         drawn = "".join("".join(each.text for each in shapes).split())
         for step in case["steps"].splitlines():

@@ -62,7 +62,8 @@ class Incident:
 
     def _repr_svg_(self) -> str:
         name, complaint, raised = repr(self).splitlines()
-        return graph_of(self._system, f"{complaint}\n{raised}. {name}")._repr_svg_()
+        lines = [complaint, raised, name] if self._number else [name]
+        return graph_of(self._system, "\n".join(lines))._repr_svg_()
 
     def look(self, view: str) -> None:
         """Print "lag", "group", "topic", "configs", "logs", "records" or "transactions"."""

@@ -110,7 +110,7 @@ _SOME_WAIT = "Some customers get no confirmation. Others get theirs at once."
 FAULTS = (
     Breakdown("", "none. This is a quiet day.", System.start),
     Breakdown("poison record", _SOME_WAIT, _poison_record),
-    Breakdown("slow handler", "Old confirmations come again, and new ones never.", _slow_handler),
+    Breakdown("slow handler", "Old confirmations come again, and no new ones.", _slow_handler),
     Breakdown(
         "min.insync.replicas", "Nobody can order since the upgrade began.", _min_insync_replicas
     ),

@@ -17,7 +17,8 @@ from minikafka.simulator.history import ABSENT
 from minikafka.viz.shapes import Picture
 
 LEFT, RIGHT, WIDTH, LINE = 36, 560, 700, 17  # in pixels
-SAMPLES = 120
+STEP_MS = 400
+"""The shop sends once a second, so samples at whole seconds would all meet the same phase."""
 WORDS = {
     "failed": "send failed",
     "reordered": "out of order",
@@ -49,17 +50,14 @@ def graph_of(system: System, heading: str) -> Diagram:
     for line in (line for part in heading.splitlines() for line in wrap(part, 95)):
         picture.text(0, picture.height + 12, line, size=13, bold=not picture.height)
         picture.height += LINE
-    top, step = (
-        picture.height + 8,
-        1_000 * ceil(end / 1_000 / SAMPLES),
-    )  # the shop sends each second
+    top, step = picture.height + 8, STEP_MS * ceil(end / 60_000)
     times = [end - past for past in range(0, int(end), step)][::-1]
     lags = {str(index): curve for index, curve in lags_of(system, times).items()}
     _draw_panel(picture, "Kafka: the lag of each partition", lags, end, 100, "read")
     spans = [(it.sent_ms, min(it.handled_ms, it.failed_ms)) for it in system.ledger.values()]
     waiting = [(time, sum(since <= time < until for since, until in spans)) for time in times]
     _draw_panel(
-        picture, "The shop: records without a confirmation", {"": waiting}, end, 50, "write"
+        picture, "The shop: records that wait for a confirmation", {"": waiting}, end, 50, "write"
     )
     for kind, moments in system.mistakes.items():
         y, words = picture.height + 10, WORDS.get(kind, kind)

@@ -45,7 +45,8 @@ def alarm(system: System) -> str:
     if worst := next((each for each in alarms.ALARMS if raised[each]), None):
         return f"{worst.name} is {raised[worst]}"
     count = len(_overdue(system))
-    return f"the shop reports {count} records without a confirmation" if count else "none"
+    words = f"the shop reports {count} records that have waited for over {LATE_MS // 1_000} s"
+    return words if count else "none"
 
 
 def harms_after(system: System, remedy: Callable[[], object]) -> dict[str, int]:

@@ -78,7 +78,7 @@ def _epochs_of(log: Any) -> list[int]:
 
 
 def show_case(name: str) -> Diagram:
-    """Draw a hard case of *Build Kafka* as a conversation. Time runs from top to bottom.
+    """Draw one of the course's cases as a conversation. Time runs from top to bottom.
 
         show_case("B6.joining")
 

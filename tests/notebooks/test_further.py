@@ -1,0 +1,154 @@
+"""The further chapters' pictures show what their text says. nbval keeps the stored ones current."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from minikafka.lab import ask, museum, show_tables
+from tests.lab.test_inside import script, variables
+
+NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
+
+
+def shown_by(chapter, code):
+    """The stored text of the first cell that has this code, and the words of its drawings."""
+    (path,) = NOTEBOOKS.glob(f"{chapter}_*.ipynb")
+    cells = [it for it in json.loads(path.read_bytes())["cells"] if it["cell_type"] == "code"]
+    parts = []
+    for output in next(it for it in cells if code in "".join(it["source"]))["outputs"]:
+        data = output.get("data", {})
+        parts += ["".join(output.get("text") or data["text/plain"])]
+        if "image/svg+xml" in data:
+            parts += [" ".join(words_of("".join(data["image/svg+xml"])))]
+    return "\n".join(parts)
+
+
+def words_of(drawing):
+    return [it.text for it in ElementTree.fromstring(drawing).iter() if it.tag.endswith("}text")]
+
+
+@pytest.mark.parametrize(
+    ("chapter", "code", "words"),
+    [
+        ("10", "A tombstone for jam", r"log: 4 jam=∅, .*\ntable: tea=7, bun=3"),
+        ("11", "def almost", r"1 acknowledged record is lost.\n.*slow down .*\n.*kill broker-1\n"),
+        ("12", "def at_least_once", "2 records are in the log more than once"),
+        (
+            "12",
+            "def audit",
+            "committed: tea cake soup pie bun jam\n.*: tea cake soup pie bun pie bun jam",
+        ),
+        ("12", "def undecided", "auditor read 1 record. A transaction is still open"),
+        ("12", "replacement =", "PRODUCER_FENCED\nThe auditor reads: tea soup cake\n"),
+        ("13", "def kill_the_worker", "orders: 1 tea(; 2 soup){2}\nthe copy: 1 tea(; 2 soup){3}\n"),
+        ("13", "UPSERT =", "the copy: 1 tea; 2 soup\n"),
+        (
+            "13",
+            "5, 'bun'",
+            "1 coffee; 3 soup; 4 pie; 5 bun\n.*\n.*: 1 tea; 2 cake; 3 soup; 5 bun\n",
+        ),
+        ("13", "TABLE outbox", "shop's table: 1 coffee\n.*\na consumer's table: 1 coffee\n"),
+        ("14", ".join(prices", "bills: pay 30; pay 40\n"),
+        ("14", "Killed after 40", "second process: be 2; not 1; or 1; to 2"),
+        ("14", "exactly_once_v2", "second process: be 2; not 1; or 1; to 2"),
+        ("15", "def version_1", "billed dev-1, killed, billed dev-1"),
+        ("15", "run(version_2, KILL)", "20 of 20.*\nNo harm"),
+        ("15", "run(version_2, poison", "Crashes: 4(?s:.*)oops cho-2 no bill"),
+        ("15", "run(version_3, poison", "No harm(?s:.*)oops dead letter.* null dead letter"),
+        ("15", "run(version_4", "20 of 20.*\nNo harm"),
+        ("15", "def hasty", "ann-1 bob-1 no receipt cho-1 dev-1"),
+        ("15", "run(version_5", "20 of 20.*\nNo harm"),
+        ("15", "def send_again", "the database is down.* bob-2 after bob-3"),
+        ("15", "def serve", "Crashes: 0.*\nNo harm"),
+        ("15", "4.1 s: restart", r"bill: 10\.\d s"),
+        ("15", "def deploy", r"bill: (0\.\d|1\.0) s.\nNo harm"),
+        ("15", "new_schema=True, receipts", "20 of 20. Dead letters: 2. Crashes: 0.*\nNo harm"),
+        ("21", '"A login with PLAIN"', "read: user alice; password green-tea; topic orders"),
+        ("21", '"A login with SCRAM"', r"read: user alice; password \?; topic orders; record two"),
+        ("21", "PLAIN inside TLS", r"read: user \?; password \?; topic \?; record \?"),
+        ("21", "eavesdropper.example", "certificate is not valid for '127.0.0.1'"),
+        ("21", "TOPICS =", "alice: (.* written; ){2}salaries refused\n.*\nroot: (.* written){3}\n"),
+    ],
+)
+def test_a_stored_cell_shows_what_its_text_says(chapter, code, words):
+    assert re.search(words, shown_by(chapter, code))
+
+
+@pytest.mark.slow
+def test_the_service_of_chapter_15_sends_a_receipt_again_after_a_kill():
+    names = variables("15")
+    report = names["run"](names["version_5"], names["EARLY_KILL"], receipts=True)
+    counts = {it.name: (len(it.bills), len(it.receipts)) for it in report.orders}
+    assert counts.pop("ann-1") == (1, 2) and {*counts.values()} == {(1, 1)}
+
+
+@pytest.mark.slow
+def test_the_opening_of_chapter_21_has_the_bytes_of_its_own_login():
+    names = variables("21")
+    assert names["login_request"] in names["overheard"](names["plain"], "shop")
+
+
+@pytest.mark.slow
+def test_the_loss_of_chapter_11_begins_when_the_controller_gives_up():
+    for row in variables("11")["rows"]:
+        if row["seconds"] != 8:  # that depends on the last heartbeat
+            assert (row["lost"] > 0) == (row["seconds"] > 8)
+
+
+CLAIMS_OF_20 = """
+from itertools import groupby
+assert sum(is_raised for is_raised, _ in groupby(map(bool, alarms))) == 3, alarms
+assert seconds[-1] > 8, "without the quota, it takes a fraction of a second"
+"""
+
+
+@pytest.mark.slow
+def test_the_real_cluster_of_chapter_20_does_what_its_text_says():
+    """Its outputs differ from run to run, so nbval ignores them."""
+    code = script("20").partition("# ## Exercises")[0]
+    environment = os.environ | {"MINIKAFKA_PROGRESS": "", "PYTHONUTF8": "1"}
+    done = subprocess.run(
+        [sys.executable, "-"],
+        input=code + CLAIMS_OF_20,
+        env=environment,
+        capture_output=True,
+        encoding="utf-8",
+    )
+    assert done.returncode == 0, done.stderr
+    counts = re.findall(r"\w+: (\d)\n\w+: (\d)\n\w+: (\d)", done.stdout)
+    assert counts == [("3", "1", "1"), ("3", "0", "1")], done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", museum.EXHIBITS)
+def test_an_exhibit_draws_the_harm_that_it_plays_and_none_when_it_is_fixed(name):
+    exhibit = museum.EXHIBITS[name]
+    (words, view), (mended, other) = exhibit.draw().children, exhibit.draw(rules={}).children
+    assert exhibit.play().harm.brief in words.value and "No harm." in mended.value
+    assert not view.missing and not other.missing
+    assert (view.svg() == other.svg()) == ("the same elections" in exhibit.about)
+
+
+def test_tables_keep_text_as_text_and_frame_the_marked_rows():
+    tables = {"a & b": [{"id": 1, "item": "<b>"}, (), {"id": 2, "item": None}], "c": iter([])}
+    diagram = show_tables("<i>", tables, arrows=["goes to"], marked=[{"id": 2, "item": None}])
+    assert repr(diagram) == "<i>\na & b: 1 <b>; 2 None\nc: empty"
+    assert (
+        " ".join(words_of(diagram._repr_svg_())) == "<i> a & b id item 1 <b> 2 None goes to c empty"
+    )
+    frames = [it.attributes for it in diagram.picture.shapes if it.tag == "rect"]
+    assert [it["stroke"] for it in frames] == ["edge", "ink"]
+
+
+def test_a_card_draws_a_diagram_and_saves_it_as_an_image(monkeypatch):
+    monkeypatch.setenv("MINIKAFKA_PROGRESS", "")
+    card = ask("14.kill", show_tables("Counts", {"second process": [("be 4; not 2; or 2; to", 4)]}))
+    assert "<svg" in card.children[1].value and not card.question.caption
+    assert "<img" in card._repr_html_() and "<svg" not in card._repr_html_()
+    assert ask("14.kill", show_tables("Counts", {"second process": []})).question.caption
