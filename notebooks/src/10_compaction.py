@@ -40,15 +40,15 @@ def write(sim, shop, changes):
 from minikafka.viz import Compaction
 
 compacted = {"cleanup.policy": "compact", "segment.ms": 35_000, "min.cleanable.dirty.ratio": 0}
-CHANGES = "tea=3 jam=2 tea=4 bun=1 jam=3 tea=5 pie=6 tea=6 bun=2 tea=7 pie=5 tea=8 jam=4"
 
 first_day, shop = prices(compacted)
-write(first_day, shop, CHANGES)
+write(first_day, shop, "tea=$3 jam=$2 tea=$4 bun=$1 jam=$3 tea=$5 pie=$6")
+write(first_day, shop, "tea=$6 bun=$2 tea=$7 pie=$5 tea=$8 jam=$4")
 Compaction(first_day, "prices")
 
 # %% [markdown]
 # **You need:** chapters [01](01_the_log.ipynb) and [02](02_segments_and_indexes.ipynb). **Time:**
-# 45 minutes.
+# 50 minutes.
 #
 # [Retention](glossary.ipynb#retention) would be the wrong tool, because it deletes by age, and a
 # price from last week may still be the current price. With `cleanup.policy=compact`, the broker
@@ -59,28 +59,30 @@ Compaction(first_day, "prices")
 # The picture shows one partition, with a row for each key. Tea has had six prices, and only the
 # last one is left. The column *table* is what a new consumer knows after it has read the whole log.
 # Drag the slider to the start, and press **play**: new records change the table, but cleaning never
-# changes it. (The shop sends a price every 10 seconds, and `segment.ms` closes a
-# [segment](glossary.ipynb#segment) after four records.)
+# changes it.
 #
 # ## Is there only one record for each key?
 #
-# No: jam still has two. The cleaner works on whole files, in three steps:
+# No: jam still has two. The cleaner never looks into the *active*
+# [segment](glossary.ipynb#segment), to which the broker is still writing. It works only on the
+# closed ones, in three steps:
 #
-# 1. It notes the last offset of each key.
-# 2. It copies the closed segments into one new file, and leaves out each record whose key comes
-#    again later.
+# 1. It notes the last offset of each key in them. These notes are the *offset map*.
+# 2. It copies them into one new file, and leaves out each record that is older than the noted one.
 # 3. It replaces the old segments with that file.
 #
-# Here is the same run in the middle of step 2.
+# Here is the same run in the middle of step 2. Each arrow leads from a record to the newer one that
+# replaces it. The part that has not been cleaned yet is called *dirty*.
 
 # %%
 Compaction(first_day, "prices", at="record_discarded", title="The cleaner is copying")
 
 # %% [markdown]
-# The cleaner never looks into the *active* segment, to which the broker is still writing. Would
-# more time help? The price of tea changes ten times, and a segment holds four records. Then we wait
-# for an hour, and start a consumer. It shows the prices on a board in the shop, so we call it
-# `board`.
+# A segment closes when a record arrives after `segment.ms` has passed. Our shop sends a price every
+# 10 seconds, so that happens after four records.
+#
+# Now the price of tea changes ten times. Then we give the cleaner an hour, and start a consumer. It
+# is the shop's price display, and is called `board`.
 
 # %%
 from minikafka.lab import ask
@@ -112,9 +114,10 @@ ask("10.a", Offsets(sim, title="The prices of tea, an hour later"))
 
 # %%
 sim, shop = prices(compacted)
-write(sim, shop, "tea=3 jam=2 bun=1 tea=4")
+write(sim, shop, "tea=$3 jam=$2 bun=$1 tea=$4")
 shop.send("prices", key=b"jam", value=None)
-write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7")
+sim.run(10_000)
+write(sim, shop, "tea=$5 bun=$2 tea=$6 bun=$3 tea=$7")
 Compaction(sim, "prices", title="A tombstone for jam")
 
 # %% [markdown]
@@ -137,7 +140,8 @@ board.pause([("prices", 0)])
 
 write(sim, shop, "tea=4")
 shop.send("prices", key=b"jam", value=None)
-write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7 bun=4 tea=8 bun=5 tea=8")
+sim.run(10_000)
+write(sim, shop, "tea=5 bun=2 tea=6 bun=3 tea=7 bun=4 tea=8 bun=5")
 board.resume([("prices", 0)])
 read(board)
 ask("10.c", Compaction(sim, "prices", title="The log and the board"))
@@ -145,14 +149,14 @@ ask("10.c", Compaction(sim, "prices", title="The log and the board"))
 # %% [markdown]
 # ## When does the cleaner run?
 #
-# Copying a large log to remove a few records would be a waste. The part of a log that has not been
-# cleaned yet is called *dirty*, and the cleaner waits until that part is large enough.
-# `min.cleanable.dirty.ratio` says how large. We have used 0, but the default is 0.5, so a log grows
-# to about twice the size of its table.
+# Copying a large log to remove a few records would be a waste. So the cleaner waits until the dirty
+# part is large enough, and `min.cleanable.dirty.ratio` says how large. We have used 0. With the
+# default of 0.5, the cleaner waits until half of the log is dirty, so a log grows to about twice
+# its clean size.
 #
-# In a large topic with few changes, that can take months. If an old value *must* disappear, set
-# `max.compaction.lag.ms`. When a dirty record is older than that, the next write closes the active
-# segment, and the cleaner runs even if the ratio is low.
+# In a large topic with few changes, the cleaner may wait for months. If an old value *must*
+# disappear, set `max.compaction.lag.ms`. When a dirty record is older than that, the next write
+# closes the active segment, and the cleaner runs even if the ratio is low.
 
 # %% [markdown]
 # ## Exercises
@@ -191,7 +195,7 @@ check("10.1", table)
 #
 # ### 2 · Write the rule: clean
 #
-# The cleaner asks this rule about each record. `latest_offset` is the last offset of its key.
+# The cleaner calls this rule for each record. `latest_offset` is the last offset of its key.
 # For a tombstone, `is_past_horizon` says that `delete.retention.ms` has passed. Ignore
 # `is_aborted`, which is for [chapter 12](12_exactly_once.ipynb).
 

@@ -13,8 +13,8 @@
 # %% [markdown]
 # # 11 · The laboratory: search, measure, and rerun old bugs
 #
-# Here are seven real bugs: Kafka once had six of them, and the Raft paper warns of the other.
-# Choose one, and then turn on **fixed**.
+# Six of these bugs were once in Kafka, and the seventh is from the Raft paper. Choose one, and then
+# turn on **fixed**.
 
 # %% jupyter={"source_hidden": true}
 # The code of the seven bugs' menu
@@ -34,18 +34,21 @@ LiveChart(exhibit, bug=bugs, fixed=Checkbox(False))
 # **You need:** chapters [06](06_replication.ipynb), [07](07_who_leads.ipynb) and
 # [08](08_failover.ipynb). **Time:** 40 minutes.
 #
-# Each example gives our brokers one old bug, and plays the faults that trigger it. When the cell
-# has run, **replay** tells the run step by step.
+# Each example gives our brokers one old bug, and plays the faults that trigger it. Run the cell,
+# and press **replay** to see each step.
 #
 # In the first picture, a shop's cash register (the *till*) sends orders. Broker 2 freezes, and is
 # removed from the [ISR](glossary.ipynb#ISR), although it has every acknowledged order. Then broker
-# 1 has a power failure, so it loses the orders that were not on its disk yet. It still becomes the
-# leader again, because it was the last member of the ISR. So broker 2 deletes its own, good copies,
-# to match the leader. Today's Kafka would wait for the frozen broker instead. (But if broker 2 had
-# been killed, Kafka would not trust it, and could still lose these orders.)
+# 1 has a power failure, so it loses the 14 orders that were not on its disk yet. It had
+# acknowledged 13 of them.
 #
-# Good engineers wrote these rules, and the rules worked for years, because they fail only if the
-# faults come at just the wrong moments. So how do you find a bug that needs bad luck?
+# Broker 1 still becomes the leader again, because it was the last member of the ISR. So broker 2
+# deletes its own, good copies, to match the leader. Today's Kafka would wait for the frozen broker
+# instead. (It does not wait for a broker that was killed, because that one may have lost data too.
+# So Kafka can still lose orders in this way.)
+#
+# Such bugs can stay hidden for years, because they do harm only if the faults come at just the
+# wrong moments. So how do you find a bug that needs bad luck?
 #
 # ## Let the computer search for bad timing
 #
@@ -85,17 +88,17 @@ def almost(acks, end_offset, high_watermark):
 
 
 found = search(shop, rules={"acknowledges": almost})
-print(found.harm.brief, *found.acts, sep="\n")
+print(*found.acts, found.harm.brief, sep="\n")
 Failover(found.theatre().sim, title="The run that the search has found")
 
 # %% [markdown]
-# Each stripe is an order. The old leader acknowledged the red one, which broker 2 did not have yet,
-# because its link was slow. Then the leader died, and broker 2 was elected. On a normal day you
-# would never have seen this.
+# Each stripe is an order. The old leader acknowledged "tea 1", which broker 2 did not have yet,
+# because its link was slow. Then the leader died, and broker 2 was elected, so broker 3 had to
+# delete its copy too. On a normal day you would never have seen this.
 #
-# A fault with its time, such as the two that are printed above the picture, is called an
-# [act](glossary.ipynb#act). The run that failed had more of them. But the search tries it again
-# without each act, and drops those that make no difference.
+# An [act](glossary.ipynb#act) is a fault with its time, such as `1.773 s: kill broker-1`. The run
+# that failed had more than these two. But the search tries it again without each act, and drops
+# those that make no difference.
 #
 # The same seed and the same acts always give the same run, so this bad luck can be repeated
 # whenever you like. `print(found.pytest())` writes it down as a test, which fails until the rule is
@@ -107,9 +110,9 @@ Failover(found.theatre().sim, title="The run that the search has found")
 # have to measure. For example, many shops use `acks=1`, although it can lose orders. How many does
 # it lose if the leader is cut off from the other servers, but the shop can still reach it?
 #
-# This story takes the length of the outage as an argument, and `fast_failover_enable=False` gives
-# it Apache Kafka's timing. Afterwards, `sim.records()` has a row for each record that was sent,
-# with a *fate* such as `stored` or `lost`.
+# In the next story, `seconds` is the length of the outage. With `fast_failover_enable=False`, the
+# controller behaves like Apache Kafka's. Afterwards, `sim.records()` has a row for each record that
+# was sent, with a *fate* such as `stored` or `lost`.
 
 # %%
 from collections import Counter
@@ -162,8 +165,8 @@ rows.figure("lost", against="seconds", title="How many orders does acks=1 lose?"
 # leader, every order since the cut is lost. A test with one short outage would have told you that
 # `acks=1` is safe.
 #
-# Write `acks="all"` in `outage`, and then run that cell and the sweep again. A sweep also measures
-# latency, lag and much more, and the manual's page *Experiments* lists it all.
+# Write `acks="all"` in `outage`, and then run that cell and the sweep again. To draw something
+# else, such as the latency, see the manual's page *Experiments*.
 
 # %% [markdown]
 # ## Exercises
@@ -177,7 +180,7 @@ from minikafka.lab import check
 # %% [markdown]
 # ### 1 · Make the bakery safe
 #
-# A bakery writes its orders to two brokers. The check plays three lists of faults that harm it.
+# A bakery writes its orders to two brokers. The check tests it with three sets of faults.
 # Change the settings until no acknowledged order is lost, and none is written twice. `min_isr` is
 # the topic's `min.insync.replicas`.
 

@@ -86,10 +86,10 @@ Offsets(kill_and_restart(at_least_once), title="The orders and their invoices")
 
 # %% [markdown]
 # Pie and bun have two invoices each. The program had written them, but it had not committed its
-# offset yet, so after the restart, it began at the pie again. (It also read the jam twice, but died
-# before that invoice.) [Idempotence](glossary.ipynb#idempotence) does not help here, because it
-# recognises only a batch that the *same* producer sends again, and the restarted program has a new
-# producer id.
+# offset yet, so after the restart, it began at the pie again. (The first process had also read the
+# jam, but died before it wrote that invoice.) [Idempotence](glossary.ipynb#idempotence) does not
+# help here, because it recognises only a batch that the *same* producer sends again, and the
+# restarted program has a new producer id.
 #
 # ## Commit the offset inside the transaction
 #
@@ -122,15 +122,15 @@ async def exactly_once(app):
 
 
 once = kill_and_restart(exactly_once)
-Offsets(once, topic="invoices", title="The same kill, with transactions")
+Offsets(once, title="The same kill, with transactions")
 
 # %% [markdown]
 # Pie and bun are still in the log twice. But the first two belong to a transaction that the new
-# process has aborted, so each order has exactly one valid invoice.
+# process has aborted, so each order has exactly one valid invoice. The offset of that transaction
+# never became valid either, so the new process read those orders again.
 #
 # It is the *reader* who has to skip the aborted records, and it does that only with
-# `isolation.level=read_committed`. (Our program uses that for the orders, in case the shop uses
-# transactions too.) Here, an auditor reads the invoices in both ways:
+# `isolation.level=read_committed`. Here, an auditor reads the invoices in both ways:
 
 
 # %%
@@ -151,8 +151,9 @@ for level in "read_committed", "read_uncommitted":
 # ## Who makes sure that it is all or nothing?
 #
 # The invoices and the offset may be on different brokers, and each needs its own marker. If the
-# producer wrote the markers, it could die after the first one. So a broker writes them, the
-# *transaction coordinator*, and it stores its decision before it tells anybody.
+# producer wrote the markers, it could die after the first one. So one broker, the *transaction
+# coordinator*, writes the markers. It knows which partitions the transaction has used, and it
+# stores its decision before it tells anybody.
 
 # %%
 from minikafka.lab import show_case
@@ -161,7 +162,7 @@ show_case("12.commit")
 
 # %% [markdown]
 # The decision is a record in a replicated topic, `__transaction_state`. So if the coordinator dies
-# at the red note, another broker reads the decision, and writes the missing markers.
+# just after the red note, another broker reads the decision, and writes the missing markers.
 #
 # These steps happen for each transaction. Suppose that a careful programmer gives each invoice a
 # transaction of its own:
@@ -244,16 +245,16 @@ print("The auditor reads:", audit(sim))
 Offsets(sim, title="The replacement has taken over")
 
 # %% [markdown]
-# The zombie's cake, at offset 2, is aborted. The valid one is the replacement's, which has the same
-# colour because it has the same id. The coordinator keeps a number for each `transactional.id`, the
-# [producer epoch](glossary.ipynb#producer-epoch). `init_transactions` raises that number, and
-# aborts the open transaction. The zombie's commit still carries the old number, so it is refused.
-# Kafka says that the zombie is *fenced*.
+# The zombie's cake, at offset 2, is aborted. The cake at offset 6 is valid. (Both have one colour,
+# because both producers use the id `slow`.) The coordinator keeps a number for each
+# `transactional.id`, the [producer epoch](glossary.ipynb#producer-epoch). `init_transactions`
+# raises that number, and aborts the open transaction. The zombie's commit still carries the old
+# number, so it is refused. Kafka says that the zombie is *fenced*.
 #
 # This is also why two copies of a program that run at the same time need different ids: otherwise,
-# each would fence the other. With different ids, the epoch cannot stop a zombie, but the consumer
-# group can. It refuses the offsets of a member that it has expelled, so that member's transaction
-# has to abort.
+# each would fence the other. Now suppose that one of them freezes, and the group gives its
+# partition to the other. The epoch cannot stop this zombie, but the group can. It no longer accepts
+# offsets from the frozen member, and without them, the zombie has to abort.
 #
 # ## What "exactly once" does not promise
 #
@@ -261,8 +262,8 @@ Offsets(sim, title="The replacement has taken over")
 # Kafka*. If it had sent an email or charged a credit card, that would have happened twice. For such
 # work, you have to make the repeat harmless, as in exercise 3.
 #
-# And a broker that loses power can lose a commit, like any other record. So give your topics and
-# Kafka's two internal ones three replicas and `min.insync.replicas=2`.
+# And a broker that loses power can lose a commit, like any other record. So use three replicas and
+# `min.insync.replicas=2`, also for `__consumer_offsets` and `__transaction_state`.
 #
 # <details><summary>Transactions with other clients</summary>
 #

@@ -67,14 +67,14 @@ draw("The path of one row", sim, shop, copy, marked=[(2, "cake")])
 #
 # Follow the cake. The shop just inserts a row with the id 2, and does not know about Kafka. Twice a
 # second, the *source connector* asks the database for rows whose id is higher than the last one
-# that it has seen. Asking again and again is called *polling*. It sends each row, as JSON, to a
-# topic with the table's name. The *sink connector* is a consumer of that topic, and inserts each
-# record into the other database. Both run inside a process that is called a *worker*.
+# that it has seen. Asking again and again is called *polling*. The source sends each row, as JSON,
+# to a topic with the table's name. The *sink connector* is a consumer of that topic, and inserts
+# each record into the other database. Both run inside a process that is called a *worker*.
 #
 # The two connectors share only the topic. So if a search engine wants the orders too, you add one
 # more sink, and the shop's database has no extra work. That is how Kafka connects any system to any
-# other. With Apache Kafka, you install each connector as a plugin. These two have the names and
-# settings of Confluent's plugins for SQL databases.
+# other. With Apache Kafka, you install each connector as a plugin. Our two connectors imitate
+# popular plugins for SQL databases, from the company Confluent.
 #
 # ## What if the worker dies?
 #
@@ -107,22 +107,24 @@ kill_the_worker(SINK)
 # both after their work, but before they had stored their progress. So the source sent a second
 # soup. And the sink inserted the first soup twice, and the second soup once.
 #
-# That is *at least once*. A Kafka transaction cannot help the sink, because it does not cover a
-# database, so we make the repeat harmless. With `upsert`, the sink replaces the row that has the
-# same primary key (`pk`), instead of adding another one. It takes that key from the field `id` in
-# the record's value.
+# That is *at least once*. A Kafka transaction cannot undo a write to a database, so we make the
+# repeat harmless instead. With `upsert`, the sink replaces the row that has the same primary key
+# (`pk`), instead of adding another one. It takes that key from the field `id` in the record's
+# value.
 
 # %%
 UPSERT = SINK | {"insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id"}
 kill_the_worker(UPSERT)
 
 # %% [markdown]
+# The topic still has two soups, but the copy is right.
+#
 # ## What does polling miss?
 #
-# The topic still has two soups, but the copy is right. Can you trust it now? A real shop does not
-# only add rows. Here it changes the tea to coffee, and deletes the cake. Then a pie gets the id 4,
-# but appears in the table only after the bun, which has the id 5. (Such a *late row* is common in a
-# database with several writers, because one of them can take its id early, and finish late.)
+# Can you trust the copy now? A real shop does not only add rows. Here it changes the tea to coffee,
+# and deletes the cake. Then a pie gets the id 4, but appears in the table only after the bun, which
+# has the id 5. (Such a *late row* is common in a database with several writers, because the writer
+# with id 5 can finish before the writer with id 4.)
 
 # %%
 sim, shop, copy, worker = start(SOURCE, UPSERT)
@@ -157,15 +159,16 @@ ask("13.tills", draw("Two tills", sim, shop, copy))
 # %% [markdown]
 # ## Send the changes, and not the rows
 #
-# A column with the time of the last change can reveal updates and late rows, as you will see in
-# exercise 2. But no query finds a row that is gone. A table holds only what is true *now*, and a
-# copy needs to know what has *happened*.
+# A column with the time of the last change can reveal updates. If the source also reads each row
+# only some seconds after that time, it finds the late rows too (exercise 2). But no query finds a
+# row that is gone. A table holds only what is true *now*, and a copy needs to know what has
+# *happened*.
 #
 # The shop could send each change to Kafka itself, but then it writes to two systems, and can die
-# between the two writes. So whenever it changes `orders`, it also adds a row to a second table, the
-# *outbox*, in the same database transaction. The outbox only grows, so polling works for it, and
-# the source finds the new table by itself. An item of `NULL` (`None` in Python) means that the
-# order was deleted.
+# between the two writes. Instead, the shop writes only to its database. One database transaction
+# changes `orders`, and also adds a row to a second table, the *outbox*. So updates and deletes
+# become new rows, which polling can see. (The source finds the new table by itself.) An item of
+# `NULL` (`None` in Python) means that the order was deleted.
 
 # %%
 sim, shop, copy, worker = start(SOURCE, UPSERT)
@@ -186,7 +189,7 @@ places = {
     "the topic outbox": events,
     "a consumer's table": rebuilt,
 }
-show_tables("An outbox", places, arrows=["outbox table, source", "apply one by one"])
+show_tables("An outbox", places, arrows=["through the outbox", "apply one by one"])
 
 # %% [markdown]
 # A consumer that applies these events one by one gets the same table as the shop. But the outbox is
@@ -291,6 +294,6 @@ check("13.3", cancel)
 # A source connector copies from another system to a topic, and a sink connector copies from a topic
 # to another system. By default, both may repeat a record after a crash, so let the sink upsert. A
 # source that polls a table can miss updates, deletes and late rows without any error. An outbox
-# catches the first two, and change data capture all three.
+# reveals the updates and the deletes. Change data capture also finds the late rows.
 #
 # **Next:** [14 · Streams: tables, state and time](14_streams.ipynb)

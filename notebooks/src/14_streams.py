@@ -89,13 +89,14 @@ word_count
 # %% [markdown]
 # The upper row ends in a topic that you never asked for, and the lower row reads it. Why? Usually,
 # several processes share the partitions of `lines`. Two of them may see the same word, and each
-# would count only a part. `group_by` therefore makes the word the key, and sends it through this
-# *repartition topic*, which brings equal keys to one process.
+# would count only a part. So `group_by` uses each word as the key (`select_key` in the picture),
+# and writes it to this *repartition topic*. There, equal keys go to one partition, and therefore to
+# one process.
 #
 # That process keeps its counts in a local *store*, which is lost when its machine dies. So before
 # it commits its offsets, it writes the changes of the store to a compacted topic, the *changelog*.
-# Let us give the program the line "to be or not to be", and kill it 40 seconds later. Then we start
-# a second process, which has never seen a word.
+# We send one line, "to be or not to be", and kill the process after 40 seconds. Then we start a
+# second process, which has never seen a word.
 
 # %% jupyter={"source_hidden": true}
 # count_and_kill() runs two processes of a program, and draws their stores and one topic
@@ -114,13 +115,14 @@ def count_and_kill(program, after_s, topic, title):
     sim.process(program, name="second")
     sim.run(55_000)  # the group waits 45 seconds for the dead member
     after = list(program["second"].store("words").items())
-    rows = [it for it in sim.records() if it["topic"].endswith(topic) and it["fate"] != "aborted"]
+    rows = [it for it in sim.records() if it["topic"].endswith(topic) and it["copies"]]
+    rows = [it for it in rows if it["transaction"] != "aborted"]
     if topic == "changelog":
         log = [(it["key"].decode(), it["value"].decode()) for it in rows]
     else:
         log = [(it["key"].decode(), f"from the {it['producer'].split('-')[0]}") for it in rows]
     tables = {"the first process": before, f"the {topic} topic": log, "the second process": after}
-    return show_tables(title, tables, arrows=["writes", "reads"], marked=set(after) - set(before))
+    return show_tables(title, tables, marked=set(after) - set(before))
 
 
 # %%
@@ -146,9 +148,8 @@ ask("14.kill", count_and_kill(program, 8, "repartition", title="Killed after 8 s
 # **Exactly once is not the default.** Kafka Streams works *at least once* unless you tell it
 # otherwise, so a crash can make a count wrong, and no error tells you.
 #
-# One setting turns on the transactions of chapter 12. The program then commits everything that it
-# writes together with its offsets, ten times per second. If a kill comes between two commits, the
-# words of that last moment are aborted, and the next process does not count them.
+# One setting turns on the transactions of chapter 12. Every 100 ms, the program then commits its
+# output and its offsets in one transaction.
 
 # %%
 program = word_count.program("count", processing_guarantee="exactly_once_v2")
@@ -156,7 +157,9 @@ count_and_kill(program, 8, "repartition", title="The same kill, with exactly_onc
 
 # %% [markdown]
 # This time, the line's offset was committed together with its words, so nobody reads the line
-# again.
+# again. Frequent commits alone would only make the mistake rarer, but the transaction makes it
+# impossible. If a kill comes before the commit, the first six words are aborted, and only those of
+# the second process are counted.
 #
 # ## When is a record too late?
 #
@@ -170,11 +173,11 @@ count_and_kill(program, 8, "repartition", title="The same kill, with exactly_onc
 # that it has seen so far. A window closes when stream time reaches the window's end plus some extra
 # time, the *grace period*.
 #
-# In the picture, each circle is a record. It is higher if it happened later, and further right if
-# it arrived later. The purple steps are stream time. Each window is 10 seconds long, and the grace
-# period is 3 seconds. Record `f` arrives after its window has closed, so it is dropped. **Drag `c`
-# to the right**, just far enough to be too late as well. Then increase the grace period until it is
-# counted again.
+# In the picture, each circle is a record. The vertical axis shows when it happened, and the
+# horizontal axis shows when it arrived. The purple steps are stream time. Each window is 10 seconds
+# long, and the grace period is 3 seconds. Record `f` arrives after its window has closed, so it is
+# dropped. **Drag `c` to the right**, just far enough to be too late as well. Then increase the
+# grace period until it is counted again.
 
 # %%
 from minikafka.streams import TimeWindows
@@ -186,10 +189,13 @@ windows = TimeWindows(size_ms=10_000, grace_ms=3_000)
 EventTime(records, windows, selected=2)
 
 # %% [markdown]
+# <details><summary>What should you see?</summary>
+#
 # Record `c` is too late if it arrives after `e`. That is because `e` moves stream time to 14
 # seconds, and the first window closes at a stream time of 13. With a grace period of 5 seconds, the
 # window stays open until `g` arrives, but then everybody waits longer for its final count. Now drag
 # `a` to the top: one phone with a wrong clock can make all the other records late.
+# </details>
 #
 # Here are the same windows in a topology that counts clicks. `suppress` writes each count only
 # once, when its window has closed.
@@ -201,7 +207,9 @@ clicks.suppress().to_stream().to("totals", key_serde="json", value_serde="json")
 driver = TopologyTestDriver(builder)
 for second in 1, 12, 22:
     driver.pipe("clicks", 1, key="page", timestamp_ms=second * 1_000)
-results = [f"Clicks from {it.key[1]} to {it.key[2]} ms: {it.value}" for it in driver.read("totals")]
+results = [
+    f"The window to {it.key[2] // 1_000} s: {it.value} click" for it in driver.read("totals")
+]
 ask("14.quiet", f"Results: {len(results)}", *results)
 
 # %% [markdown]
@@ -243,7 +251,7 @@ check("14.1", spending)
 #
 # The topic `homes` has a person as the key, and a city as the value. This topology should count the
 # residents of each city, but its counts never fall. Fix it. A table's `group_by` takes a function
-# that returns a pair: the group, and a value.
+# that returns a pair, as in `lambda key, value: (new_key, new_value)`.
 
 
 # %%
@@ -269,8 +277,8 @@ check("14.2", residents)
 #
 # ### 3 · Just enough grace
 #
-# A window has 10 s. Records arrive in this order of event times: 3, 14, 2, 26 and 19 s. What is the
-# smallest grace, in ms, for which none is late?
+# A window is 10 s long. Records come in this order of event times: 3, 14, 2, 26 and 19 s. What
+# is the smallest grace, in ms, for which none is late?
 
 # %%
 grace_ms = ...
@@ -292,8 +300,7 @@ check("14.3", grace_ms)
 # ## Summary
 #
 # A table is the latest value of each key in a stream. A Streams program keeps its tables locally,
-# and rebuilds them from changelog topics after a crash. Its counts are then sure to be right only
-# with `exactly_once_v2`. Windows close by stream time, and only a new record moves that time
-# forward.
+# and rebuilds them from changelog topics after a crash. Without `exactly_once_v2`, a crash can make
+# its counts too high. Windows close by stream time, and only a new record moves that time forward.
 #
 # **Next:** [15 · A service that survives](15_a_service_that_survives.ipynb)

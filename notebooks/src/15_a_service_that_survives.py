@@ -50,8 +50,8 @@ run(version_1, KILL, unique=False).around_kill()
 # The service uses aiokafka, an ordinary Kafka client, and imports nothing from minikafka. `run`
 # starts it in the simulator, with three brokers and a SQLite database, and restarts it if it
 # crashes. Four customers (ann, bob, cho and dev) send five orders each, such as `{"id": "ann-1",
-# "cents": 300}`, with their name as the key. `KILL` says: after 3.5 seconds, kill the service at
-# its second `await`.
+# "cents": 300}`, with their name as the key. `KILL` lists the faults of the run. Its "step 2"
+# chooses a moment between a bill and its commit.
 #
 # (aiokafka cannot load on the website, so there you see the stored pictures. To change the code,
 # use `minikafka lab`.)
@@ -66,9 +66,9 @@ run(version_1, KILL, unique=False)
 
 # %% [markdown]
 # The bill and the commit are two writes to two systems, and the service can always die between
-# them. So you cannot prevent the repeat, but you can make it harmless. From now on, we leave out
-# `unique=False`, so the table's column `id` is `UNIQUE`. The new function `bill` ignores an id that
-# the table already has.
+# them. So you cannot prevent the repeat, but you can make it harmless. So far, `unique=False` has
+# allowed two bills with the same id. From now on, the column `id` is `UNIQUE`. The new function
+# `bill` ignores an id that the table already has.
 #
 # We also split the service in two. `loop` talks to Kafka, and the *handler* does the work for one
 # record. A handler that may safely get a record twice is called
@@ -106,10 +106,10 @@ run(version_2, KILL)
 
 # %% [markdown]
 # The kill was the same, but now `dev-1` has only one dot. This works because the id comes from the
-# order itself. The record's offset would be a worse id, because an order that the shop sends twice
-# has two offsets.
+# order itself. Do not use the record's offset as the id: if an order is sent twice, it gets two
+# offsets.
 #
-# ## A record is not an order
+# ## A record contains nonsense
 #
 # Kafka stores any bytes, so one day somebody will send nonsense. Here, one record is not JSON, and
 # another one is null.
@@ -162,9 +162,10 @@ from minikafka.lab import ask
 ask("15.b", run(version_3, new_schema=True))
 
 # %% [markdown]
-# The service has to understand both formats, because old records stay in the log. So we move the
-# reading into a function, `parse`, which also refuses prices that cannot be right. And whenever a
-# format changes, update the consumers first, and the producers afterwards.
+# The service has to understand both formats, because old records stay in the log. So a new
+# function, `parse`, accepts both, and refuses impossible ids and prices. A field that is only
+# *added* needs no change, because `parse` ignores it. But whenever a field changes, update the
+# consumers first, and the producers afterwards.
 
 
 # %%
@@ -235,9 +236,8 @@ version_5 = partial(loop, handle)
 run(version_5, EARLY_KILL, receipts=True)
 
 # %% [markdown]
-# This time, the kill came while the service was still waiting for the receipt of `ann-1`. It had
-# not committed that order, so it handled it again, and every order has a receipt. But `ann-1` has
-# two, so whoever reads `receipts` must be idempotent too.
+# Now the commit always comes after the receipt, so every order has one (the squares). But a kill
+# between the two repeats the receipt, so whoever reads `receipts` must be idempotent too.
 #
 # ## The database is down
 #
@@ -263,10 +263,10 @@ run(partial(loop, send_again), outage=True)
 # same customer. If one record says "buy" and the next one says "cancel", that is a real mistake. A
 # separate topic for retries has the same problem.
 #
-# To keep the sequence, the service has to wait, and try the same record again. It must not wait
-# inside the handler, because a member that does not poll for five minutes leaves its group. So we
-# replace `loop` with `consume`. After a failure, `seek` moves the consumer back, and the next
-# `getmany` (aiokafka's `poll`) returns the same record.
+# To keep the sequence, the service has to wait, and try the same record again. A real outage can be
+# long, and a member that does not poll for five minutes leaves its group. So we replace `loop` with
+# `consume`, which polls between the tries. After a failure, `seek` moves the consumer back, and the
+# next `getmany` (aiokafka's `poll`) returns the same record.
 
 # %%
 import asyncio
@@ -342,9 +342,10 @@ run(version_6, outage=True, receipts=True)
 run(version_6, ["4 s: kill program billing", "4.1 s: restart program billing"], receipts=True)
 
 # %% [markdown]
-# The new process was ready at once, so why do the customers wait for ten seconds? The old one never
-# said that it was leaving, so the group waited for its session to time out. That takes 10 seconds
-# with aiokafka, and 45 with most other clients.
+# (This kill has also repeated the receipt of `ann-2`.) The new process was ready at once, so why do
+# the customers wait for ten seconds? The old one never said that it was leaving, so the group
+# waited for its session to time out. That takes 10 seconds with aiokafka, and 45 with most other
+# clients.
 #
 # So do not kill the service, but ask it to stop. When `stop` is set, `consume` finishes its record,
 # and `serve` closes the consumer, which leaves the group.
@@ -361,8 +362,8 @@ async def deploy(db, servers):
 run(deploy, receipts=True)
 
 # %% [markdown]
-# The new process took over at the same moment, but the orders waited for about one second instead
-# of ten.
+# Again we have replaced the process at about 4 seconds, but the orders waited for one second
+# instead of ten.
 #
 # ## The finished service
 #
@@ -374,8 +375,8 @@ late_kill = ["6.5 s: kill program billing", "7 s: restart program billing"]
 run(version_6, late_kill, poison=True, new_schema=True, receipts=True, outage=True)
 
 # %% [markdown]
-# Each order has one bill and a receipt. You can take this service to work: it is in the folder
-# `order_service`, beside this notebook:
+# A kill still costs ten seconds, but each order has one bill and a receipt. You can take this
+# service to work: it is in the folder `order_service`, beside this notebook:
 #
 # - [order_service.py](order_service/order_service.py) has the last version of each function, and a
 #   `main` in which SIGTERM sets `stop`. It needs only aiokafka, and runs unchanged on Apache Kafka:
@@ -428,8 +429,8 @@ check("15.1", add)
 #
 # ### 2 · Send a batch safely
 #
-# `send_and_wait` takes a round trip for each record. `forward` is called with at most 50 records
-# at a time, and they are committed after each call. Make it forward 200 records in 2 seconds, and
+# `send_and_wait` takes a round trip for each record. A loop gives your function up to 50 records
+# at a time, and commits after each call. Make the function send 200 records in 2 seconds, and
 # raise an error if the broker refuses one. This exercise needs aiokafka.
 
 

@@ -32,8 +32,8 @@ quiet
 # The upper graph is the one that operators look at first. It has a line for each partition's
 # [lag](glossary.ipynb#lag): the number of records after the group's committed offset. A few records
 # are always being handled, so the lines move a little, but they stay low. The lower graph comes
-# from the shop. It counts the records that are sent, and are neither confirmed nor reported as
-# failed.
+# from the shop. It counts the records that still wait for a confirmation. (A record whose `send`
+# has failed no longer waits.)
 #
 # ## How do you look closer?
 #
@@ -48,8 +48,8 @@ Incident(0).look("lag")
 # %% [markdown]
 # ## How do you change something?
 #
-# When you know the cause, you try a *remedy*: a change that should help. In these calls, the
-# variable `it` is an incident.
+# An `Incident` is such a shop, with a hidden fault. When you know the cause, you try a *remedy*: a
+# change that should help. If your incident is in a variable called `it`, you have these calls:
 #
 # - `it.deploy("consumer", instances=3)` restarts the group, here with three members. You can also
 #   pass consumer settings. With `bad_records="dead_letter"`, the group moves records that it cannot
@@ -72,12 +72,13 @@ it.sim.run(20_000)
 it
 
 # %% [markdown]
-# Both graphs rise while nobody reads, and fall when the new members have done the waiting work. So
-# these orders were only late.
+# Both graphs rise while nobody reads, and fall when the new members have done the waiting work. The
+# lag falls a little later, because it moves only when a member commits. So these orders were late,
+# but none was lost.
 #
 # There is a second way to make a lag disappear: move the group's [committed
 # offsets](glossary.ipynb#committed-offset) forward, so that the group skips the waiting records.
-# First we try that while the members are running.
+# `skip_to_the_end` does that.
 
 # %%
 from minikafka import KafkaError
@@ -116,7 +117,8 @@ it
 # %% [markdown]
 # ## Exercises
 #
-# Each incident begins with a complaint and its graph. Is one partition behind, or all, or none?
+# Each incident begins with a complaint and its graph. The alarm `ConsumerLag` is the sum of all
+# the lines. Is one partition behind, or all, or none?
 # Look closer in a new cell, for example with `incident_1.look("logs")`. Then write a remedy, and
 # name one of these causes: `added partitions`, `hot key`, `idle consumers`,
 # `min.insync.replicas`, `no leader`, `open transaction`, `poison record`, `quota`, `retention` or
@@ -124,9 +126,10 @@ it
 # cannot read, and a *quota* is a broker's limit on a client's speed.)
 #
 # The check plays the incident again, calls your remedy, and draws the same graph for another
-# minute. No record may be lost, late, repeated or out of order. No send may fail, and each
-# acknowledged record needs two copies. Red marks show where that goes wrong; for a lost or late
-# record, they show when it was sent. Nothing real can break here, so try a wrong remedy too.
+# minute. No record may be lost, repeated or out of order, or still be late when that minute ends.
+# Every send must succeed, and each
+# acknowledged record must be on two brokers. A red mark under a graph shows a record that breaks
+# one of these rules. Nothing real can break here, so try a wrong remedy too.
 #
 # The exercises need only this cell. Another seed gives other names and numbers.
 
@@ -457,7 +460,7 @@ check("16.8", (incident_8, cause_8, remedy_8))
 # and the topic. But one shape can have several causes, so look closer before you restart anything.
 # And a lag that disappears does not prove that the work was done.
 #
-# These incidents take seconds, so that you do not have to wait. In Kafka, `max.poll.interval.ms` is
-# five minutes by default, and a topic keeps its records for seven days.
+# We have shortened Kafka's time limits for these incidents. In a real cluster,
+# `max.poll.interval.ms` is five minutes by default, and a topic keeps its records for seven days.
 #
 # **Next:** [20 · Looking after a broker](20_looking_after_a_broker.ipynb)

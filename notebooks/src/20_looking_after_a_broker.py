@@ -39,11 +39,11 @@ watch
 # At the top of the picture are the [controllers](glossary.ipynb#controller), which run inside the
 # same three processes. Below them are the brokers, and then each partition with its leader (the
 # crown) and its [ISR](glossary.ipynb#ISR). The picture is live, so it follows whatever you do
-# below, and its slider goes back in time. It works with Apache Kafka too, and `minikafka watch -b
-# ADDRESS` shows it as a web page.
+# below, and its slider goes back in time. To get this picture for your own cluster, even an Apache
+# Kafka one, run `minikafka watch -b ADDRESS`.
 #
-# (A web page cannot start processes, so the website shows stored results. To run the cells, use
-# `minikafka lab`.)
+# (The website cannot start brokers, so it shows stored results, and its live picture is from the
+# end of the chapter. To run the cells, use `minikafka lab`.)
 #
 # ## Which alarms do you need?
 #
@@ -81,13 +81,13 @@ picture()
 # Three alarms ring. From the least urgent to the most urgent, they are:
 #
 # - Three partitions are **under-replicated**: they have a leader, but one of their copies is
-#   missing. `orders` still works, so repair the broker before a second one fails.
+#   missing. `orders` still works, but a second failure would stop it.
 # - One of the three, `ledger`, is also **under its minimum ISR**. It demands three copies, so it
 #   refuses every write with `acks=all`.
 # - `clicks` is **offline**. Its only copy was on broker 2, so nobody can read it or write to it.
 #
-# You also need alarms on `ActiveControllerCount`, which must be exactly 1 in the whole cluster, and
-# the lag of your groups ([chapter 16](16_on_call.ipynb)).
+# Set two more alarms: one on the lag of your groups ([chapter 16](16_on_call.ipynb)), and one on
+# `ActiveControllerCount`, which must be exactly 1 in the whole cluster.
 #
 # Somebody chose `min.insync.replicas=3` to make the ledger extra safe, but now one dead broker
 # stops all its writes. You can change that setting while the cluster runs, and the second alarm
@@ -115,16 +115,17 @@ def is_healthy():
 
 def rolling_restart():
     for broker in 1, 2, 3:
+        time.sleep(1)
         cluster.stop(broker)
         time.sleep(1.5)  # here you would install the new version
         cluster.start(broker)
         wait_until(is_healthy)
-        time.sleep(1)
+    time.sleep(1)
 
 
 # %% [markdown]
 # First we bring broker 2 back. Then the restart runs in a second thread, while the shop sends one
-# order after the other. After each order, we record the value of the first alarm.
+# order after the other. After each order, we count the under-replicated partitions.
 
 # %% tags=["nbval-ignore-output"]
 import logging
@@ -145,15 +146,15 @@ with ThreadPoolExecutor() as thread, mk.Producer(cluster.address) as shop:
         time.sleep(0.1)
     restart.result()
 
-chart = Chart(layout={"title": "Each dot is an acknowledged order"})
+chart = Chart(layout={"title": "The restarts of brokers 1, 2 and 3"})
 chart.add_scatter(x=seconds, y=alarms, mode="lines+markers")
 chart.update_layout(xaxis_title="seconds", yaxis_title="under-replicated partitions")
 
 # %% [markdown]
-# The alarm rises three times, once for each broker, and falls to 0 in between. The orders go on all
-# the time, and none has failed. Without the wait, two brokers could be out of sync at once, and
-# writes to `orders` would fail. (A topic with one copy, such as `clicks`, is always offline while
-# its broker restarts.)
+# The alarm rises three times, once for each broker, and falls to 0 in between. Each dot is an
+# acknowledged order, so the shop was open all the time. Without `wait_until(is_healthy)`, two
+# brokers could be out of sync at once, and writes to `orders` would fail. (A topic with one copy,
+# such as `clicks`, is always offline while its broker restarts.)
 #
 # ## How do you slow down one client?
 #
@@ -176,16 +177,17 @@ chart.add_scatter(x=[0, 20], y=[0, 2], mode="lines", line_dash="dash", name="the
 chart.update_layout(xaxis_title="seconds", yaxis_title="MB written")
 
 # %% [markdown]
-# Exactly at the quota, it would take 20 seconds, like the dashed line. But the broker limits the
-# *average* rate of the last ten or eleven seconds, so a client that has been quiet may send 10 ×
-# 100,000 bytes at once. After this burst, it has to wait longer and longer, because the burst still
+# The dashed line needs 20 seconds, but the job needs only about 13. That is because the broker
+# limits the *average* rate over about the last ten seconds, so a client that has been quiet may
+# send 1 MB at once. After this burst, it has to wait longer and longer, because the burst still
 # counts in the average. When the broker has forgotten the first burst, the next one can begin. So
-# the client moves in steps, and keeps to its quota only on average.
+# the client moves in steps of about a megabyte, and only over a long time does its rate come close
+# to the quota.
 #
 # No record was refused. The broker accepts the request, and then ignores that connection for a
-# while, the *throttle time*. The further the average is above the quota, the longer that is. For
-# example, 1,050,000 bytes in ten seconds are 5 % too much, so the client waits for 5 % of ten
-# seconds, which is 0.5 seconds.
+# while, the *throttle time*. (Its response says for how long, so that the client can pause by
+# itself.) A client that has sent more must wait longer. For example, 1,050,000 bytes in ten seconds
+# are 5 % too much, so the client waits for 5 % of ten seconds, which is 0.5 seconds.
 #
 # A client could avoid this quota by changing its id. To prevent that, set the quota for a user name
 # instead, and let the clients log in, as in the next chapter.
@@ -253,7 +255,8 @@ check("20.2", limit)
 #
 # The disks are filling up. Write `keep` so that all topics, including future ones, keep their
 # records for an hour, but `audit` keeps them for ever (-1). A topic's setting is `retention.ms`. If
-# a topic has none, the brokers' `log.retention.ms` applies, and `("broker", "")` means all brokers.
+# a topic has none, the brokers' `log.retention.ms` applies. In `alter_configs`, the key
+# `("broker", "")` stands for all brokers.
 
 
 # %%
@@ -283,7 +286,7 @@ check("20.3", keep)
 #
 # It is better to find a topic like `ledger` before a broker dies. `SHOP` describes six brokers in
 # three [racks](glossary.ipynb#rack), and `rehearse(SHOP)` lets each broker and each rack fail in a
-# simulated copy. A topic passes (✓) if it only pauses until new leaders are elected. Find
+# simulated copy. A ✓ means that a topic works again after a short pause. Find
 # the weak topic, and look at `SHOP.nodes` and `SHOP.topics` to see why it is weak. Then fix it
 # with `SHOP.with_topic(name, replicas=[[…], …])`, which lists the brokers of each partition.
 

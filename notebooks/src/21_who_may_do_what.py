@@ -33,10 +33,11 @@ WireExplorer(login_request, field="auth_bytes", title="Where is the password?")
 #
 # ## Who are you?
 #
-# A broker's *listener* is a port with a protocol. On a `SASL_PLAINTEXT` listener, each connection
-# must begin with a login (SASL is the standard for such logins), and is not encrypted (PLAINTEXT).
-# SASL offers several *mechanisms*. The simplest is PLAIN, whose users and passwords are listed in
-# the broker's settings.
+# A broker's *listener* is a port with a protocol. Ours is `SASL_PLAINTEXT`: SASL means that each
+# connection must log in, and PLAINTEXT means that nothing is encrypted. There are several ways to
+# log in, called *mechanisms*. The simplest one has a similar name, PLAIN, and just sends the
+# password. Its users are listed in the broker's settings. (The lines about SCRAM are for the next
+# section.)
 
 # %%
 import minikafka as mk
@@ -63,8 +64,8 @@ def login(user, mechanism="PLAIN"):
 
 
 # %% [markdown]
-# Alice logs in, and orders two teas. You are an *eavesdropper*: somebody who sees every byte that
-# she sends, and searches them for her secrets. What you find gets a thick frame.
+# Alice logs in, and orders two teas. You are an *eavesdropper*: somebody who sees every byte of her
+# connection, and searches them for her secrets. The picture shows in bold what you can read.
 
 # %% jupyter={"source_hidden": true}
 # Two helpers: overheard() returns her bytes, and search_in() searches them
@@ -107,8 +108,8 @@ show_case("21.scram")
 # %% [markdown]
 # Each side adds a random text that it never uses again (a *nonce*), so a recorded proof is useless
 # for the next login. The *salt* is a fixed random value for each user, so that two equal passwords
-# have different hashes. The broker does not store the password, but only values that are computed
-# from its hash.
+# have different hashes. For SCRAM, the broker does not store the password, but only values that are
+# computed from its hash.
 #
 # You can add a SCRAM user while the broker runs. Alice gets the same password, and orders again.
 
@@ -122,11 +123,11 @@ search_in(overheard(scram, "shop"), "A login with SCRAM")
 
 # %% [markdown]
 # The password is hidden, but the order is not, because **SCRAM protects only the login**. And a
-# weak password is still in danger. You have seen the salt and both random texts, so you can try
-# whether a guess gives the same proof. Here are four guesses.
+# weak password is still in danger. You have recorded all four messages, so you can test guesses.
+# Here are four of them.
 
 # %% jupyter={"source_hidden": true}
-# fits() says whether a guess gives Alice's proof
+# fits() tests one guess
 from minikafka.engine.security.scram import client
 
 sent = [event.what for event in scram.trace.of("sent") if hasattr(event.what.body, "auth_bytes")]
@@ -150,8 +151,8 @@ ask("21.guess", f"You have found {password}. The broker has seen {len(failures)}
 # %% [markdown]
 # ## Who else can read this?
 #
-# The real solution is to encrypt the whole connection with TLS, as a browser does for `https`. SSL
-# is the old name of TLS, and Kafka still uses it, so a listener with a login inside TLS is called
+# The real solution is to encrypt the whole connection with TLS, as a browser does for `https`.
+# Kafka's settings call TLS by its old name, SSL, so a listener with a login inside TLS is called
 # `SASL_SSL`. The broker also needs a *certificate*, which proves its address or host name. The
 # certificate is signed by an *authority* that the client trusts.
 #
@@ -194,9 +195,10 @@ if has_trustme():  # the package that makes our certificates
     display(search_in(order_with_tls(certified_host="127.0.0.1"), "PLAIN inside TLS"))
 
 # %% [markdown]
-# Now you cannot read anything. But encryption is useless if Alice talks to the wrong machine.
-# Suppose that you pretend to be the broker at 127.0.0.1. You have a valid certificate from the same
-# authority, but it is for your own host name. Does she send you her password?
+# Now you cannot read anything, although you still see which machines talk, when, and how much. But
+# encryption is useless if Alice talks to the wrong machine. Suppose that you pretend to be the
+# broker at 127.0.0.1. You have a valid certificate from the same authority, but it is for your own
+# host name. Does she send you her password?
 
 # %%
 import logging
@@ -217,11 +219,11 @@ if has_trustme():
 #
 # ## What may you do?
 #
-# The broker now knows her as `User:alice` (Kafka calls that her *principal*), but she could still
-# delete every topic. To prevent that, the broker needs an *authorizer* (the setting
-# `authorizer.class.name`), which refuses whatever is not allowed. You allow something with an
-# *ACL*, an entry in an access control list. It names a user, an operation, and a topic or a group.
-# Its permission is ALLOW, unless you write DENY.
+# After a login, Alice's connection has the name `User:alice`, which is called its *principal*. But
+# nothing stops her from deleting every topic yet. To prevent that, the broker needs an *authorizer*
+# (the setting `authorizer.class.name`), which refuses whatever is not allowed. You allow something
+# with an *ACL*, an entry in an access control list. It names a user, an operation, and a topic or a
+# group. Its permission is ALLOW, unless you write DENY.
 #
 # Our first ACL allows every user (`*`) to write to all topics whose names begin with `shop-`. The
 # user `root` is listed in the broker's `super.users`, so it needs no ACL.
@@ -258,10 +260,11 @@ TOPICS = ["shop-orders", "shop-prices", "salaries"]
 who_may_write(TOPICS, [everybody])
 
 # %% [markdown]
-# No ACL names `salaries`, so only `root` can write there.
+# No ACL names `salaries`, so only `root` can write there. The others cannot even see that this
+# topic exists.
 #
-# Then Bob makes a mistake, and an operator forbids him the shop's topics. A week later, another
-# operator allows him just one of them again.
+# Then Bob makes a mistake, so an operator adds a DENY for him on all `shop-` topics. A week later,
+# another operator adds an ALLOW for him on `shop-orders`.
 
 # %%
 forbid = Acl("User:bob", "write", "topic", "shop-", pattern="prefixed", permission="deny")
@@ -269,8 +272,8 @@ allow_one = Acl("User:bob", "write", "topic", "shop-orders")
 ask("21.bob", who_may_write(TOPICS, [everybody, forbid, allow_one]))
 
 # %% [markdown]
-# So use DENY rarely. For example, to reserve `salaries` for Alice, just allow it for her. A DENY
-# for `User:*` would match her too.
+# So use DENY rarely. For example, to reserve `salaries` for Alice, just add an ALLOW for her. Do
+# not add a DENY for everybody else, because `User:*` includes Alice.
 
 # %% [markdown]
 # ## Exercises

@@ -286,3 +286,32 @@ def test_the_picture_of_a_kill_shows_the_bills_and_commits_of_its_run():
     steps = killed.around_kill()
     assert [step.kind for step in steps.steps].index("killed") == 3
     assert all(f">{step.order or 'killed'}<" in steps._repr_svg_() for step in steps.steps)
+
+
+@pytest.mark.parametrize(
+    ("sql", "commits", "troubles"),
+    [
+        (INSERT, False, dict.fromkeys(["ann-1", "bob-1", "cho-1"], "no bill")),
+        ("INSERT OR REPLACE INTO bills VALUES (?, ?)", True, {}),
+    ],
+)
+def test_the_picture_has_only_the_bills_that_stay_in_the_table(sql, commits, troubles):
+    from aiokafka import AIOKafkaConsumer
+
+    from minikafka.lab.course.billing import run
+
+    async def service(db, servers):
+        group = {"group_id": "g", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
+        async with AIOKafkaConsumer("orders", bootstrap_servers=servers, **group) as consumer:
+            async for record in consumer:
+                if record.key:
+                    db.execute(sql, (json.loads(record.value)["id"], 1))
+                if commits:
+                    db.commit()
+                await consumer.commit()
+
+    acts = ["3.5 s: kill program billing at step 2", "5 s: restart program billing"]
+    report = run(service, acts, poison=True)
+    assert {it.name: it.trouble for it in report.orders if it.trouble} == troubles
+    assert sum(len(it.bills) for it in report.orders) == report.bill_count == 20 - len(troubles)
+    assert [it.note for it in report.orders if it.name in ("{oops", "null")] == ["passed over"] * 2

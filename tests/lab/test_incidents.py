@@ -157,6 +157,14 @@ def test_the_graph_ends_at_the_lag_that_kafkas_tools_report(number: int, seed: i
     }
 
 
+def test_a_new_group_does_not_erase_the_old_groups_lag_from_the_graph() -> None:
+    incident = Incident(1)
+    times = [incident._system.now_ms - 1]
+    before = lags_of(incident._system, times)
+    incident.deploy("consumer", group_id="new")
+    assert lags_of(incident._system, times) == before != {}
+
+
 @each_seed
 def test_a_quiet_day_has_no_alarm_and_no_harm(seed: int) -> None:
     incident = Incident(0, seed)

@@ -36,8 +36,13 @@ def words_of(drawing):
 @pytest.mark.parametrize(
     ("chapter", "code", "words"),
     [
-        ("10", "A tombstone for jam", r"log: 4 jam=∅, .*\ntable: tea=7, bun=3"),
-        ("11", "def almost", r"1 acknowledged record is lost.\n.*slow down .*\n.*kill broker-1\n"),
+        ("10", "A tombstone for jam", r"log: 4 jam=∅, .*\ntable: tea=.7, bun=.3"),
+        ("11", "def exhibit", "13 records are lost(?s:.*)its disk lost 14 records"),
+        (
+            "11",
+            "def almost",
+            r"slow down .*\n1.773 s: kill broker-1\n(?s:.*)“tea 1” is lost",
+        ),
         ("12", "def at_least_once", "2 records are in the log more than once"),
         (
             "12",
@@ -83,9 +88,11 @@ def test_a_stored_cell_shows_what_its_text_says(chapter, code, words):
 @pytest.mark.slow
 def test_the_service_of_chapter_15_sends_a_receipt_again_after_a_kill():
     names = variables("15")
-    report = names["run"](names["version_5"], names["EARLY_KILL"], receipts=True)
+    acts = ["4 s: kill program billing", "4.1 s: restart program billing"]
+    assert f"run(version_6, {json.dumps(acts)}, receipts=True)" in script("15")
+    report = names["run"](names["version_6"], acts, receipts=True)
     counts = {it.name: (len(it.bills), len(it.receipts)) for it in report.orders}
-    assert counts.pop("ann-1") == (1, 2) and {*counts.values()} == {(1, 1)}
+    assert counts.pop("ann-2") == (1, 2) and {*counts.values()} == {(1, 1)}
 
 
 @pytest.mark.slow
@@ -152,3 +159,15 @@ def test_a_card_draws_a_diagram_and_saves_it_as_an_image(monkeypatch):
     assert "<svg" in card.children[1].value and not card.question.caption
     assert "<img" in card._repr_html_() and "<svg" not in card._repr_html_()
     assert ask("14.kill", show_tables("Counts", {"second process": []})).question.caption
+
+
+@pytest.mark.parametrize(
+    ("table", "words"),
+    [
+        ([{"id": 1, "item": "tea"}, {"item": "cake", "id": 2}], "1 tea; 2 cake"),
+        ({"tea": 3, "cake": 5}, "tea 3; cake 5"),
+        (["tea", b"cake", 7], "tea; b'cake'; 7"),
+    ],
+)
+def test_a_table_may_be_a_dict_or_have_any_rows(table, words):
+    assert repr(show_tables("T", {"a": table})) == f"T\na: {words}"

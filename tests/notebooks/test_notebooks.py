@@ -219,7 +219,7 @@ def test_a_chapter_leads_to_the_next(chapter: Chapter) -> None:
 def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) -> None:
     """It needs only chapters that come before it on its path."""
     timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
-    top = " ".join(" ".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)[:3])).split())
+    top = " ".join(" ".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)[:5])).split())
     found = re.search(r"\*\*You need:\*\*(.*?)\*\*Time:\*\* (\d+) minutes", top)
     assert found and int(found[2]) == chapter.minutes == timings.length_of(chapter).minutes
     longest = max(each.minutes for each in timings.sittings_of(chapter))

@@ -30,7 +30,8 @@ from minikafka.simulator.acts import parse_acts
 from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.supervisor import supervise
-from minikafka.viz.static import svg, themed
+from minikafka.trace import Event
+from minikafka.viz.static import svg, themed, with_small_print
 
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 
@@ -40,6 +41,7 @@ POISON = {5: b"{oops", 9: None}
 OUTAGE = {4: "ON", 14: "OFF"}
 """The database is read-only from the first of these orders to the second."""
 TROUBLES = {"process_killed": "killed", "process_failed": "crash", "process_paused": "paused"}
+TROUBLES |= {"killed": "{} killed", "crashed": "{} loses power", "paused": "{} paused"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +73,10 @@ class Report:
         title = f"{len(NAMES)} orders, {self.bill_count} bills"
         if all(order.bills for order in self.orders if order.name in NAMES):
             title += f". The longest wait for a bill was {self.longest_wait_s:.1f} s."
-        return themed(svg(picture_of(repr(self), title, self.orders, self.troubles)))
+        picture = picture_of(repr(self), title, self.orders, self.troubles)
+        if self.harm and not any(order.trouble for order in self.orders):  # no row shows it
+            picture = with_small_print(picture, f"Harm: {self.harm.words}.")
+        return themed(svg(picture))
 
     def around_kill(self) -> Steps:
         """The three steps before the first kill, and the three after it. Raises ValueError."""
@@ -102,11 +107,10 @@ def shop(
     topics = ["orders", "dead-letters", *["receipts"] * receipts]
     sim.admin().create_topics([NewTopic(name, 1, 3) for name in topics])
     till, sent_at = sim.producer(client_id="shop"), dict[str, int]()
-    waits, steps = [0], list[Step]()
+    inserts: dict[int, Step] = {}  # by rowid, because a rollback leaves no row
 
-    def note(name: str) -> None:
-        waits.append(sim.now - sent_at.get(name, sim.now))
-        steps.append(Step(sim.now, "billed", name))
+    def note(rowid: int, name: str) -> None:
+        inserts[rowid] = Step(sim.now, "billed", name)
 
     def billed() -> list[str]:
         return [name for (name,) in db.execute("SELECT id FROM bills ORDER BY rowid")]
@@ -116,9 +120,10 @@ def shop(
             db.rollback()
 
     with closing(sqlite3.connect(":memory:")) as db:
-        db.create_function("note", 1, note)
+        db.create_function("note", 2, note)
         db.execute(f"CREATE TABLE bills (id TEXT{' UNIQUE' * unique}, cents INTEGER)")
-        db.execute("CREATE TRIGGER noted AFTER INSERT ON bills BEGIN SELECT note(new.id); END")
+        action = "SELECT note(new.rowid, new.id)"
+        db.execute(f"CREATE TRIGGER noted AFTER INSERT ON bills BEGIN {action}; END")
         process = sim.process(asyncio_program(partial(service, db)), "billing")
         process.on_exit(roll_back)
         errors = supervise(sim, process)
@@ -136,11 +141,14 @@ def shop(
         count_work(sim, NAMES, billed, key=lambda name: name[:3])
         if receipts:
             count_work(sim, [name.encode() for name in NAMES], "receipts", may_repeat=True)
-        bill_count = len(billed())
+        bills = [
+            inserts[rowid] for (rowid,) in db.execute("SELECT rowid FROM bills ORDER BY rowid")
+        ]
+    wait = max((it.time - sent_at.get(it.order, it.time) for it in bills), default=0)
     (letters,) = sim.consumer().end_offsets([("dead-letters", 0)]).values()
     names = [type(each).__name__ for each in errors]
-    steps = sorted(steps + _traced_steps(sim, poison), key=lambda step: step.time)
-    return Report(bill_count, letters, names, max(waits) / 1e6, steps=tuple(steps))
+    steps = sorted(bills + _traced_steps(sim, poison), key=lambda step: step.time)
+    return Report(len(bills), letters, names, wait / 1e6, steps=tuple(steps))
 
 
 def _traced_steps(sim: Simulator, poison: bool) -> list[Step]:
@@ -157,15 +165,20 @@ def _traced_steps(sim: Simulator, poison: bool) -> list[Step]:
     return steps
 
 
+def _events(sim: Simulator, *kinds: str) -> list[Event]:
+    return sim.trace.of(*kinds) if sim.trace else []
+
+
 def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> Iterator[Order]:
     """A row for each record of the shop. A bad record is named after its value."""
     sent = sim.records()
     stored = defaultdict(list)
     for row in sent:
         if row["copies"]:
-            stored[row["topic"], row["value"]].append(row["left_ms"] / 1e3)
+            stored[row["topic"], row["value"] or b""].append(row["left_ms"] / 1e3)
     billed = [step for step in steps if step.kind == "billed"]
     firsts = [*dict.fromkeys(step.order for step in billed)]
+    commits = [(it.what["offset"], it.time / 1e6) for it in _events(sim, "committed")]
     for row in (row for row in sent if row["producer"] == "shop"):
         value = row["value"] or b""
         name = json.loads(value)["id"] if row["key"] else value.decode() or "null"
@@ -181,13 +194,16 @@ def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> I
             trouble = f"after {later[0]}"
         elif bills and wants_receipts and not receipts:
             trouble = "no receipt"
-        yield Order(name, row["sent_ms"] / 1e3, bills, receipts, letters, trouble)
+        passed = [time for offset, time in commits if offset > (row["offset"] or 0)]
+        until = max(bills or letters or passed[:1], default=None)
+        note = "" if bills else "dead letter" if letters else "passed over" if passed else ""
+        yield Order(name, row["sent_ms"] / 1e3, until, bills, receipts, note, trouble)
 
 
 def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Iterator[Trouble]:
-    assert sim.trace is not None
-    for event in sim.trace.of(*TROUBLES):
-        yield Trouble(event.time / 1e6, event.time / 1e6, TROUBLES[event.kind])
+    for time, node, kind, _, _ in _events(sim, *TROUBLES):
+        if kind.startswith("process_") or node.startswith("broker-"):  # not a program's clients
+            yield Trouble(time / 1e6, time / 1e6, TROUBLES[kind].format(node))
     if outage:
         since, until = (it.sent for it in orders if it.name in [NAMES[each] for each in OUTAGE])
         yield Trouble(since, until, "the database is down")

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from minikafka.viz.shapes import Picture
 
-LEFT, RIGHT, WIDTH, TOP, ROW = 50, 570, 700, 44, 13  # in pixels
+LEFT, RIGHT, WIDTH, TOP, ROW = 50, 570, 700, 56, 13  # in pixels
 
 
 class Order(NamedTuple):
@@ -16,9 +16,10 @@ class Order(NamedTuple):
 
     name: str
     sent: float
+    until: float | None  # None if it still waits
     bills: list[float]
     receipts: list[float]
-    dead_letters: list[float]
+    note: str
     trouble: str
 
 
@@ -33,7 +34,7 @@ class Trouble(NamedTuple):
 def picture_of(
     label: str, title: str, orders: Sequence[Order], troubles: Sequence[Trouble]
 ) -> Picture:
-    times = [time for it in orders for time in (it.sent, *it.bills, *it.receipts, *it.dead_letters)]
+    times = [time for it in orders for time in (it.sent, it.until or it.sent, *it.receipts)]
     first, last = int(min(times)), ceil(max(times + [it.until for it in troubles]))
     bottom = TOP + ROW * len(orders)
     picture = Picture(WIDTH, bottom + 38, label)
@@ -47,7 +48,9 @@ def picture_of(
         x = x_of(since)
         picture.rect(x, TOP - 6, x_of(until) - x, bottom - TOP + 6, fill="lost-soft")
         picture.line(x, TOP - 6, x, bottom, stroke="lost", stroke_width=1.5)
-        if x >= free:
+        if until > since:  # it has a row of its own, so that a kill keeps its label
+            picture.text(x - 3, TOP - 23, words, "lost-text")
+        elif x >= free:
             picture.text(x - 3, TOP - 10, words, "lost-text")
             free = x + 7 * len(words)
     picture.line(LEFT, bottom + 2, RIGHT, bottom + 2, stroke="edge")
@@ -56,8 +59,7 @@ def picture_of(
     for row, order in enumerate(orders):
         y, start = TOP + ROW * (row + 0.5), x_of(order.sent)
         picture.text(0, y + 4, order.name, size=11, bold=bool(order.trouble))
-        done = order.bills or order.dead_letters
-        end = x_of(max(done)) if done else RIGHT
+        end = RIGHT if order.until is None else x_of(order.until)
         picture.line(start, y, end, y, stroke="edge", stroke_width=2)
         picture.line(start, y - 4, start, y + 4, stroke="write", stroke_width=2)
         for time in order.bills:
@@ -67,8 +69,8 @@ def picture_of(
         x = max([end, *map(x_of, order.receipts)]) + 14
         if order.trouble:
             picture.text(x, y + 4, order.trouble, "lost-text", 11, bold=1)
-        elif order.dead_letters:
-            picture.text(x, y + 4, "dead letter", "ink", 11)
+        else:
+            picture.text(x, y + 4, order.note, "ink", 11)
     y = bottom + 31
     picture.line(LEFT, y - 4, LEFT, y + 4, stroke="write", stroke_width=2)
     picture.line(LEFT + 150, y, LEFT + 170, y, stroke="edge", stroke_width=2)
@@ -77,10 +79,9 @@ def picture_of(
         picture.text(LEFT + x, y + 4, words, "ink-2")
     if any(order.receipts for order in orders):
         _draw_receipt(picture, LEFT + 380, y)
-        picture.text(LEFT + 396, y + 4, "a receipt is sent", "ink-2")
+        picture.text(LEFT + 392, y + 4, "a receipt is sent", "ink-2")
     return picture
 
 
 def _draw_receipt(picture: Picture, x: float, y: float) -> None:
-    """It stands to the right of its time, so that it does not hide its bill."""
-    picture.rect(x + 4, y - 3, 6, 6, fill="surface", stroke="ink")
+    picture.rect(x - 5, y - 5, 10, 10, fill="none", stroke="ink")

@@ -115,7 +115,7 @@ CHAPTERS = [
         "10_compaction.ipynb",
         "Compaction: a log that remembers keys",
         "How can a log keep only the latest value of each key?",
-        45,
+        50,
     ),
     Chapter(
         "11",
@@ -216,7 +216,7 @@ LESSONS = [
         "from_scratch/6_partitions.ipynb",
         "Partitions: three copies",
         "How do three copies stay the same?",
-        140,
+        145,
     ),
     Chapter(
         "B7",

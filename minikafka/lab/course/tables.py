@@ -10,21 +10,20 @@ from minikafka.viz.shapes import Picture
 
 TOP, ROW, PADDING, GAP, LETTER, NARROWEST = 50, 26, 10, 40, 8.4, 120  # in pixels
 
-Row = Sequence[Any] | Mapping[str, Any]
-
 
 def show_tables(
     title: str,
-    tables: Mapping[str, Iterable[Row]],
+    tables: Mapping[str, Iterable[Any]],
     *,
     arrows: Sequence[str] = (),
-    marked: Collection[Row] = (),
+    marked: Collection[Any] = (),
 ) -> Diagram:
     """Draw tables from left to right. Use it as the last line of a cell.
 
         show_tables("A copy", {"shop": [(1, "tea")], "copy": [(1, "tea")]}, arrows=["Connect"])
 
-    A row is a tuple, or a dict whose keys are the names of the columns. An empty row leaves a gap.
+    A table is a dict, or has rows. A row is a value, a tuple, or a dict whose keys are the names of
+    the columns. An empty row leaves a gap.
     `arrows` has the words between the tables. The `marked` rows get a thick frame.
     """
     picture = Picture(LETTER * len(title), label=title)
@@ -35,9 +34,16 @@ def show_tables(
             left = (
                 _draw_arrow(picture, left, arrows[place - 1]) if arrows[place - 1 :] else left + GAP
             )
-        left = _draw_table(picture, left, name, [*rows], [*marked])
+        listed = [*rows.items()] if isinstance(rows, Mapping) else [*rows]
+        left = _draw_table(picture, left, name, listed, [*marked])
     picture.width = max(picture.width, left)
     return Diagram(picture)
+
+
+def _values_of(row: Any, head: list[Any]) -> Sequence[Any]:
+    if isinstance(row, Mapping):
+        return [row.get(key, "") for key in head if row]
+    return row if isinstance(row, tuple | list) else [row]
 
 
 def _draw_arrow(picture: Picture, left: float, words: str) -> float:
@@ -54,20 +60,20 @@ def _draw_arrow(picture: Picture, left: float, words: str) -> float:
 
 
 def _draw_table(
-    picture: Picture, left: float, name: str, rows: list[Row], marked: list[Row]
+    picture: Picture, left: float, name: str, rows: list[Any], marked: list[Any]
 ) -> float:
     """Returns the right edge."""
-    head = next(([*row] for row in rows if row and isinstance(row, Mapping)), [])
-    cells = [[*map(str, row.values() if isinstance(row, Mapping) else row)] for row in rows]
+    head = [*dict.fromkeys(key for row in rows if isinstance(row, Mapping) for key in row)]
+    cells = [[*map(str, _values_of(row, head))] for row in rows]
     edges = [left + PADDING]
     for column in range(max(map(len, cells), default=0)):
-        longest = max(len(line[column]) for line in [head, *cells] if line[column:])
+        longest = max(len(line[column]) for line in [[*map(str, head)], *cells] if line[column:])
         edges.append(edges[-1] + LETTER * longest + PADDING)
     right = max(edges[-1], left + LETTER * len(name), left + NARROWEST)
     picture.text(left, TOP - 8, name, size=13, bold=1)
     picture.label += f"\n{name}: " + ("; ".join(" ".join(it) for it in cells if it) or "empty")
     for x, words in zip(edges, head if rows else ["empty"], strict=False):
-        picture.text(x, TOP + 15, words, "ink-2")
+        picture.text(x, TOP + 15, str(words), "ink-2")
     y = TOP + ROW * bool(head or not rows)
     for row, line in zip(rows, cells, strict=True):
         is_marked = row in marked

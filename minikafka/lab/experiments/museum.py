@@ -215,6 +215,7 @@ class Exhibit:
         rules = self.rules if rules is None else rules
         trial = replace(Trial.of(self.story, None, rules, 7), acts=parse_acts(self.acts))
         sim, harm, _ = trial.play()
+        sim.run(400)  # a story may end in the middle of an election
         verdict = (
             (banners.FAILED, "Harm:", harm.brief) if harm else (banners.PASSED, "No harm.", "")
         )
@@ -253,7 +254,8 @@ _EXHIBITS = [
         "KIP-101, Kafka 0.11",
         "A follower that restarted cut its log at its own high watermark, which lags behind the "
         "leader's. If it became the leader before it had fetched again, committed records were "
-        "lost.",
+        "lost. The election then looks like an unclean one, although the controller has chosen "
+        "a replica that had every record.",
         {"offset_to_follow_from": trust_only_committed},
         shop,
         [

@@ -13,7 +13,7 @@
 # %% [markdown]
 # # B6 · Partitions: three copies
 #
-# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 140
+# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 145
 # minutes, in three sittings.
 #
 # A [partition](../glossary.ipynb#partition) is one log of a topic. It has copies, its

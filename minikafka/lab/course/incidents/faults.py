@@ -110,13 +110,15 @@ _SOME_WAIT = "Some customers get no confirmation. Others get theirs at once."
 FAULTS = (
     Breakdown("", "none. This is a quiet day.", System.start),
     Breakdown("poison record", _SOME_WAIT, _poison_record),
-    Breakdown("slow handler", "Old confirmations come again, and no new ones.", _slow_handler),
+    Breakdown(
+        "slow handler", "Customers get old confirmations again, and never a new one.", _slow_handler
+    ),
     Breakdown(
         "min.insync.replicas", "Nobody can order since the upgrade began.", _min_insync_replicas
     ),
     Breakdown("hot key", "Some confirmations are late, and it is getting worse.", _hot_key),
     Breakdown("open transaction", _SOME_WAIT, _open_transaction),
-    Breakdown("retention", "Please silence this alarm. Our delay is planned.", _retention),
+    Breakdown("retention", "Our group is behind on purpose, so turn this alarm off.", _retention),
     Breakdown("added partitions", "Orders are missing, but Kafka looks fine.", _added_partitions),
     Breakdown(
         "idle consumers", "All confirmations are late, and it is getting worse.", _idle_consumers

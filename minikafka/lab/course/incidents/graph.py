@@ -38,7 +38,8 @@ def lags_of(system: System, times: Sequence[float]) -> dict[int, Curve]:
     for partition in history.all_partitions():
         for time in times if partition.topic == system.topic else ():
             moment = history.moment_at(time * 1_000)
-            if (offset := partition.commits[system.group].at(moment)) != ABSENT:
+            group = system.groups[max(since for since in system.groups if since <= time)]
+            if (offset := partition.commits[group].at(moment)) != ABSENT:
                 lag = alarms.lag(partition.log_at(moment).high_watermark.at(moment), offset)
                 curves.setdefault(partition.index, []).append((time, lag))
     return curves

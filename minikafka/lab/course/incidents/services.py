@@ -113,6 +113,8 @@ class System:
         self.harms: Counter[str] = Counter()
         self.mistakes: defaultdict[str, list[float]] = defaultdict(list)
         """The times of each kind of harm, for the graph. It keeps those from before a remedy."""
+        self.groups = {0.0: group}
+        """The name of the group, by the time from which it has had that name."""
         self.remedy_ms: tuple[float, float] | None = None
         """When a remedy began and ended."""
         self.logs: defaultdict[str, list[str]] = defaultdict(list)
@@ -172,6 +174,7 @@ class System:
             self.sim.run_until(lambda: not any(it.alive for it in self._running[service]), 60_000)
             for entry in uncommitted:
                 entry.repeats = -1 if entry.is_handled and not entry.is_committed else 0
+        self.groups[self.now_ms] = self.group
         release = self._releases[service]
         program = partial(self._consume if is_consumer else self._sell, release, choice, configs)
         names = (
@@ -212,7 +215,7 @@ class System:
     def _on_delivery(self, app: App, entry: Entry, future: Any) -> None:
         if error := future.error():
             entry.failed_ms = app.now_ms
-            self.mistakes["failed"].append(entry.sent_ms)
+            self.mistakes["failed"].append(app.now_ms)
             self.log(app, f"ERROR send failed: {error}")
         else:
             entry.place = TopicPartition(future.topic, future.partition), future.offset
