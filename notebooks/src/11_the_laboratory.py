@@ -17,7 +17,7 @@
 # turn on **fixed**.
 
 # %% jupyter={"source_hidden": true}
-# The code of the seven bugs' menu
+# The code of the menu
 from ipywidgets import Checkbox, Dropdown
 
 from minikafka.lab import LiveChart, museum
@@ -96,9 +96,9 @@ Failover(found.theatre().sim, title="The run that the search has found")
 # because its link was slow. Then the leader died, and broker 2 was elected, so broker 3 had to
 # delete its copy too. On a normal day you would never have seen this.
 #
-# An [act](glossary.ipynb#act) is a fault with its time, such as `1.773 s: kill broker-1`. The run
-# that failed had more than these two. But the search tries it again without each act, and drops
-# those that make no difference.
+# An [act](glossary.ipynb#act) is a fault with its time, such as `1.773 s: kill broker-1`. A run
+# that fails often has many acts. So the search tries it again without each of them, and drops those
+# that make no difference.
 #
 # The same seed and the same acts always give the same run, so this bad luck can be repeated
 # whenever you like. `print(found.pytest())` writes it down as a test, which fails until the rule is

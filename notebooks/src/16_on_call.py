@@ -117,8 +117,9 @@ it
 # %% [markdown]
 # ## Exercises
 #
-# Each incident begins with a complaint and its graph. The alarm `ConsumerLag` is the sum of all
-# the lines. Is one partition behind, or all, or none?
+# Each incident begins with a complaint and its graph. (The alarm `ConsumerLag` is the sum of all
+# the lines.) Is one partition behind, or all, or none?
+#
 # Look closer in a new cell, for example with `incident_1.look("logs")`. Then write a remedy, and
 # name one of these causes: `added partitions`, `hot key`, `idle consumers`,
 # `min.insync.replicas`, `no leader`, `open transaction`, `poison record`, `quota`, `retention` or
@@ -127,9 +128,9 @@ it
 #
 # The check plays the incident again, calls your remedy, and draws the same graph for another
 # minute. No record may be lost, repeated or out of order, or still be late when that minute ends.
-# Every send must succeed, and each
-# acknowledged record must be on two brokers. A red mark under a graph shows a record that breaks
-# one of these rules. Nothing real can break here, so try a wrong remedy too.
+# Every send must succeed, and each acknowledged record must be on two brokers. A red mark under a
+# graph shows a record that breaks one of these rules. Nothing real can break here, so try a wrong
+# remedy too.
 #
 # The exercises need only this cell. Another seed gives other names and numbers.
 

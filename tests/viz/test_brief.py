@@ -90,8 +90,9 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
         exec(compile(cell, file, "exec"), names)
         widgets, made[:] = [each for each in made if isinstance(each, Widget)], []
         yield from (each for each in widgets if each.files != "course")  # not questions
-    for name in names.keys() & {"watch", "admin", "cluster"} if "watch" in names else ():
-        names[name].close()  # chapter 20 leaves its brokers running for the reader
+    if "watch" in names:  # chapter 20 leaves its brokers running for the reader
+        for name in "watch", "admin", "cluster":
+            names[name].close()
 
 
 @pytest.mark.sample(where=lambda chapter: chapter[:2] in ("00", "10"))

@@ -23,17 +23,17 @@ def show_tables(
         show_tables("A copy", {"shop": [(1, "tea")], "copy": [(1, "tea")]}, arrows=["Connect"])
 
     A table is a dict, or has rows. A row is a value, a tuple, or a dict whose keys are the names of
-    the columns. An empty row leaves a gap.
-    `arrows` has the words between the tables. The `marked` rows get a thick frame.
+    the columns. An empty row leaves a gap. `arrows` has the words between the tables, and the
+    `marked` rows get a thick frame.
     """
     picture = Picture(LETTER * len(title), label=title)
     picture.text(0, 12, title, size=14, bold=1)
     left = 0.0
     for place, (name, rows) in enumerate(tables.items()):
-        if place:
-            left = (
-                _draw_arrow(picture, left, arrows[place - 1]) if arrows[place - 1 :] else left + GAP
-            )
+        if 0 < place <= len(arrows):
+            left = _draw_arrow(picture, left, arrows[place - 1])
+        elif place:
+            left += GAP
         listed = [*rows.items()] if isinstance(rows, Mapping) else [*rows]
         left = _draw_table(picture, left, name, listed, [*marked])
     picture.width = max(picture.width, left)
@@ -77,15 +77,10 @@ def _draw_table(
     y = TOP + ROW * bool(head or not rows)
     for row, line in zip(rows, cells, strict=True):
         is_marked = row in marked
+        stroke, fill, width = ("ink", "cell", 2.5) if is_marked else ("edge", "raised", 1)
         if line:
-            frame = (
-                {"stroke": "ink", "fill": "cell"}
-                if is_marked
-                else {"stroke": "edge", "fill": "raised"}
-            )
-            picture.rect(
-                left, y, right - left, ROW - 4, rx=4, stroke_width=1 + 1.5 * is_marked, **frame
-            )
+            box = left, y, right - left, ROW - 4
+            picture.rect(*box, rx=4, stroke_width=width, stroke=stroke, fill=fill)
         for x, words in zip(edges, line, strict=False):
             picture.text(x, y + 15.5, words, size=13, bold=is_marked)
         y += ROW
