@@ -116,11 +116,11 @@ def count_and_kill(program, after_s, topic, title):
     sim.run(55_000)  # the group waits 45 seconds for the dead member
     after = list(program["second"].store("words").items())
     rows = [it for it in sim.records() if it["topic"].endswith(topic) and it["copies"]]
-    rows = [it for it in rows if it["transaction"] != "aborted"]
-    if topic == "changelog":
-        log = [(it["key"].decode(), it["value"].decode()) for it in rows]
-    else:
-        log = [(it["key"].decode(), f"from the {it['producer'].split('-')[0]}") for it in rows]
+    log = []
+    for it in rows:
+        writer = "from the " + it["producer"].split("-")[0]
+        words = it["value"].decode() if topic == "changelog" else writer
+        log.append((it["key"].decode(), words + (", aborted" if it["fate"] == "aborted" else "")))
     tables = {"the first process": before, f"the {topic} topic": log, "the second process": after}
     return show_tables(title, tables, marked=set(after) - set(before))
 
@@ -159,7 +159,7 @@ count_and_kill(program, 8, "repartition", title="The same kill, with exactly_onc
 # This time, the line's offset was committed together with its words, so nobody reads the line
 # again. Frequent commits alone would only make the mistake rarer, but the transaction makes it
 # impossible. If a kill comes before the commit, the first six words are aborted, and only those of
-# the second process are counted.
+# the second process are counted. (To see that, kill it after `3.22` seconds.)
 #
 # ## When is a record too late?
 #

@@ -171,3 +171,13 @@ def test_a_card_draws_a_diagram_and_saves_it_as_an_image(monkeypatch):
 )
 def test_a_table_may_be_a_dict_or_have_any_rows(table, words):
     assert repr(show_tables("T", {"a": table})) == f"T\na: {words}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("after_s", "aborted"), [(3.2, 0), (3.22, 6)], ids=["unsent", "aborted"])
+def test_an_early_kill_in_chapter_14_draws_only_what_is_in_the_topic(after_s, aborted):
+    names = variables("14")
+    program = names["word_count"].program("count", processing_guarantee="exactly_once_v2")
+    text = repr(names["count_and_kill"](program, after_s, "repartition", ""))
+    assert text.count("from the first") == text.count("aborted") == aborted
+    assert text.endswith("second process: be 2; not 1; or 1; to 2")

@@ -177,27 +177,42 @@ def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> I
         if row["copies"]:
             stored[row["topic"], row["value"] or b""].append(row["left_ms"] / 1e3)
     billed = [step for step in steps if step.kind == "billed"]
-    firsts = [*dict.fromkeys(step.order for step in billed)]
+    sequence = [step.order for step in billed]
     commits = [(it.what["offset"], it.time / 1e6) for it in _events(sim, "committed")]
-    for row in (row for row in sent if row["producer"] == "shop"):
+    for row in sent:
+        if row["producer"] != "shop":
+            continue
         value = row["value"] or b""
         name = json.loads(value)["id"] if row["key"] else value.decode() or "null"
         bills = [step.time / 1e6 for step in billed if step.order == name]
-        receipts, letters = stored["receipts", name.encode()], stored["dead-letters", value]
-        trouble = ""
-        earlier = firsts[: firsts.index(name)] if bills else []
-        if not bills and name in NAMES:
-            trouble = "dead letter, no bill" if letters else "no bill"
-        elif len(bills) > 1:
-            trouble = f"{len(bills)} bills"
-        elif later := [it for it in earlier if it[:3] == name[:3] and it > name]:
-            trouble = f"after {later[0]}"
-        elif bills and wants_receipts and not receipts:
-            trouble = "no receipt"
+        receipts = stored["receipts", name.encode()]
+        letters = stored["dead-letters", value]
         passed = [time for offset, time in commits if offset > (row["offset"] or 0)]
-        until = max(bills or letters or passed[:1], default=None)
-        note = "" if bills else "dead letter" if letters else "passed over" if passed else ""
+        if bills:
+            until, note = max(bills), ""
+        elif letters:
+            until, note = max(letters), "dead letter"
+        elif passed:
+            until, note = passed[0], "passed over"
+        else:
+            until, note = None, ""
+        trouble = _trouble_of(name, sequence, bool(letters), wants_receipts and not receipts)
         yield Order(name, row["sent_ms"] / 1e3, until, bills, receipts, note, trouble)
+
+
+def _trouble_of(name: str, sequence: list[str], is_dead_letter: bool, lacks_receipt: bool) -> str:
+    """What is wrong with an order, if anything is. `sequence` has the id of each bill."""
+    count = sequence.count(name)
+    if count == 0:
+        if name not in NAMES:  # a bad record needs no bill
+            return ""
+        return "dead letter, no bill" if is_dead_letter else "no bill"
+    if count > 1:
+        return f"{count} bills"
+    for earlier in sequence[: sequence.index(name)]:
+        if earlier[:3] == name[:3] and earlier > name:  # a later order of the same customer
+            return f"after {earlier}"
+    return "no receipt" if lacks_receipt else ""
 
 
 def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Iterator[Trouble]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from math import ceil
 from typing import NamedTuple
 
@@ -31,56 +31,82 @@ class Trouble(NamedTuple):
     words: str
 
 
+Scale = Callable[[float], float]
+"""Gives the x of a time."""
+
+
 def picture_of(
     label: str, title: str, orders: Sequence[Order], troubles: Sequence[Trouble]
 ) -> Picture:
     times = [time for it in orders for time in (it.sent, it.until or it.sent, *it.receipts)]
-    first, last = int(min(times)), ceil(max(times + [it.until for it in troubles]))
+    first = int(min(times))
+    last = ceil(max(times + [it.until for it in troubles]))
     bottom = TOP + ROW * len(orders)
-    picture = Picture(WIDTH, bottom + 38, label)
 
     def x_of(time: float) -> float:
         return LEFT + (RIGHT - LEFT) * (max(time, first) - first) / (last - first)
 
+    picture = Picture(WIDTH, bottom + 38, label)
     picture.text(0, 12, title, size=13, bold=1)
-    free = 0.0
-    for since, until, words in sorted(troubles):
-        x = x_of(since)
-        picture.rect(x, TOP - 6, x_of(until) - x, bottom - TOP + 6, fill="lost-soft")
-        picture.line(x, TOP - 6, x, bottom, stroke="lost", stroke_width=1.5)
-        if until > since:  # it has a row of its own, so that a kill keeps its label
-            picture.text(x - 3, TOP - 23, words, "lost-text")
-        elif x >= free:
-            picture.text(x - 3, TOP - 10, words, "lost-text")
-            free = x + 7 * len(words)
+    _draw_troubles(picture, troubles, x_of, bottom)
     picture.line(LEFT, bottom + 2, RIGHT, bottom + 2, stroke="edge")
     for second in range(first, last + 1, ceil((last - first) / 8)):
         picture.text(x_of(second), bottom + 16, f"{second} s", "ink-3", 11, text_anchor="middle")
     for row, order in enumerate(orders):
-        y, start = TOP + ROW * (row + 0.5), x_of(order.sent)
-        picture.text(0, y + 4, order.name, size=11, bold=bool(order.trouble))
-        end = RIGHT if order.until is None else x_of(order.until)
-        picture.line(start, y, end, y, stroke="edge", stroke_width=2)
-        picture.line(start, y - 4, start, y + 4, stroke="write", stroke_width=2)
-        for time in order.bills:
-            picture.circle(x_of(time), y, 3.5, fill="commit")
-        for time in order.receipts:
-            _draw_receipt(picture, x_of(time), y)
-        x = max([end, *map(x_of, order.receipts)]) + 14
-        if order.trouble:
-            picture.text(x, y + 4, order.trouble, "lost-text", 11, bold=1)
-        else:
-            picture.text(x, y + 4, order.note, "ink", 11)
-    y = bottom + 31
-    picture.line(LEFT, y - 4, LEFT, y + 4, stroke="write", stroke_width=2)
+        _draw_order(picture, order, x_of, y=TOP + ROW * (row + 0.5))
+    _draw_legend(picture, bottom + 31, has_receipts=any(it.receipts for it in orders))
+    return picture
+
+
+def _draw_troubles(picture: Picture, troubles: Sequence[Trouble], x_of: Scale, bottom: int) -> None:
+    """An outage has its label in the upper row, so that a kill in it keeps its own."""
+    top = TOP - 6
+    free = 0.0  # where the last label in the lower row ends
+    for since, until, words in sorted(troubles):
+        x = x_of(since)
+        picture.rect(x, top, x_of(until) - x, bottom - top, fill="lost-soft")
+        picture.line(x, top, x, bottom, stroke="lost", stroke_width=1.5)
+        if until > since:
+            picture.text(x - 3, top - 17, words, "lost-text")
+        elif x >= free:
+            picture.text(x - 3, top - 4, words, "lost-text")
+            free = x + 7 * len(words)
+
+
+def _draw_order(picture: Picture, order: Order, x_of: Scale, y: float) -> None:
+    start = x_of(order.sent)
+    end = RIGHT if order.until is None else x_of(order.until)
+    picture.text(0, y + 4, order.name, size=11, bold=bool(order.trouble))
+    picture.line(start, y, end, y, stroke="edge", stroke_width=2)
+    _draw_send(picture, start, y)
+    for time in order.bills:
+        _draw_bill(picture, x_of(time), y)
+    for time in order.receipts:
+        _draw_receipt(picture, x_of(time), y)
+    x = max([end, *map(x_of, order.receipts)]) + 14
+    if order.trouble:
+        picture.text(x, y + 4, order.trouble, "lost-text", 11, bold=1)
+    else:
+        picture.text(x, y + 4, order.note, "ink", 11)
+
+
+def _draw_legend(picture: Picture, y: float, has_receipts: bool) -> None:
+    _draw_send(picture, LEFT, y)
     picture.line(LEFT + 150, y, LEFT + 170, y, stroke="edge", stroke_width=2)
-    picture.circle(LEFT + 250, y, 3.5, fill="commit")
+    _draw_bill(picture, LEFT + 250, y)
     for x, words in (8, "the order is sent"), (176, "it waits"), (260, "a bill is written"):
         picture.text(LEFT + x, y + 4, words, "ink-2")
-    if any(order.receipts for order in orders):
+    if has_receipts:
         _draw_receipt(picture, LEFT + 380, y)
         picture.text(LEFT + 392, y + 4, "a receipt is sent", "ink-2")
-    return picture
+
+
+def _draw_send(picture: Picture, x: float, y: float) -> None:
+    picture.line(x, y - 4, x, y + 4, stroke="write", stroke_width=2)
+
+
+def _draw_bill(picture: Picture, x: float, y: float) -> None:
+    picture.circle(x, y, 3.5, fill="commit")
 
 
 def _draw_receipt(picture: Picture, x: float, y: float) -> None:

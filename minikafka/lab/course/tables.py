@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import zip_longest
 from typing import Any
 
 from minikafka.lab.course.scratch.diagrams import Diagram
 from minikafka.viz.shapes import Picture
 
-TOP, ROW, PADDING, GAP, LETTER, NARROWEST = 50, 26, 10, 40, 8.4, 120  # in pixels
+# In pixels:
+TOP = 50
+ROW = 26
+PADDING = 10
+GAP = 40
+LETTER = 8.4
+NARROWEST = 120
 
 
 def show_tables(
@@ -46,6 +53,14 @@ def _values_of(row: Any, head: list[Any]) -> Sequence[Any]:
     return row if isinstance(row, tuple | list) else [row]
 
 
+def _edges_of(left: float, lines: list[list[str]]) -> list[float]:
+    """Where each column begins, and where the last one ends."""
+    edges = [left]
+    for column in zip_longest(*lines, fillvalue=""):
+        edges.append(edges[-1] + LETTER * max(map(len, column)) + PADDING)
+    return edges
+
+
 def _draw_arrow(picture: Picture, left: float, words: str) -> float:
     """Each word has a line, so that a row of tables stays narrow. Returns the right edge."""
     right = left + max(GAP, LETTER * max(map(len, ["", *words.split()])) + 2 * PADDING)
@@ -65,13 +80,11 @@ def _draw_table(
     """Returns the right edge."""
     head = [*dict.fromkeys(key for row in rows if isinstance(row, Mapping) for key in row)]
     cells = [[*map(str, _values_of(row, head))] for row in rows]
-    edges = [left + PADDING]
-    for column in range(max(map(len, cells), default=0)):
-        longest = max(len(line[column]) for line in [[*map(str, head)], *cells] if line[column:])
-        edges.append(edges[-1] + LETTER * longest + PADDING)
+    edges = _edges_of(left + PADDING, [[*map(str, head)], *cells])
     right = max(edges[-1], left + LETTER * len(name), left + NARROWEST)
     picture.text(left, TOP - 8, name, size=13, bold=1)
-    picture.label += f"\n{name}: " + ("; ".join(" ".join(it) for it in cells if it) or "empty")
+    spoken = "; ".join(" ".join(line) for line in cells if line)
+    picture.label += f"\n{name}: {spoken or 'empty'}"
     for x, words in zip(edges, head if rows else ["empty"], strict=False):
         picture.text(x, TOP + 15, str(words), "ink-2")
     y = TOP + ROW * bool(head or not rows)

@@ -5,7 +5,7 @@ The lag alone cannot judge a remedy, because it also falls when a group skips it
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from math import ceil
 from textwrap import wrap
 
@@ -34,77 +34,125 @@ def lags_of(system: System, times: Sequence[float]) -> dict[int, Curve]:
     """As in Kafka's tools, a partition without a committed offset has no lag."""
     assert system.sim.trace is not None
     history = account_of(system.sim.trace).history
-    curves: dict[int, Curve] = {}
-    for partition in history.all_partitions():
-        for time in times if partition.topic == system.topic else ():
-            moment = history.moment_at(time * 1_000)
-            group = system.groups[max(since for since in system.groups if since <= time)]
-            if (offset := partition.commits[group].at(moment)) != ABSENT:
-                lag = alarms.lag(partition.log_at(moment).high_watermark.at(moment), offset)
-                curves.setdefault(partition.index, []).append((time, lag))
-    return curves
+    partitions = [it for it in history.all_partitions() if it.topic == system.topic]
+    curves: dict[int, Curve] = {it.index: [] for it in partitions}
+    for time in times:
+        moment = history.moment_at(time * 1_000)
+        group = system.group_at(time)
+        for partition in partitions:
+            committed = partition.commits[group].at(moment)
+            if committed != ABSENT:
+                end = partition.log_at(moment).high_watermark.at(moment)
+                curves[partition.index].append((time, alarms.lag(end, committed)))
+    return {index: curve for index, curve in curves.items() if curve}
+
+
+def _unconfirmed(system: System, times: Sequence[float]) -> Curve:
+    """A record waits until it is handled, or until its send has failed."""
+    spans = [(it.sent_ms, min(it.handled_ms, it.failed_ms)) for it in system.ledger.values()]
+    return [(time, sum(since <= time < until for since, until in spans)) for time in times]
 
 
 def graph_of(system: System, heading: str) -> Diagram:
     """The run so far."""
-    picture, end, remedy = Picture(WIDTH, label=heading), system.now_ms, system.remedy_ms
-    for line in (line for part in heading.splitlines() for line in wrap(part, 95)):
-        picture.text(0, picture.height + 12, line, size=13, bold=not picture.height)
-        picture.height += LINE
-    top, step = picture.height + 8, STEP_MS * ceil(end / 60_000)
-    times = [end - past for past in range(0, int(end), step)][::-1]
-    lags = {str(index): curve for index, curve in lags_of(system, times).items()}
-    _draw_panel(picture, "Kafka: the lag of each partition", lags, end, 100, "read")
-    spans = [(it.sent_ms, min(it.handled_ms, it.failed_ms)) for it in system.ledger.values()]
-    waiting = [(time, sum(since <= time < until for since, until in spans)) for time in times]
-    _draw_panel(
-        picture, "The shop: records that wait for a confirmation", {"": waiting}, end, 50, "write"
-    )
+    end = system.now_ms
+    step = STEP_MS * ceil(end / 60_000)
+    times = [end - past for past in reversed(range(0, int(end), step))]
+    graph = Graph(heading, end)
+    graph.add_lags(lags_of(system, times))
+    graph.add_unconfirmed(_unconfirmed(system, times))
     for kind, moments in system.mistakes.items():
-        y, words = picture.height + 10, WORDS.get(kind, kind)
-        has_ended = remedy is not None and not system.harms[kind]  # the verdict does not count it
-        colour, ink = ("edge", "ink-3") if has_ended else ("lost", "lost-text")
-        for place in sorted({round(_x(time, end)) for time in moments}):
-            picture.line(place, y - 4, place, y + 6, stroke=colour, stroke_width=2)
-        picture.text(RIGHT + 8, y + 5, words + ", before" * has_ended, ink, bold=not has_ended)
-        picture.label += f"\n{words}{', before' * has_ended}"
+        is_forgiven = system.remedy_ms is not None and not system.harms[kind]
+        graph.add_marks(WORDS.get(kind, kind), moments, is_forgiven)
+    if system.remedy_ms:
+        graph.add_remedy(*system.remedy_ms)
+    graph.add_axis()
+    return Diagram(graph.picture)
+
+
+class Graph:
+    """Each part is added below the one before. All share one axis of time, which ends at `end`."""
+
+    def __init__(self, heading: str, end: float) -> None:
+        self.picture = picture = Picture(WIDTH, label=heading)
+        self.end = end
+        for part in heading.splitlines():
+            for line in wrap(part, 95):
+                is_first = picture.height == 0
+                picture.text(0, picture.height + 12, line, size=13, bold=is_first)
+                picture.height += LINE
+        self.top = picture.height + 8 + LINE
+
+    def add_lags(self, lags: dict[int, Curve]) -> None:
+        """Partitions whose curves end at about the same height share a label."""
+        indexes = sorted(lags, key=lambda index: lags[index][-1][1])
+        curves = [lags[index] for index in indexes]
+        ends = self._add_panel("Kafka: the lag of each partition", curves, 100, "read")
+        labels: dict[float, list[int]] = {}
+        for index, y in zip(indexes, ends, strict=True):
+            place = next((it for it in labels if it - y < 13), y)
+            labels.setdefault(place, []).append(index)
+        for y, together in labels.items():
+            names = ", ".join(map(str, sorted(together)))
+            self._add_label(y, f"partition {names}", "read-text")
+
+    def add_unconfirmed(self, curve: Curve) -> None:
+        title = "The shop: records that wait for a confirmation"
+        (y,) = self._add_panel(title, [curve], 50, "write")
+        _, count = curve[-1]
+        self._add_label(y, str(count), "write-text")
+
+    def add_marks(self, words: str, times: Sequence[float], is_forgiven: bool) -> None:
+        """A row for one kind of harm. It is grey if the remedy has ended that harm."""
+        picture = self.picture
+        y = picture.height + 10
+        colour, ink = "lost", "lost-text"
+        if is_forgiven:
+            colour, ink = "edge", "ink-3"
+            words += ", before"
+        for x in sorted({round(self._x(time)) for time in times}):
+            picture.line(x, y - 4, x, y + 6, stroke=colour, stroke_width=2)
+        picture.text(RIGHT + 8, y + 5, words, ink, bold=not is_forgiven)
+        picture.label += f"\n{words}"
         picture.height += LINE
-    for time in dict.fromkeys(remedy or ()):
-        x = _x(time, end)
-        picture.line(x, top + LINE, x, picture.height, stroke="ink", stroke_dasharray="4 3")
-    if remedy:
-        picture.text(_x(remedy[1], end) + 4, top + LINE + 12, "your remedy", bold=1)
-    picture.height += LINE
-    for second in range(0, int(end / 1_000) + 1, 10 * ceil(end / 100_000)):
-        x = _x(1_000 * second, end)
-        picture.text(x, picture.height - 3, f"{second} s", "ink-3", 11, text_anchor="middle")
-    return Diagram(picture)
 
+    def add_remedy(self, began: float, ended: float) -> None:
+        picture = self.picture
+        for time in sorted({began, ended}):
+            x = self._x(time)
+            picture.line(x, self.top, x, picture.height, stroke="ink", stroke_dasharray="4 3")
+        picture.text(self._x(ended) + 4, self.top + 12, "your remedy", bold=1)
 
-def _x(time: float, end: float) -> float:
-    return LEFT + (RIGHT - LEFT) * time / end
+    def add_axis(self) -> None:
+        self.picture.height += LINE
+        y = self.picture.height - 3
+        step = 10 * ceil(self.end / 100_000)
+        for second in range(0, int(self.end / 1_000) + 1, step):
+            x = self._x(1_000 * second)
+            self.picture.text(x, y, f"{second} s", "ink-3", 11, text_anchor="middle")
 
+    def _add_panel(self, title: str, curves: list[Curve], height: int, colour: str) -> list[float]:
+        """Returns the y at which each curve ends."""
+        picture = self.picture
+        peak = max((count for curve in curves for _, count in curve), default=0)
+        most = 50 * ceil(max(peak, 1) / 50)
+        top = picture.height + 28
+        bottom = top + height
+        picture.text(LEFT, top - 6, title, "ink-2")
+        for count, y in (0, bottom), (most, top):
+            picture.line(LEFT, y, RIGHT, y, stroke="line")
+            picture.text(LEFT - 5, y + 4, str(count), "ink-3", 11, text_anchor="end")
+        ends = []
+        for curve in curves:
+            points = [(self._x(time), bottom - height * count / most) for time, count in curve]
+            picture.polyline(points, stroke=colour, stroke_width=1.8)
+            ends.append(points[-1][1])
+        picture.height = bottom + 4
+        return ends
 
-def _draw_panel(
-    picture: Picture, title: str, curves: Mapping[str, Curve], end: float, height: int, colour: str
-) -> None:
-    """Add curves at the bottom. Partitions whose curves end at one height share a label."""
-    peak = max((count for curve in curves.values() for _, count in curve), default=0)
-    most, bottom = 50 * ceil(max(peak, 1) / 50), picture.height + 28 + height
-    picture.text(LEFT, bottom - height - 6, title, "ink-2")
-    for count, y in (0, bottom), (most, bottom - height):
-        picture.line(LEFT, y, RIGHT, y, stroke="line")
-        picture.text(LEFT - 5, y + 4, str(count), "ink-3", 11, text_anchor="end")
-    labels: dict[float, list[str]] = {}
-    for name, curve in sorted(curves.items(), key=lambda pair: pair[1][-1][1]):
-        points = [(_x(time, end), bottom - height * count / most) for time, count in curve]
-        picture.polyline(points, stroke=colour, stroke_width=1.8)
-        y = points[-1][1]
-        labels.setdefault(next((it for it in labels if it - y < 13), y), []).append(name)
-    for y, names in labels.items():
-        words = (
-            f"partition {', '.join(sorted(names, key=int))}" if names[0] else str(curves[""][-1][1])
-        )
-        picture.text(RIGHT + 8, y + 4, words, f"{colour}-text")
-        picture.width = max(picture.width, RIGHT + 8 + 6.5 * len(words))
-    picture.height = bottom + 4
+    def _add_label(self, y: float, words: str, colour: str) -> None:
+        self.picture.text(RIGHT + 8, y + 4, words, colour)
+        self.picture.width = max(self.picture.width, RIGHT + 8 + 6.5 * len(words))
+
+    def _x(self, time: float) -> float:
+        return LEFT + (RIGHT - LEFT) * time / self.end

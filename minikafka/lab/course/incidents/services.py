@@ -113,7 +113,7 @@ class System:
         self.harms: Counter[str] = Counter()
         self.mistakes: defaultdict[str, list[float]] = defaultdict(list)
         """The times of each kind of harm, for the graph. It keeps those from before a remedy."""
-        self.groups = {0.0: group}
+        self._groups = {0.0: group}
         """The name of the group, by the time from which it has had that name."""
         self.remedy_ms: tuple[float, float] | None = None
         """When a remedy began and ended."""
@@ -136,6 +136,9 @@ class System:
     @property
     def now_ms(self) -> float:
         return self.sim.now / MS
+
+    def group_at(self, time_ms: float) -> str:
+        return self._groups[max(since for since in self._groups if since <= time_ms)]
 
     def any_customer(self) -> str:
         return f"customer-{self.random.randrange(100, 1_000)}"
@@ -174,7 +177,7 @@ class System:
             self.sim.run_until(lambda: not any(it.alive for it in self._running[service]), 60_000)
             for entry in uncommitted:
                 entry.repeats = -1 if entry.is_handled and not entry.is_committed else 0
-        self.groups[self.now_ms] = self.group
+        self._groups[self.now_ms] = self.group
         release = self._releases[service]
         program = partial(self._consume if is_consumer else self._sell, release, choice, configs)
         names = (
