@@ -103,11 +103,11 @@ word_count
 import minikafka as mk
 
 
-def count_and_kill(program, after_s, topic, title):
+def count_and_kill(program, after_s, topic, title, line="to be or not to be"):
     sim = mk.Simulator(seed=14)
     sim.broker()
     sim.admin().create_topics([mk.NewTopic("lines"), mk.NewTopic("counts")])
-    sim.producer().send("lines", b"to be or not to be")
+    sim.producer().send("lines", line.encode())
     first = sim.process(program, name="first")
     sim.run(after_s * 1_000)
     before = list(program["first"].store("words").items())
@@ -122,7 +122,8 @@ def count_and_kill(program, after_s, topic, title):
         words = it["value"].decode() if topic == "changelog" else writer
         log.append((it["key"].decode(), words + (", aborted" if it["fate"] == "aborted" else "")))
     tables = {"the first process": before, f"the {topic} topic": log, "the second process": after}
-    return show_tables(title, tables, marked=set(after) - set(before))
+    wrong = [(word, count) for word, count in after if count != line.split().count(word)]
+    return show_tables(title, tables, marked=wrong)
 
 
 # %%

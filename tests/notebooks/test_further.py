@@ -178,6 +178,8 @@ def test_a_table_may_be_a_dict_or_have_any_rows(table, words):
 def test_an_early_kill_in_chapter_14_draws_only_what_is_in_the_topic(after_s, aborted):
     names = variables("14")
     program = names["word_count"].program("count", processing_guarantee="exactly_once_v2")
-    text = repr(names["count_and_kill"](program, after_s, "repartition", ""))
+    diagram = names["count_and_kill"](program, after_s, "repartition", "")
+    text = repr(diagram)
+    assert "ink" not in [it.attributes.get("stroke") for it in diagram.picture.shapes], "a frame"
     assert text.count("from the first") == text.count("aborted") == aborted
     assert text.endswith("second process: be 2; not 1; or 1; to 2")
