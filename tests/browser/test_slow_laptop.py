@@ -121,7 +121,7 @@ def test_a_chart_survives_a_reload_and_the_end_of_its_kernel(opened: Open) -> No
     chart.get_by_role("slider").press("ArrowRight")
     notebook.shows(".bars .point", 4)
     notebook.command("docmanager:save")
-    notebook.page.reload()
+    notebook.reload_with_kernel()
     notebook.shows(".bars .point", 4)
     chart.get_by_role("slider").press("ArrowRight")
     notebook.shows(".bars .point", 5)

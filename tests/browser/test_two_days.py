@@ -45,6 +45,13 @@ MICROSCOPE = 'Microscope({"linger_ms": 0}, arrivals=Arrivals(window_ms=10))'
 QUESTION = 'predict("01.a", "Where?", ["left", "right"])'
 PLAYERS = ["mk-theatre", "mk-group-view", "mk-microscope", "mk-strip"]
 KINDS = [*PLAYERS, "mk-prediction"]
+WIDGET_OUTPUTS = ".jp-OutputArea-output.lm-Panel"  # only ipywidgets draws an output as a panel
+NOT_FOUND = "model not found"
+HAVE_LOADED = f"""() => {{
+  const outputs = [...document.querySelectorAll("{WIDGET_OUTPUTS}")];
+  const hasLoaded = output => output.firstElementChild || output.textContent.includes("{NOT_FOUND}");
+  return outputs.length && outputs.every(hasLoaded);
+}}"""
 
 
 class Notebook(Session):
@@ -58,6 +65,19 @@ class Notebook(Session):
 
     def wait_for_kernel(self) -> None:
         self.page.get_by_text("Python 3 (ipykernel) | Idle").wait_for()
+
+    def reload_with_kernel(self) -> None:
+        """Reload the page, and do it again if ipywidgets has missed a widget, as the manual says.
+
+        ipywidgets looks for a widget every 100 ms, for 2 s. If the kernel's widgets all arrive
+        during the last pause, it does not look again. On a busy machine, that pause is long.
+        """
+        for _ in range(4):
+            self.page.reload()
+            self.page.wait_for_function(HAVE_LOADED)
+            if not self.page.locator(WIDGET_OUTPUTS, has_text=NOT_FOUND).count():
+                return
+        pytest.fail("the kernel's widgets were not found after any of four reloads")
 
     def evaluate(self, code: str) -> Any:
         return self.page.evaluate(f"async () => {{ const panel = {PANEL}; {code} }}")
@@ -109,7 +129,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
 
         # After a reload, the kernel still responds.
         notebook.command("docmanager:save")
-        page.reload()
+        notebook.reload_with_kernel()
         notebook.shows(".mk-widget", len(KINDS))
         notebook.shows(".mk-saved", 0)
         notebook.kill_the_broker()
