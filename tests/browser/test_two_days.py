@@ -49,7 +49,7 @@ WIDGET_OUTPUTS = ".jp-OutputArea-output.lm-Panel"  # only ipywidgets draws an ou
 NOT_FOUND = "model not found"
 HAVE_LOADED = f"""() => {{
   const outputs = [...document.querySelectorAll("{WIDGET_OUTPUTS}")];
-  const hasLoaded = output => output.firstElementChild || output.textContent.includes("{NOT_FOUND}");
+  const hasLoaded = node => node.firstElementChild || node.textContent.includes("{NOT_FOUND}");
   return outputs.length && outputs.every(hasLoaded);
 }}"""
 

@@ -10,12 +10,14 @@ import subprocess
 import sys
 from contextlib import closing, suppress
 from functools import partial
+from itertools import pairwise
 
 import pytest
 from searches import batches
 
 import minikafka as mk
 from minikafka.lab import check, search
+from minikafka.lab.course.billing import run
 from minikafka.lab.course.copies import copy_chapters
 from minikafka.simulator.process import closing_programs
 from tests.lab.chapter_15 import NOTEBOOKS, SCRIPT, SERVICE, definitions
@@ -262,8 +264,6 @@ def test_the_sites_kernel_skips_what_needs_a_client_library():
 def test_the_picture_of_a_kill_shows_the_bills_and_commits_of_its_run():
     from aiokafka import AIOKafkaConsumer
 
-    from minikafka.lab.course.billing import run
-
     done = []
 
     async def service(db, servers):
@@ -298,8 +298,6 @@ def test_the_picture_of_a_kill_shows_the_bills_and_commits_of_its_run():
 def test_the_picture_has_only_the_bills_that_stay_in_the_table(sql, commits, troubles):
     from aiokafka import AIOKafkaConsumer
 
-    from minikafka.lab.course.billing import run
-
     async def service(db, servers):
         group = {"group_id": "g", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
         async with AIOKafkaConsumer("orders", bootstrap_servers=servers, **group) as consumer:
@@ -315,3 +313,39 @@ def test_the_picture_has_only_the_bills_that_stay_in_the_table(sql, commits, tro
     assert {it.name: it.trouble for it in report.orders if it.trouble} == troubles
     assert sum(len(it.bills) for it in report.orders) == report.bill_count == 20 - len(troubles)
     assert [it.note for it in report.orders if it.name in ("{oops", "null")] == ["passed over"] * 2
+
+
+async def sends_again(db, servers):
+    from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+
+    group = {"group_id": "g", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
+    consumer = AIOKafkaConsumer("orders", bootstrap_servers=servers, **group)
+    async with consumer, AIOKafkaProducer(bootstrap_servers=servers) as producer:
+        async for record in consumer:
+            try:
+                with db:
+                    db.execute(INSERT, (json.loads(record.value)["id"], 1))
+            except sqlite3.OperationalError:
+                await producer.send_and_wait("orders", record.value, record.key)
+            await consumer.commit()
+
+
+def test_a_commit_is_named_after_its_record_although_the_service_writes_to_the_topic():
+    steps = run(sends_again, outage=True).steps
+    pairs = [(bill, commit) for bill, commit in pairwise(steps) if bill.kind == "billed"]
+    assert len(pairs) == 20
+    assert all((commit.kind, commit.order) == ("committed", bill.order) for bill, commit in pairs)
+
+
+def test_the_picture_names_a_cut_link_and_an_act_that_came_too_late():
+    acts = [
+        "2 s: cut the link between broker-1 and broker-2",
+        "2.1 s: repair broker-1",
+        "900 s: kill program billing",
+    ]
+    report = run(sends_again, acts)
+    assert [each.words for each in report.troubles] == ["link cut: broker 1 and broker 2"]
+    assert repr(report).endswith('before "900 s: kill program billing".')
+    assert ">The run ended at " in report._repr_svg_()
+    with pytest.raises(ValueError, match="The run ended at"):
+        report.around_kill()

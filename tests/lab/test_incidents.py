@@ -157,6 +157,26 @@ def test_the_graph_ends_at_the_lag_that_kafkas_tools_report(number: int, seed: i
     }
 
 
+@pytest.mark.parametrize("instances", [0, 5])
+def test_the_unread_records_of_a_deleted_topic_are_lost_and_its_lag_has_a_gap(instances):
+    incident = Incident(1)
+    system = incident._system
+    unread = []
+
+    def start_afresh():
+        incident.deploy("consumer", instances=0)
+        incident.admin.delete_topics([incident.topic])
+        unread.extend(it for it in system.ledger.values() if it.place and not it.is_handled)
+        incident.admin.create_topics([mk.NewTopic(incident.topic, 5, 3)])
+        incident.sim.run(3_000)
+        incident.deploy("consumer", instances=instances, auto_offset_reset="earliest")
+
+    assert harms_after(system, start_afresh)["lost"] == len(unread) > 20
+    shapes = graph_of(system, "").picture.shapes
+    lines = [it for it in shapes if it.attributes.get("stroke") == "read"]
+    assert len(lines) == system.partition_count + instances
+
+
 def test_a_new_group_does_not_erase_the_old_groups_lag_from_the_graph() -> None:
     incident = Incident(1)
     times = [incident._system.now_ms - 1]

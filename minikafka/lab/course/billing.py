@@ -26,12 +26,15 @@ from minikafka.lab.course.bills import Order, Trouble, picture_of
 from minikafka.lab.course.steps import Step, Steps
 from minikafka.lab.experiments.searching import Harm, Trial
 from minikafka.lab.experiments.work import count_work
-from minikafka.simulator.acts import parse_acts
+from minikafka.node import MS
+from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.process import closing_programs
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.supervisor import supervise
 from minikafka.trace import Event
 from minikafka.viz.static import svg, themed, with_small_print
+from minikafka.viz.views.overview.faults import faults_of
+from minikafka.viz.views.run import Run
 
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 
@@ -40,8 +43,8 @@ POISON = {5: b"{oops", 9: None}
 """The values that follow these orders, counted from 0. They have no key."""
 OUTAGE = {4: "ON", 14: "OFF"}
 """The database is read-only from the first of these orders to the second."""
-TROUBLES = {"process_killed": "killed", "process_failed": "crash", "process_paused": "paused"}
-TROUBLES |= {"killed": "{} killed", "crashed": "{} loses power", "paused": "{} paused"}
+SHORTER = {"billing killed": "killed", "billing failed": "crash", "billing paused": "paused"}
+"""The picture is about the service, so its own faults need no name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +59,7 @@ class Report:
     steps: tuple[Step, ...] = ()
     orders: tuple[Order, ...] = ()
     troubles: tuple[Trouble, ...] = ()
+    warning: str = ""
 
     def __repr__(self) -> str:
         crashes = f"{len(self.errors)} ({self.errors[0]})" if self.errors else "0"
@@ -63,9 +67,8 @@ class Report:
             f"Bills: {self.bill_count} of {len(NAMES)}. Dead letters: {self.dead_letter_count}. "
             f"Crashes: {crashes}. Longest wait for a bill: {self.longest_wait_s:.1f} s."
         )
-        if self.harm is None:
-            return f"{text}\nNo harm."
-        return f"{text}\nHarm: {self.harm.words}."
+        verdict = f"Harm: {self.harm.words}." if self.harm else "No harm."
+        return f"{text}\n{verdict}\n{self.warning}".rstrip()
 
     def _repr_svg_(self) -> str | None:
         if not self.orders:
@@ -76,13 +79,14 @@ class Report:
         picture = picture_of(repr(self), title, self.orders, self.troubles)
         if self.harm and not any(order.trouble for order in self.orders):  # no row shows it
             picture = with_small_print(picture, f"Harm: {self.harm.words}.")
-        return themed(svg(picture))
+        return themed(svg(with_small_print(picture, self.warning)))
 
     def around_kill(self) -> Steps:
         """The three steps before the first kill, and the three after it. Raises ValueError."""
         kinds = [step.kind for step in self.steps]
         if "killed" not in kinds:
-            raise ValueError("the service was not killed in this run; pass the acts of a finding")
+            advice = self.warning or "Pass the acts of a finding."
+            raise ValueError(f"the service was not killed in this run. {advice}")
         kill = kinds.index("killed")
         return Steps(self.steps[max(kill - 3, 0) : kill + 4])
 
@@ -147,22 +151,26 @@ def shop(
     wait = max((it.time - sent_at.get(it.order, it.time) for it in bills), default=0)
     (letters,) = sim.consumer().end_offsets([("dead-letters", 0)]).values()
     names = [type(each).__name__ for each in errors]
-    steps = sorted(bills + _traced_steps(sim, poison), key=lambda step: step.time)
+    steps = sorted(bills + _traced_steps(sim), key=lambda step: step.time)
     return Report(len(bills), letters, names, wait / 1e6, steps=tuple(steps))
 
 
-def _traced_steps(sim: Simulator, poison: bool) -> list[Step]:
+def _traced_steps(sim: Simulator) -> list[Step]:
     """The commits and the kills. A commit is named after the last record that it covers."""
-    log = []
-    for number, name in enumerate(NAMES):
-        log += [name, "bad record"] if poison and number in POISON else [name]
+    if sim.trace is None:
+        return []
+    values = {row["offset"]: row["value"] for row in sim.records() if row["topic"] == "orders"}
     steps = []
-    for event in sim.trace.events if sim.trace else ():
-        if event.kind == "committed" and 0 < event.what["offset"] <= len(log):
-            steps.append(Step(event.time, "committed", log[event.what["offset"] - 1]))
-        elif event.kind == "process_killed":
-            steps.append(Step(event.time, "killed"))
+    for time, _, kind, _, what in sim.trace.of("committed", "process_killed"):
+        if kind == "process_killed":
+            steps.append(Step(time, "killed"))
+        elif (last := what["offset"] - 1) in values:
+            steps.append(Step(time, "committed", _name_in(values[last])))
     return steps
+
+
+def _name_in(value: bytes | None) -> str:
+    return next((name for name in NAMES if name.encode() in (value or b"")), "bad record")
 
 
 def _events(sim: Simulator, *kinds: str) -> list[Event]:
@@ -216,12 +224,17 @@ def _trouble_of(name: str, sequence: list[str], is_dead_letter: bool, lacks_rece
 
 
 def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Iterator[Trouble]:
-    for time, node, kind, _, _ in _events(sim, *TROUBLES):
-        if kind.startswith("process_") or node.startswith("broker-"):  # not a program's clients
-            yield Trouble(time / 1e6, time / 1e6, TROUBLES[kind].format(node))
+    for since, _, words in faults_of(Run(sim)):
+        yield Trouble(since / 1e6, since / 1e6, SHORTER.get(words, words))
     if outage:
-        since, until = (it.sent for it in orders if it.name in [NAMES[each] for each in OUTAGE])
-        yield Trouble(since, until, "the database is down")
+        first, last = (it.sent for it in orders if it.name in [NAMES[each] for each in OUTAGE])
+        yield Trouble(first, last, "the database is down")
+
+
+def _warning_about(acts: Iterable[Act], end_ms: float) -> str:
+    """A run ends soon after the last bill, so a later act does not happen."""
+    late = ", ".join(f'"{act.spelled}"' for act in acts if act.at_ms > end_ms)
+    return f"The run ended at {end_ms / 1e3:.1f} s, before {late}." if late else ""
 
 
 @closing_programs()
@@ -229,9 +242,11 @@ def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: 
     """Play `shop` once, with these acts and settings."""
     reports: list[Report] = []
     trial = Trial.of(lambda sim: reports.append(shop(sim, service, **settings)), None, None, seed)
-    sim, harm, error = replace(trial, acts=parse_acts(acts)).play()
+    trial = replace(trial, acts=parse_acts(acts))
+    sim, harm, error = trial.play()
     if error is not None:
         raise error
     orders = (*_orders_of(sim, reports[0].steps, settings.get("receipts", False)),)
     troubles = (*_troubles_of(sim, orders, settings.get("outage", False)),)
-    return replace(reports[0], harm=harm, orders=orders, troubles=troubles)
+    warning = _warning_about(trial.acts, sim.now / MS)
+    return replace(reports[0], harm=harm, orders=orders, troubles=troubles, warning=warning)

@@ -6,6 +6,7 @@ The lag alone cannot judge a remedy, because it also falls when a group skips it
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import pairwise
 from math import ceil
 from textwrap import wrap
 
@@ -58,7 +59,7 @@ def graph_of(system: System, heading: str) -> Diagram:
     end = system.now_ms
     step = STEP_MS * ceil(end / 60_000)
     times = [end - past for past in reversed(range(0, int(end), step))]
-    graph = Graph(heading, end)
+    graph = Graph(heading, end, step)
     graph.add_lags(lags_of(system, times))
     graph.add_unconfirmed(_unconfirmed(system, times))
     for kind, moments in system.mistakes.items():
@@ -73,9 +74,10 @@ def graph_of(system: System, heading: str) -> Diagram:
 class Graph:
     """Each part is added below the one before. All share one axis of time, which ends at `end`."""
 
-    def __init__(self, heading: str, end: float) -> None:
+    def __init__(self, heading: str, end: float, step: int) -> None:
         self.picture = picture = Picture(WIDTH, label=heading)
         self.end = end
+        self.step = step  # between two points of a curve
         for part in heading.splitlines():
             for line in wrap(part, 95):
                 is_first = picture.height == 0
@@ -144,11 +146,21 @@ class Graph:
             picture.text(LEFT - 5, y + 4, str(count), "ink-3", 11, text_anchor="end")
         ends = []
         for curve in curves:
-            points = [(self._x(time), bottom - height * count / most) for time, count in curve]
-            picture.polyline(points, stroke=colour, stroke_width=1.8)
+            for piece in self._pieces_of(curve):
+                points = [(self._x(time), bottom - height * count / most) for time, count in piece]
+                picture.polyline(points, stroke=colour, stroke_width=1.8)
             ends.append(points[-1][1])
         picture.height = bottom + 4
         return ends
+
+    def _pieces_of(self, curve: Curve) -> list[Curve]:
+        """A line across a gap would show a lag for a time in which the partition had none."""
+        pieces = [curve[:1]]
+        for (before, _), (time, count) in pairwise(curve):
+            if round(time - before) > self.step:
+                pieces.append([])
+            pieces[-1].append((time, count))
+        return pieces
 
     def _add_label(self, y: float, words: str, colour: str) -> None:
         self.picture.text(RIGHT + 8, y + 4, words, colour)
