@@ -4,6 +4,7 @@ import asyncio
 import importlib
 import json
 import os
+import re
 import runpy
 import sqlite3
 import subprocess
@@ -315,37 +316,52 @@ def test_the_picture_has_only_the_bills_that_stay_in_the_table(sql, commits, tro
     assert [it.note for it in report.orders if it.name in ("{oops", "null")] == ["passed over"] * 2
 
 
-async def sends_again(db, servers):
-    from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+async def sends_again(db, servers, topic="orders"):
+    from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
     group = {"group_id": "g", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
-    consumer = AIOKafkaConsumer("orders", bootstrap_servers=servers, **group)
+    consumer = AIOKafkaConsumer("orders", topic, bootstrap_servers=servers, **group)
     async with consumer, AIOKafkaProducer(bootstrap_servers=servers) as producer:
         async for record in consumer:
             try:
                 with db:
                     db.execute(INSERT, (json.loads(record.value)["id"], 1))
             except sqlite3.OperationalError:
-                await producer.send_and_wait("orders", record.value, record.key)
-            await consumer.commit()
+                await producer.send_and_wait(topic, record.value, record.key)
+            await consumer.commit({TopicPartition(record.topic, 0): record.offset + 1})
 
 
-def test_a_commit_is_named_after_its_record_although_the_service_writes_to_the_topic():
-    steps = run(sends_again, outage=True).steps
+@pytest.mark.parametrize("topic", ["orders", "dead-letters"])
+def test_a_commit_is_named_after_its_record_although_the_service_sends_orders_again(topic):
+    steps = run(partial(sends_again, topic=topic), outage=True).steps
     pairs = [(bill, commit) for bill, commit in pairwise(steps) if bill.kind == "billed"]
     assert len(pairs) == 20
     assert all((commit.kind, commit.order) == ("committed", bill.order) for bill, commit in pairs)
 
 
-def test_the_picture_names_a_cut_link_and_an_act_that_came_too_late():
-    acts = [
-        "2 s: cut the link between broker-1 and broker-2",
-        "2.1 s: repair broker-1",
+def test_close_faults_each_keep_their_label():
+    cut = ["2 s: cut the link between broker-1 and broker-2", "2.1 s: repair broker-1"]
+    pause = ["2.2 s: pause program billing", "2.3 s: resume program billing"]
+    kill = ["2.4 s: kill program billing", "3 s: restart program billing"]
+    report = run(sends_again, cut + pause + kill)
+    drawn = re.findall(r">(link cut: broker 1 and broker 2|paused|killed)<", report._repr_svg_())
+    assert len(drawn) == len(set(drawn)) == 3
+    assert report.warning == ""
+
+
+@pytest.mark.parametrize(
+    "act",
+    [
         "900 s: kill program billing",
-    ]
-    report = run(sends_again, acts)
-    assert [each.words for each in report.troubles] == ["link cut: broker 1 and broker 2"]
-    assert repr(report).endswith('before "900 s: kill program billing".')
+        "900 s: pause broker-1",
+        "2 s: pause program biling",
+        "2 s: kill program billing at step 9000",
+        "2 s: kill broker-9",
+    ],
+)
+def test_the_report_names_an_act_that_did_not_happen(act):
+    report = run(sends_again, [act])
+    assert repr(report).endswith(f'without "{act}".')
     assert ">The run ended at " in report._repr_svg_()
     with pytest.raises(ValueError, match="The run ended at"):
         report.around_kill()

@@ -177,6 +177,16 @@ def test_the_unread_records_of_a_deleted_topic_are_lost_and_its_lag_has_a_gap(in
     assert len(lines) == system.partition_count + instances
 
 
+@pytest.mark.parametrize("number", [4, 8])
+def test_a_record_that_is_acknowledged_while_its_topic_is_deleted_is_lost(number):
+    incident = Incident(number)
+    system = incident._system
+    before = [*system.ledger.values()]
+    harms_after(system, lambda: incident.admin.delete_topics([incident.topic]))
+    unread = {it.sent_ms for it in before if it.place and not it.is_handled}
+    assert unread and unread <= {*system.mistakes["lost"]} - {*system.mistakes["late"]}
+
+
 def test_a_new_group_does_not_erase_the_old_groups_lag_from_the_graph() -> None:
     incident = Incident(1)
     times = [incident._system.now_ms - 1]

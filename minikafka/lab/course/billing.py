@@ -159,12 +159,12 @@ def _traced_steps(sim: Simulator) -> list[Step]:
     """The commits and the kills. A commit is named after the last record that it covers."""
     if sim.trace is None:
         return []
-    values = {row["offset"]: row["value"] for row in sim.records() if row["topic"] == "orders"}
+    values = {(row["topic"], row["offset"]): row["value"] for row in sim.records()}
     steps = []
     for time, _, kind, _, what in sim.trace.of("committed", "process_killed"):
         if kind == "process_killed":
             steps.append(Step(time, "killed"))
-        elif (last := what["offset"] - 1) in values:
+        elif (last := (what["topic"], what["offset"] - 1)) in values:
             steps.append(Step(time, "committed", _name_in(values[last])))
     return steps
 
@@ -186,7 +186,7 @@ def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> I
             stored[row["topic"], row["value"] or b""].append(row["left_ms"] / 1e3)
     billed = [step for step in steps if step.kind == "billed"]
     sequence = [step.order for step in billed]
-    commits = [(it.what["offset"], it.time / 1e6) for it in _events(sim, "committed")]
+    commits = [it for it in _events(sim, "committed") if it.what["topic"] == "orders"]
     for row in sent:
         if row["producer"] != "shop":
             continue
@@ -195,7 +195,7 @@ def _orders_of(sim: Simulator, steps: Iterable[Step], wants_receipts: bool) -> I
         bills = [step.time / 1e6 for step in billed if step.order == name]
         receipts = stored["receipts", name.encode()]
         letters = stored["dead-letters", value]
-        passed = [time for offset, time in commits if offset > (row["offset"] or 0)]
+        passed = [it.time / 1e6 for it in commits if it.what["offset"] > (row["offset"] or 0)]
         if bills:
             until, note = max(bills), ""
         elif letters:
@@ -231,10 +231,20 @@ def _troubles_of(sim: Simulator, orders: Iterable[Order], outage: bool) -> Itera
         yield Trouble(first, last, "the database is down")
 
 
-def _warning_about(acts: Iterable[Act], end_ms: float) -> str:
-    """A run ends soon after the last bill, so a later act does not happen."""
-    late = ", ".join(f'"{act.spelled}"' for act in acts if act.at_ms > end_ms)
-    return f"The run ended at {end_ms / 1e3:.1f} s, before {late}." if late else ""
+def _warning_about(sim: Simulator, acts: Iterable[Act]) -> str:
+    missed = ", ".join(f'"{act.spelled}"' for act in acts if _is_missed(sim, act))
+    return f"The run ended at {sim.now / 1e6:.1f} s without {missed}." if missed else ""
+
+
+def _is_missed(sim: Simulator, act: Act) -> bool:
+    """An act can come after the end, name something that does not exist, or wait for a step."""
+    time = act.at_ms * MS
+    if act.program and act.program not in sim.processes:
+        return True
+    if act.program and act.what == "kill":
+        return all(kill.time < time for kill in _events(sim, "process_killed"))
+    nodes = {host.node_id for host in sim.cluster_hosts()}
+    return time > sim.now or not nodes.issuperset(act.nodes)
 
 
 @closing_programs()
@@ -248,5 +258,5 @@ def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: 
         raise error
     orders = (*_orders_of(sim, reports[0].steps, settings.get("receipts", False)),)
     troubles = (*_troubles_of(sim, orders, settings.get("outage", False)),)
-    warning = _warning_about(trial.acts, sim.now / MS)
+    warning = _warning_about(sim, trial.acts)
     return replace(reports[0], harm=harm, orders=orders, troubles=troubles, warning=warning)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from minikafka.viz.shapes import Picture
 
-LEFT, RIGHT, WIDTH, TOP, ROW = 50, 570, 700, 56, 13  # in pixels
+LEFT, RIGHT, WIDTH, TITLE, ROW = 50, 570, 700, 30, 13  # in pixels
 
 
 class Order(NamedTuple):
@@ -41,36 +41,49 @@ def picture_of(
     times = [time for it in orders for time in (it.sent, it.until or it.sent, *it.receipts)]
     first = int(min(times))
     last = ceil(max(times + [it.until for it in troubles]))
-    bottom = TOP + ROW * len(orders)
 
     def x_of(time: float) -> float:
         return LEFT + (RIGHT - LEFT) * (max(time, first) - first) / (last - first)
 
+    rows = _labels_of(troubles, x_of)
+    top = TITLE + ROW * len(rows)
+    bottom = top + ROW * len(orders)
     picture = Picture(WIDTH, bottom + 38, label)
     picture.text(0, 12, title, size=13, bold=1)
-    _draw_troubles(picture, troubles, x_of, bottom)
+    for since, until, _ in sorted(troubles):
+        _draw_trouble(picture, x_of(since), x_of(until), top - 6, bottom)
+    for row, labels in enumerate(rows):
+        for x, words in labels:
+            picture.text(x - 3, top - 10 - ROW * row, words, "lost-text")
     picture.line(LEFT, bottom + 2, RIGHT, bottom + 2, stroke="edge")
     for second in range(first, last + 1, ceil((last - first) / 8)):
         picture.text(x_of(second), bottom + 16, f"{second} s", "ink-3", 11, text_anchor="middle")
     for row, order in enumerate(orders):
-        _draw_order(picture, order, x_of, y=TOP + ROW * (row + 0.5))
+        _draw_order(picture, order, x_of, y=top + ROW * (row + 0.5))
     _draw_legend(picture, bottom + 31, has_receipts=any(it.receipts for it in orders))
     return picture
 
 
-def _draw_troubles(picture: Picture, troubles: Sequence[Trouble], x_of: Scale, bottom: int) -> None:
-    """An outage has its label in the upper row, so that a kill in it keeps its own."""
-    top = TOP - 6
-    free = 0.0  # where the last label in the lower row ends
+def _labels_of(troubles: Sequence[Trouble], x_of: Scale) -> list[list[tuple[float, str]]]:
+    """Rows of labels, from the lowest up. Close faults with the same words share a label."""
+    rows: list[list[tuple[float, str]]] = [[], []]
     for since, until, words in sorted(troubles):
         x = x_of(since)
-        picture.rect(x, top, x_of(until) - x, bottom - top, fill="lost-soft")
-        picture.line(x, top, x, bottom, stroke="lost", stroke_width=1.5)
-        if until > since:
-            picture.text(x - 3, top - 17, words, "lost-text")
-        elif x >= free:
-            picture.text(x - 3, top - 4, words, "lost-text")
-            free = x + 7 * len(words)
+        for row in rows[1:] if until > since else rows:  # a kill in an outage has the lowest
+            in_the_way = [other for left, other in row if x < left + 7 * len(other)]
+            if not in_the_way:
+                row.append((x, words))
+                break
+            if words in in_the_way:
+                break
+        else:
+            rows.append([(x, words)])
+    return rows
+
+
+def _draw_trouble(picture: Picture, left: float, right: float, top: int, bottom: int) -> None:
+    picture.rect(left, top, right - left, bottom - top, fill="lost-soft")
+    picture.line(left, top, left, bottom, stroke="lost", stroke_width=1.5)
 
 
 def _draw_order(picture: Picture, order: Order, x_of: Scale, y: float) -> None:

@@ -8,8 +8,6 @@ from collections.abc import Callable
 from minikafka.engine import alarms
 from minikafka.lab.course.incidents.services import Entry, System
 from minikafka.lab.course.incidents.views import progress
-from minikafka.node import MS
-from minikafka.simulator.account import account_of
 
 RECOVERY_MS = 60_000
 LATE_MS = 10_000
@@ -65,18 +63,16 @@ def harms_after(system: System, remedy: Callable[[], object]) -> dict[str, int]:
     harms, places = system.harms, progress(system)
     harms["failed"] = sum(it.has_failed and it.sent_ms > began_ms for it in entries)
     harms["repeated"] = sum(it.repeats > 0 for it in entries)
-    deleted_ms = _deleted_ms(system)
+    stored = _stored(system)
     for entry in _overdue(system):
         row = entry.place and places.get(entry.place[0])
         is_behind = entry.place and row and entry.place[1] < max(row.start, row.committed or 0)
-        is_lost = is_behind or entry.acknowledged_ms <= deleted_ms
-        system.harm("lost" if is_lost else "late", entry.sent_ms)
+        is_deleted = entry.place and (entry.sent_ms, *entry.place) not in stored
+        system.harm("lost" if is_behind or is_deleted else "late", entry.sent_ms)
     return {name: harms[name] for name in HARMS if harms[name]}
 
 
-def _deleted_ms(system: System) -> float:
-    """When the topic was last deleted, or 0. A new topic of that name uses its offsets again."""
-    trace = system.sim.trace
-    assert trace is not None
-    moments = account_of(trace).history.partitions[system.topic, 0].deletions
-    return trace.events[moments[-1]].time / MS if moments else 0
+def _stored(system: System) -> set[tuple[float, tuple[str, int], int]]:
+    """The time and the place of each record in a log. A topic created anew reuses its offsets."""
+    rows = (row for row in system.sim.records() if row["copies"])
+    return {(row["sent_ms"], (row["topic"], row["partition"]), row["offset"]) for row in rows}

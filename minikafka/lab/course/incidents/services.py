@@ -75,7 +75,6 @@ class Entry:
     sent_ms: float
     place: tuple[TopicPartition, int] | None = None
     """The partition and the offset, once the record is acknowledged."""
-    acknowledged_ms: float = inf
     failed_ms: float = inf
     handled_ms: float = inf
     is_committed: bool = False
@@ -223,7 +222,6 @@ class System:
             self.log(app, f"ERROR send failed: {error}")
         else:
             entry.place = TopicPartition(future.topic, future.partition), future.offset
-            entry.acknowledged_ms = app.now_ms
             if sum(broker.alive for broker in self.brokers.values()) < 2:
                 self.harm("one_copy", app.now_ms)
 
