@@ -85,7 +85,7 @@ class Report:
         """The three steps before the first kill, and the three after it. Raises ValueError."""
         kinds = [step.kind for step in self.steps]
         if "killed" not in kinds:
-            advice = self.warning or "Pass the acts of a finding."
+            advice = self.warning or 'Give `run` an act such as "3.5 s: kill program billing".'
             raise ValueError(f"the service was not killed in this run. {advice}")
         kill = kinds.index("killed")
         return Steps(self.steps[max(kill - 3, 0) : kill + 4])
@@ -161,11 +161,13 @@ def _traced_steps(sim: Simulator) -> list[Step]:
         return []
     values = {(row["topic"], row["offset"]): row["value"] for row in sim.records()}
     steps = []
-    for time, _, kind, _, what in sim.trace.of("committed", "process_killed"):
-        if kind == "process_killed":
-            steps.append(Step(time, "killed"))
-        elif (last := (what["topic"], what["offset"] - 1)) in values:
-            steps.append(Step(time, "committed", _name_in(values[last])))
+    for event in sim.trace.of("committed", "process_killed"):
+        if event.kind == "process_killed":
+            steps.append(Step(event.time, "killed"))
+            continue
+        last = event.what["topic"], event.what["offset"] - 1
+        if last in values:
+            steps.append(Step(event.time, "committed", _name_in(values[last])))
     return steps
 
 

@@ -69,16 +69,21 @@ def _labels_of(troubles: Sequence[Trouble], x_of: Scale) -> list[list[tuple[floa
     rows: list[list[tuple[float, str]]] = [[], []]
     for since, until, words in sorted(troubles):
         x = x_of(since)
-        for row in rows[1:] if until > since else rows:  # a kill in an outage has the lowest
-            in_the_way = [other for left, other in row if x < left + 7 * len(other)]
-            if not in_the_way:
-                row.append((x, words))
-                break
-            if words in in_the_way:
-                break
-        else:
-            rows.append([(x, words)])
+        row = 1 if until > since else 0  # an outage leaves the lowest row to the kills in it
+        while (other := _label_at(x, rows[row])) and other != words:
+            row += 1
+            if row == len(rows):
+                rows.append([])
+        if other is None:
+            rows[row].append((x, words))
     return rows
+
+
+def _label_at(x: float, row: list[tuple[float, str]]) -> str | None:
+    for left, words in row:
+        if x < left + 7 * len(words):
+            return words
+    return None
 
 
 def _draw_trouble(picture: Picture, left: float, right: float, top: int, bottom: int) -> None:

@@ -65,10 +65,13 @@ def harms_after(system: System, remedy: Callable[[], object]) -> dict[str, int]:
     harms["repeated"] = sum(it.repeats > 0 for it in entries)
     stored = _stored(system)
     for entry in _overdue(system):
-        row = entry.place and places.get(entry.place[0])
-        is_behind = entry.place and row and entry.place[1] < max(row.start, row.committed or 0)
-        is_deleted = entry.place and (entry.sent_ms, *entry.place) not in stored
-        system.harm("lost" if is_behind or is_deleted else "late", entry.sent_ms)
+        is_lost = False
+        if entry.place:
+            partition, offset = entry.place
+            row = places.get(partition)
+            is_passed = row is not None and offset < max(row.start, row.committed or 0)
+            is_lost = is_passed or (entry.sent_ms, partition, offset) not in stored
+        system.harm("lost" if is_lost else "late", entry.sent_ms)
     return {name: harms[name] for name in HARMS if harms[name]}
 
 
