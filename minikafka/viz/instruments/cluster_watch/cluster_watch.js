@@ -26,6 +26,9 @@ const FETCH_LIMIT_MS = 3000;
 const ROUND_MS = 500;
 const FIRST_ROWS = 8;
 const MOST_ROWS = 512;
+const SCREEN_WIDE = 1280; // a larger window shows what this one does, but enlarged
+const SCREEN_TALL = 720;
+const AROUND_TALL = 210; // the title, the alarms, the play bar and the keys
 
 export function still({ view, width }) {
   const { height, shapes } = drawWatch(view, width);
@@ -63,11 +66,13 @@ class ClusterWatch {
       element("div", { class: "mk-column" }, this.figure, this.makeBar(), this.now),
     );
     this.root.addEventListener("keydown", event => this.onKey(event));
+    this.root.classList.toggle("mk-whole-page", Boolean(model.get("source")));
     el.append(this.root);
     this.draw = this.draw.bind(this);
     model.on("change:view", this.draw);
     this.resizing = new ResizeObserver(() => requestAnimationFrame(this.draw));
     this.resizing.observe(this.figure);
+    window.addEventListener("resize", this.draw); // the observer misses a change of only the window's height
     if (model.get("source")) this.poll();
     this.draw();
   }
@@ -150,12 +155,26 @@ class ClusterWatch {
     }
   }
 
+  widthAt(size) {
+    return Math.floor(this.figure.clientWidth / size) - 28;
+  }
+
+  // Enlarge everything with the window, but not so much that the reader has to scroll.
+  sizeInWindow(view) {
+    const largest = Math.max(1, Math.min(innerWidth / SCREEN_WIDE, innerHeight / SCREEN_TALL));
+    const { height } = drawWatch(view, this.widthAt(largest), innerHeight / largest - AROUND_TALL);
+    return Math.max(1, Math.min(largest, innerHeight / (height + AROUND_TALL)));
+  }
+
   draw() {
-    const view = this.model.get("view"),
-      size = enlarged(this.root),
-      width = Math.floor(this.figure.clientWidth / size) - 28;
-    if (!view || width <= 0) return;
-    const picture = drawWatch(view, width);
+    const view = this.model.get("view");
+    if (!view) return;
+    const fillsWindow = this.root.matches(".mk-whole-page, :fullscreen");
+    this.root.style.setProperty("--mk-k", fillsWindow ? this.sizeInWindow(view) : "");
+    const size = enlarged(this.root);
+    const width = this.widthAt(size);
+    if (width <= 0) return;
+    const picture = drawWatch(view, width, fillsWindow ? innerHeight / size - AROUND_TALL : 0);
     patch(this.svg, picture.shapes);
     sizeTo(this.svg, width, picture.height, size);
     this.svg.setAttribute("aria-label", describeWatch({ view }));
@@ -197,6 +216,7 @@ class ClusterWatch {
   remove() {
     this.isRemoved = true;
     this.resizing.disconnect();
+    window.removeEventListener("resize", this.draw);
     this.model.off("change:view", this.draw);
   }
 }

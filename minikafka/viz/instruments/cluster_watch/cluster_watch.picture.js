@@ -3,7 +3,9 @@
 //     ( 1 )  ( 2 )  ( 3 )        the quorum
 //     ┌────┐ ┌────┐ ┌────┐       brokers
 //     orders-0  ♛ 2  ISR  ▢▢▢|   a row for each partition
-//     billing   ▷ a   ▷ b        groups: each member with its partitions; beside the rows if there is room
+//     billing   ▷ a   ▷ b        groups: each member with its partitions
+//
+// In a wide picture, the groups have the right half from top to bottom, so that a projector shows a whole class.
 
 import { fitting, Picture, plural, shortened, textWidth, thousands } from "../../widgets/drawing.js";
 import { batchBox, bracket, cross, crown, notched, ribbon } from "../../widgets/glyphs.js";
@@ -13,27 +15,46 @@ import { DOWN, PAUSED, UP } from "../theatre/theatre.state.js";
 
 const ROW_TALL = 27;
 const BROKER_TALL = 48;
-const OWNED_TALL = 17;
-const MAX_MEMBERS = 24;
+const LEFT_WIDE = 600; // a partition's row needs this much for its full wording
+const OWNED_TALL = 15;
+const MEMBER_GAP = 4;
+const WIDEST_MEMBER = 190;
+const LARGER_SCALES = [1.6, 1.5, 1.4, 1.3, 1.2, 1.1];
+const SMALLER_SCALES = [1, 0.85];
+const MAX_MEMBERS = 40;
 const MAX_OWNED = 6;
 const PARTITION_STATES = [["offline"], ["under min ISR", "< min ISR"], ["under-replicated", "under-repl."]]; // as OF_PARTITIONS in alarms.py
 export const orUnknown = value => (value === null ? "unknown" : thousands(value));
+const lagOf = lag => (lag === null ? "lag ?" : `lag ${thousands(lag)}`);
 
-export function drawWatch(view, width) {
-  const p = new Picture(width);
-  const top = watchBrokers(p, view, watchQuorum(p, view));
-  const split = width >= 1000 && view.groups.length ? Math.round(width * 0.58) : 0; // a projector has no room for groups below
-  const bottom = watchPartitions(p, view, top, split || width);
-  p.height = Math.max(
-    bottom,
-    split ? watchGroups(p, view, top, split + 28, width) : watchGroups(p, view, bottom, 0, width),
-  );
+// `room` is the height that is visible without scrolling. Without it, the members keep their normal size.
+export function drawWatch(view, width, room = 0) {
+  const isSplit = width >= 1000 && view.groups.length > 0;
+  const p = new Picture(isSplit ? Math.max(LEFT_WIDE, Math.round(width * 0.48)) : width);
+  const ringStep = isSplit ? 130 : 260; // in half the width, a long link between controllers would cross their caption
+  const top = watchBrokers(p, view, watchQuorum(p, view, ringStep));
+  const bottom = watchPartitions(p, view, top, p.width);
+  if (isSplit) {
+    const left = p.width + 28;
+    const scale = memberScale(view, width - left, room);
+    p.height = Math.max(bottom, watchGroups(p, view, 0, left, width, scale));
+  } else {
+    p.height = watchGroups(p, view, bottom, 0, width, 1);
+  }
+  p.width = width;
   return p;
 }
 
-function watchQuorum(p, { quorum: { leader, epoch, voters } }) {
+// Members grow as long as all groups fit into the room. They shrink only if the first group then fits.
+function memberScale(view, wide, room) {
+  const fits = (groups, scale) => watchGroups(new Picture(wide), { ...view, groups }, 0, 0, wide, scale) <= room;
+  const larger = LARGER_SCALES.find(scale => fits(view.groups, scale));
+  return larger ?? SMALLER_SCALES.find(scale => fits(view.groups.slice(0, 1), scale)) ?? 1;
+}
+
+function watchQuorum(p, { quorum: { leader, epoch, voters } }, ringStep) {
   const r = RING,
-    step = Math.min(260, p.width / voters.length),
+    step = Math.min(ringStep, p.width / voters.length),
     rings = {},
     bandTall = voters.length ? BAND_TALL - 8 : 26;
   const nodes = voters.map(([id, isHeard], place) => {
@@ -150,7 +171,7 @@ function watchOffsets(p, x, right, y, start, high) {
   p.line(post, y - 2, post, y + tall + 2, { stroke: "commit", stroke_width: 2.6 });
 }
 
-function watchGroups(p, { groups, group_count }, top, left, right) {
+function watchGroups(p, { groups, group_count }, top, left, right, scale) {
   const wide = right - left;
   let y = watchHeading(p, left, top, "groups", groups.length, group_count);
   for (const { name, state, epoch, lag, members, unowned } of groups)
@@ -158,7 +179,7 @@ function watchGroups(p, { groups, group_count }, top, left, right) {
       const title = shortened(name, wide * 0.35, 13, true),
         lagWords = `lag ${orUnknown(lag)}`,
         lagWide = textWidth(lagWords, 13, true) + 16;
-      const count = plural(members.length, "member") + (members.length > MAX_MEMBERS ? `, ${MAX_MEMBERS} shown` : "");
+      const count = plural(members.length, "member");
       const facts =
         state === null
           ? ["unknown: its coordinator does not answer", "unknown"]
@@ -176,40 +197,65 @@ function watchGroups(p, { groups, group_count }, top, left, right) {
       p.text(right - 2, y + 19, lagWords, "read-text", 13, { bold: 1, text_anchor: "end" });
       y += 28;
       const tags = [...members.slice(0, MAX_MEMBERS), ...(unowned.length ? [[null, unowned]] : [])];
-      const columns = Math.max(1, Math.floor(wide / 195)),
-        w = (wide + GAP) / columns - GAP;
-      for (let first = 0; first < tags.length; first += columns) {
-        const row = tags.slice(first, first + columns);
-        const h = 30 + OWNED_TALL * Math.min(MAX_OWNED, Math.max(1, ...row.map(([, owned]) => owned.length)));
-        row.forEach((each, i) => watchMember(p, { x: left + i * (w + GAP), y, w, h }, each, state !== null));
-        y += h + 8;
+      y = watchMembers(p, tags, { left, top: y, wide, scale }, state !== null);
+      if (members.length > MAX_MEMBERS) {
+        p.text(left, y + 10, `and ${plural(members.length - MAX_MEMBERS, "more member")}`, "ink-2", 12);
+        y += 20;
       }
     });
   return y;
 }
 
+// A grid with as many columns as the names allow.
+function watchMembers(p, tags, { left, top, wide, scale }, isKnown) {
+  const gap = MEMBER_GAP * scale;
+  const needed = Math.min(WIDEST_MEMBER, Math.max(0, ...tags.map(memberWide))) * scale;
+  const columns = Math.max(1, Math.floor((wide + gap) / (needed + gap)));
+  const w = (wide + gap) / columns - gap;
+  let y = top;
+  for (let first = 0; first < tags.length; first += columns) {
+    const row = tags.slice(first, first + columns);
+    const lines = Math.min(MAX_OWNED, Math.max(1, ...row.map(([, owned]) => owned.length)));
+    const h = (23 + OWNED_TALL * lines) * scale;
+    row.forEach((each, i) => watchMember(p, { x: left + i * (w + gap), y, w, h, scale }, each, isKnown));
+    y += h + gap;
+  }
+  return y + MEMBER_GAP;
+}
+
+// The width at which nothing is shortened. It allows for a lag of 999, so that the columns stay as the lag changes.
+function memberWide([name, owned]) {
+  const lines = owned
+    .slice(0, MAX_OWNED)
+    .map(([topic, index, lag]) => `${topic}-${index} ${lagOf(Math.max(999, lag))}`);
+  const widths = ["no partition", ...lines].map(line => textWidth(line, 12));
+  return 21 + Math.max(textWidth(name ?? "no member", 13, true), ...widths);
+}
+
 // A member with its partitions. The one without a name has the partitions that nobody reads.
-function watchMember(p, { x, y, w, h }, [name, owned], isKnown) {
-  const left = x + 18,
-    right = x + w - 9,
-    shown = owned.length > MAX_OWNED ? owned.slice(0, MAX_OWNED - 1) : owned;
+function watchMember(p, { x, y, w, h, scale }, [name, owned], isKnown) {
+  const left = x + 12 * scale;
+  const right = x + w - 6 * scale;
+  const nameSize = 13 * scale;
+  const size = 12 * scale;
+  const lineAt = n => y + (16 + OWNED_TALL * n) * scale;
+  const shown = owned.length > MAX_OWNED ? owned.slice(0, MAX_OWNED - 1) : owned;
   if (name !== null && isKnown) notched(p, x, y, w, { h });
   else p.rect(x + 1, y + 1, w - 2, h - 2, { rx: 3, fill: "none", stroke: "edge", stroke_dasharray: "4 3" });
-  p.text(left, y + 19, shortened(name ?? "no member", right - left, 13, true), name === null ? "ink-2" : "ink", 13, {
-    bold: 1,
-  });
+  const title = shortened(name ?? "no member", right - left, nameSize, true);
+  p.text(left, lineAt(0), title, name === null ? "ink-2" : "ink", nameSize, { bold: 1 });
   shown.forEach(([topic, index, lag], i) => {
-    const line = y + 19 + OWNED_TALL * (i + 1),
-      words = lag === null ? "lag ?" : `lag ${thousands(lag)}`;
-    p.text(left, line, shortened(`${topic}-${index}`, right - left - textWidth(words, 12) - 6, 12), "ink", 12);
-    p.text(right, line, words, lag ? "read-text" : "ink-3", 12, { text_anchor: "end" });
+    const words = lagOf(lag);
+    const partition = shortened(`${topic}-${index}`, right - left - textWidth(words, size) - 6 * scale, size);
+    p.text(left, lineAt(i + 1), partition, "ink", size);
+    p.text(right, lineAt(i + 1), words, lag ? "read-text" : "ink-3", size, { text_anchor: "end" });
   });
   const rest = owned.length
     ? shown === owned
       ? ""
       : `and ${thousands(owned.length - shown.length)} more`
     : "no partition";
-  p.text(left, y + 19 + OWNED_TALL * (shown.length + 1), rest, "ink-3", 12);
+  p.text(left, lineAt(shown.length + 1), rest, "ink-3", size);
 }
 
 export function describeWatch({ view: { alarms, quorum, brokers, partitions, groups } }) {
@@ -235,6 +281,7 @@ export function describeWatch({ view: { alarms, quorum, brokers, partitions, gro
       [
         `group ${name}: ${state ?? "unknown"}, lag ${orUnknown(lag)}`,
         ...members.slice(0, MAX_MEMBERS).map(([member, owned]) => `${member} has ${names(owned)}`),
+        ...(members.length > MAX_MEMBERS ? [`and ${plural(members.length - MAX_MEMBERS, "more member")}`] : []),
       ].join("; "),
     ),
   ].join("\n");

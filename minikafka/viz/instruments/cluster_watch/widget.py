@@ -6,7 +6,7 @@
 A thread sends each new moment to the browser, also while a cell runs. It ends when the widget is
 closed, which happens when its cell runs again.
 
-It lists at most 24 members of a group. Its counts include the partitions of internal topics.
+It lists at most 40 members of a group. Its counts include the partitions of internal topics.
 """
 
 from __future__ import annotations
