@@ -161,9 +161,9 @@ class ClusterWatch {
 
   // Enlarge everything with the window, but not so much that the reader has to scroll.
   sizeInWindow(view) {
-    const largest = Math.max(1, Math.min(innerWidth / SCREEN_WIDE, innerHeight / SCREEN_TALL));
-    const { height } = drawWatch(view, this.widthAt(largest), innerHeight / largest - AROUND_TALL);
-    return Math.max(1, Math.min(largest, innerHeight / (height + AROUND_TALL)));
+    const largest = Math.max(1, Math.min(window.innerWidth / SCREEN_WIDE, window.innerHeight / SCREEN_TALL));
+    const { height } = drawWatch(view, this.widthAt(largest), window.innerHeight / largest - AROUND_TALL);
+    return Math.max(1, Math.min(largest, window.innerHeight / (height + AROUND_TALL)));
   }
 
   draw() {
@@ -174,7 +174,7 @@ class ClusterWatch {
     const size = enlarged(this.root);
     const width = this.widthAt(size);
     if (width <= 0) return;
-    const picture = drawWatch(view, width, fillsWindow ? innerHeight / size - AROUND_TALL : 0);
+    const picture = drawWatch(view, width, fillsWindow ? window.innerHeight / size - AROUND_TALL : 0);
     patch(this.svg, picture.shapes);
     sizeTo(this.svg, width, picture.height, size);
     this.svg.setAttribute("aria-label", describeWatch({ view }));
