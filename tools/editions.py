@@ -5,15 +5,17 @@
 
 A translation has up to four tables:
 
-    [cells]      3f2a91c4 = "…"          each Markdown cell, by the checksum of its English text
-    [phrases]    "How many?" = "…"       titles and comments within code cells
-    [chapters]   01 = ["title", "…?"]    each chapter and its question, for the contents page
-    [parts]      11 = "…"                the headings in that page's tables
+    [cells]      3f2a91c4 = "…"              each Markdown cell, by its English text's checksum
+    [phrases]    "How many?" = "…"           each title, and the comments, within code cells
+    [chapters]   77d0e5b1 = ["title", "…?"]  each chapter and its question, for the contents page
+    [parts]      "The course" = "…"          the headings in that page's tables
 
-When an English cell changes, its checksum changes, and the build fails until the translation is
-updated. To translate another chapter, create an empty file: the build lists the missing cells.
-A new language also needs a table in tools/pages/words.toml. Questions are translated in
-minikafka/lab/course/questions/, and a phrase adds `language=` to their `ask`.
+Cards are translated in minikafka/lab/course/questions/, where `ko.english` is the checksum of the
+English words, and a phrase adds `language=` to their `ask`.
+
+When an English text changes, so does its key, and the build fails until the translation is updated.
+To translate another chapter, create an empty file: the build lists what is missing. A new language
+also needs a table in tools/pages/words.toml.
 """
 
 from __future__ import annotations
@@ -29,8 +31,11 @@ import jupytext
 from nbformat import NotebookNode
 
 from minikafka.lab.course.chapters import HEADINGS, IN_READING_ORDER, table_of
+from minikafka.lab.course.predictions import question_of
 
 ENGLISH = "en"
+TITLE = re.compile(r'\b(?:title|caption)="([^"]+)"')
+ASK = re.compile(r'\bask\(\s*"([^"]+)"')
 
 
 class TranslationError(Exception):
@@ -75,29 +80,38 @@ class Edition:
     def read(self) -> Any:
         """The notebook, without outputs. Raises TranslationError."""
         notebook = jupytext.read(self.script)
-        if self.language != ENGLISH:
-            tables = tomllib.loads(self.translation.read_text(encoding="utf-8"))
-            problems = _translate_text(notebook.cells, tables.get("cells", {}))
-            problems += _translate_code(notebook.cells, tables.get("phrases", {}))
-            if problems:
-                heading = f"{self.translation.name} does not match {self.script.name}:"
-                raise TranslationError("\n  ".join([heading, *problems]))
-            for cell in notebook.cells:
-                if cell.source.endswith("\ncontents()"):
-                    del cell["outputs"], cell["execution_count"]
-                    cell.cell_type = "markdown"
-                    cell.source = self._contents(
-                        tables.get("chapters", {}), tables.get("parts", {})
-                    )
+        if self.language == ENGLISH:
+            return notebook
+        tables = tomllib.loads(self.translation.read_text(encoding="utf-8"))
+        code = [cell for cell in notebook.cells if cell.cell_type == "code"]
+        problems = _translate_text(notebook.cells, tables.get("cells", {}))
+        problems += _translate_code(code, tables.get("phrases", {}))
+        for cell in code:
+            problems += _check_cards(cell.source, self.language)
+            if cell.source.endswith("\ncontents()"):
+                problems += self._translate_contents(cell, tables)
+        if problems:
+            heading = f"{self.translation.name} does not match {self.script.name}:"
+            raise TranslationError("\n  ".join([heading, *problems]))
         return notebook
 
-    def _contents(self, translated: dict[str, list[str]], parts: dict[str, str]) -> str:
+    def _translate_contents(self, cell: NotebookNode, tables: dict[str, Any]) -> list[str]:
+        """Replace the call of `contents` by its table in this language. Returns the problems."""
+        chapters, parts = tables.get("chapters", {}), tables.get("parts", {})
+        texts = [f"{each.title} {each.question}" for each in IN_READING_ORDER]
+        problems = _compare("chapter", {checksum(text): text for text in texts}, chapters)
+        problems += _compare("part", {text: text for text in HEADINGS.values()}, parts)
+        if problems:
+            return problems
         entries = []
-        for chapter in IN_READING_ORDER:
-            title, question = translated.get(chapter.number, (chapter.title, chapter.question))
+        for chapter, text in zip(IN_READING_ORDER, texts, strict=True):
+            title, question = chapters[checksum(text)]
             file = self.sibling(chapter.file).file
             entries.append(replace(chapter, title=title, question=question, file=file))
-        return table_of(entries, HEADINGS | parts)
+        del cell["outputs"], cell["execution_count"]
+        cell.cell_type = "markdown"
+        cell.source = table_of(entries, {name: parts[text] for name, text in HEADINGS.items()})
+        return []
 
 
 def editions(folder: Path) -> list[Edition]:
@@ -115,26 +129,45 @@ def checksum(text: str) -> str:
     return hashlib.sha256(re.sub(r"\s+", " ", text).encode()).hexdigest()[:8]
 
 
+def _compare(kind: str, english: dict[str, str], translated: dict[str, Any]) -> list[str]:
+    """The texts that have no translation, and the translations that have no text, by their keys."""
+    missing = [key for key in english if key not in translated]
+    problems = [f"{kind} {key} has no translation: {english[key][:70]!r}" for key in missing]
+    return problems + [f"{kind} {key} is outdated" for key in translated if key not in english]
+
+
 def _translate_text(cells: list[NotebookNode], texts: dict[str, str]) -> list[str]:
     """Translate the Markdown cells in place. Returns the problems."""
-    problems, used = [], set()
+    english = {}
     for cell in cells:
         if cell.cell_type == "markdown":
-            used.add(key := checksum(cell.source))
-            if key in texts:
-                cell.source = texts[key].strip()
-            else:
-                problems.append(f"cell {key} has no translation: {cell.source[:70]!r}")
-    return problems + [f"cell {key} is not in the script" for key in texts if key not in used]
+            key = checksum(cell.source)
+            english[key] = cell.source
+            cell.source = texts.get(key, "").strip()
+    return _compare("cell", english, texts)
 
 
 def _translate_code(cells: list[NotebookNode], phrases: dict[str, str]) -> list[str]:
     """Translate phrases of the code cells in place. Returns the problems."""
-    problems = []
+    titles = [title for cell in cells for title in TITLE.findall(cell.source)]
+    problems = [f"title {title!r} has no translation" for title in titles if title not in phrases]
     for english, translated in phrases.items():
-        matching = [cell for cell in cells if cell.cell_type == "code" and english in cell.source]
+        matching = [cell for cell in cells if english in cell.source]
         for cell in matching:
             cell.source = cell.source.replace(english, translated)
         if not matching:
             problems.append(f"phrase {english!r} is not in the script")
+    return problems
+
+
+def _check_cards(code: str, language: str) -> list[str]:
+    """The problems with the cards that a translated cell asks."""
+    problems = []
+    for name in ASK.findall(code):
+        words = question_of(name)
+        key = checksum(repr([words.get(part) for part in ("question", "choices", "why")]))
+        if words.get(language, {}).get("english") != key:
+            problems.append(f'card {name} needs a translation with {language}.english = "{key}"')
+        if f'language="{language}"' not in code:
+            problems.append(f'card {name} needs a phrase that adds language="{language}"')
     return problems

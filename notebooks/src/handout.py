@@ -11,60 +11,112 @@
 # ---
 
 # %% [markdown]
-# # Kafka in 90 minutes
+# # Kafka in 90 minutes: the hand-out
 #
-# ## The log
-#
-# ```
-# offset     0      1      2      3      4      5
-# log      [ tea ][ cake][ soup][ pie ][ bun ]  ◄── the producer writes here
-#                           ▲
-#                  a consumer's position: 2, so its lag is 3
-# ```
-#
-# | term | meaning |
+# A **producer** appends **records** to a **topic**, and a **consumer** reads them. Reading removes
+# nothing. A topic's **partitions** are logs, and records with the same **key** go to the same one,
+# so they keep their sequence. The **members** of a **group** share the partitions.
+
+# %% jupyter={"source_hidden": true}
+# The run of task 4
+import minikafka as mk
+from minikafka.viz import Failover, Offsets
+
+sim = mk.Simulator(seed=7)
+sim.broker()
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+with sim.producer(client_id="shop") as shop:
+    for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+        shop.send("orders", order, key=customer)
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+members = [sim.consumer(client_id=name, **reading) for name in ["A", "B"]]
+for member in members:
+    member.subscribe("orders")
+for member in members * 10:
+    member.poll(timeout_ms=500)
+Offsets(sim, title="Two partitions, and one reader for each")
+
+# %% [markdown]
+# A **broker** is a Kafka server. Several brokers can each keep a copy of a partition. The
+# **leader** takes the records, and the **followers** copy them. When the leader dies, the
+# **controller** chooses a follower that is **in sync**.
+
+# %% jupyter={"source_hidden": true}
+# The leader is cut off, gets the cake, and is killed
+sim = mk.Simulator(seed=7)
+brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+shop = sim.producer(client_id="shop", acks=1)
+shop.send("orders", b"tea").result()
+sim.run(1_000)
+sim.cut("broker-1", "broker-2")
+sim.cut("broker-1", "broker-3")
+shop.send("orders", b"cake").result()
+brokers[0].kill()
+sim.run(20_000)
+Failover(sim, title="With acks=1, an acknowledged order can be lost")
+
+# %% [markdown]
+# | in the pictures | meaning |
 # |---|---|
-# | broker | a Kafka server |
-# | topic, partition | A topic has partitions, and each partition is a log. |
+# | `orders-0` | partition 0 of the topic `orders` |
 # | offset | a record's number in its partition, counted from 0 |
-# | position, lag | the offset that a consumer reads next, and how many records it is behind |
-# | key | Records with the same key go to the same partition, so they stay in order. |
-# | group | consumers that share a topic. Each partition has one reader in the group. |
-# | committed offset | a group's stored position. After a crash, reading continues there. |
-# | batch | records that are sent together |
-# | leader, follower | the copy of a partition that takes the writes, and the other copies |
-# | committed record | a record that all in-sync copies have. Consumers see only these. |
-# | controller | the server that chooses the leaders. A majority of the controllers elects it. |
+# | reads 2 next, lag | the offset that a consumer reads next, and how many records it is behind |
+# | committed 2 | the offset that a group has stored. A new reader continues there. |
+# | acknowledged | The producer has got the leader's answer that the record is stored. |
+# | high watermark | All in-sync copies have the records before it. Consumers see only these *committed* records. |
 #
-# ## Five settings
+# ## The settings
 #
-# | setting | default | what you trade |
-# |---|---|---|
-# | `linger.ms` | 5 | A longer wait gives fewer, larger batches. |
-# | `batch.size` | 16 KiB | A full batch leaves without waiting. |
-# | `acks` | all | With 1, the answer comes sooner, but an acknowledged record can be lost. |
-# | `min.insync.replicas` | 1 | With 2 of 3 copies, `acks=all` refuses to write to a single copy. |
-# | `auto.offset.reset` | latest | A new group skips old records. With `earliest`, it reads them. |
+# | setting | choose | default | why |
+# |---|---|---|---|
+# | `replication.factor` (topic) | 3 | 1 | Another broker can take over only if it has a copy. |
+# | `min.insync.replicas` (topic) | 2 | 1 | With `acks=all`, a leader that is alone acknowledges nothing. |
+# | `acks` (producer) | all | all, but **1** in aiokafka | With 1, an acknowledged record can be lost. |
+# | `enable.idempotence` (producer) | true | true, but **false** in confluent-kafka and aiokafka | A retry does not write a record twice. |
+# | `group.id` (consumer) | the service's name | none | Each group gets all records. |
+# | `auto.offset.reset` (consumer) | earliest | latest | With `latest`, a new group skips the old records. |
 #
-# These are the defaults of Apache Kafka and its Java client. Python's clients batch differently,
-# and aiokafka's `acks` is 1. A topic has a single copy by default, so ask for three.
+# The defaults are those of Apache Kafka and its Java client. kafka-python, aiokafka and minikafka
+# write a client's settings with underscores, as in `group_id`.
 #
-# ## Try it at home
+# ## Go on at home
+#
+# You need Python 3.11 or newer, and minikafka's wheel, a file that your teacher gives you. Write
+# its name in place of FILE, and start three brokers. Ctrl-C stops them, and typing `kill 2` kills
+# one.
+#
+# ```sh
+# pip install "./FILE.whl[lab]"
+# minikafka cluster --data my-cluster
+# ```
+#
+# In a second terminal, create the topic. Then save the program below as `orders.py`, and run it.
+#
+# ```sh
+# minikafka topics create orders --partitions 2 --replication-factor 3 --set min.insync.replicas=2
+# python orders.py
+# ```
 #
 # ```python
-# import minikafka as mk
+# from confluent_kafka import Consumer, Producer
 #
-# with mk.local_broker() as broker:
-#     with mk.Producer(broker.address) as shop:
-#         shop.send("orders", b"tea", key=b"bob")
-#     with mk.Consumer(broker.address, group_id="billing", auto_offset_reset="earliest") as billing:
-#         billing.subscribe("orders")
-#         print(billing.poll(timeout_ms=10_000)[0].value)
+# def report(error, record):
+#     print(error or "acknowledged", record.value())
+#
+# kafka = {"bootstrap.servers": "127.0.0.1:9092"}
+# shop = Producer({**kafka, "acks": "all", "enable.idempotence": True})
+# for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+#     shop.produce("orders", order, key=customer, on_delivery=report)
+# shop.flush()
+#
+# billing = Consumer({**kafka, "group.id": "billing", "auto.offset.reset": "earliest"})
+# billing.subscribe(["orders"])
+# for record in billing.consume(3, timeout=30):
+#     print(record.error() or record.value())
+# billing.close()
 # ```
 #
-# `minikafka lab` opens the [course](index.ipynb), and its [glossary](glossary.ipynb) has the Korean
-# terms.
-#
-# ## In your own words
-#
-# A broker dies. Why is no acknowledged order lost?
+# For Apache Kafka, change the address in the program, and add `-b ADDRESS` to the topic's command.
+# `minikafka lab` opens the [course](index.ipynb). Read its [chapter 09](09_groups.ipynb) before you
+# use this at work, because a member that crashes can repeat or skip records.

@@ -13,297 +13,744 @@
 # %% [markdown]
 # # Kafka in 90 minutes
 #
-# Kafka carries data from the systems that produce it to the systems that need it.
+# Kafka carries data, such as a shop's orders, from the programs that write it to the programs that
+# read it. Today you write both. At the end, you will be able to:
+#
+# 1. send and read records, and keep each customer's records in sequence;
+# 2. share the work among several readers;
+# 3. choose settings that lose no record when a server dies.
+#
+# **Press Start Python now**, at the bottom right. (In JupyterLab, choose **Run ▸ Run All
+# Cells**.)
 
-# %%
+# %% jupyter={"source_hidden": true}
+# Imports, and two helpers for the last tasks
 import minikafka as mk
 from minikafka.lab import ask, check
-from minikafka.viz import Batching, Election, Failover, Groups, Offsets, Pipelines, Replication
+from minikafka.viz import Failover, Groups, Offsets, Replication
 
-Pipelines(caption="A simplified model, not Kafka")
+
+def leader_of(sim, topic):
+    """The broker that leads the topic's first partition."""
+    partition = sim.admin().describe_topics([topic])[topic].partitions[0]
+    return sim.broker_hosts()[partition.leader - 1]  # brokers count from 1
+
+
+def cut_off(sim, leader):
+    """Wait for a second, and then cut the network between the leader and the other brokers."""
+    sim.run(1_000)
+    for broker in sim.broker_hosts():
+        if broker is not leader:
+            sim.cut(leader.name, broker.name)
+
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 4 minutes</summary>
 #
-# On the website, press **Run this chapter here** now, and ask everybody to do the same. In
-# JupyterLab, choose **Run ▸ Run All Cells**.
+# Share this page's address. Everybody opens it, and presses **Start Python**, and so do you. When
+# Python has started, the bottom line says "Ready". Somebody whose laptop does not get there before
+# task 1 joins a neighbour.
 #
-# Four sources and five targets need 20 programs to connect each pair. With Kafka in the middle,
-# they need nine, and a broken target holds up nobody else.
+# Say that everybody has their own Kafka in a simulator, so they cannot break anything. There are
+# six tasks. Each begins with working code, so whoever has not finished one can still do the next.
+# Go on early when most have finished.
+#
+# Page Down or → turns the slide. Participants turn their own slides.
 # </details>
 
 # %% [markdown]
-# ## A server dies
+# ## Kafka keeps a log
 #
-# A shop writes orders to three Kafka servers, the **brokers**.
+# A **producer** appends **records** to a log, and a **consumer** reads them at its own pace. The
+# log has a name, its **topic**, and lives on a server, the **broker**.
+#
+# A record's number is its **offset**. The blue arrow points at the offset that the billing service
+# reads next. Its **lag** is the number of records that it has not read yet.
 
-# %%
-Failover(acks="all")
+# %% jupyter={"source_hidden": true}
+# The shop sends three orders, and billing reads one
+sim = mk.Simulator(seed=7)
+sim.broker()
+shop = sim.producer(client_id="shop")
+for order in [b"tea", b"cake", b"soup"]:
+    shop.send("orders", order).result()
+billing = sim.consumer(client_id="billing", auto_offset_reset="earliest", max_poll_records=1)
+billing.assign([("orders", 0)])
+billing.poll(timeout_ms=1_000)
+Offsets(sim, title="The topic orders")
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 3 minutes</summary>
+# <details class="notes"><summary>Notes: 2 minutes</summary>
 #
-# Press **kill the leader**. No order is lost. Do not explain why: at the end, the class will.
+# Ask why the shop does not simply call the billing service. It would have to wait whenever billing
+# is slow or down. With a log between them, the orders wait instead.
+#
+# Press **replay**, which shows the run from its beginning. Each record gets the next offset.
+# Billing reads only the tea, so the picture ends with "lag 2".
 # </details>
 
 # %% [markdown]
-# ## A log grows only at its end
+# ## Task 1: send
 #
-# Each **record** has a number, its **offset**. Each reader has its own **position**.
+# `mk` is minikafka, a Kafka that runs in a simulator. Press **Run** to see what this program does.
+# Then press **Code**, **send three more orders**, and run it again.
 
 # %%
-Offsets()
+sim = mk.Simulator(seed=7)
+sim.broker()  # starts a Kafka server in the simulator
+
+shop = sim.producer(client_id="shop")
+shop.send("orders", b"tea")  # the topic, and the record's value
+# Send three more orders here.
+shop.flush()  # waits until the broker has them
+
+check("workshop.send", sim)
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 6 minutes</summary>
+# <details><summary>Hint</summary>
 #
-# Let everybody click. Send two orders, and ask what happens to the lag. Then rewind audit. A
-# typical queue deletes what has been read, so it cannot do that.
+# Copy the line with `send`, and change the word. Keep the `b`, because Kafka stores bytes.
+# </details>
+# <details><summary>Answer</summary>
+#
+# Write this in place of the comment:
+#
+# ```python
+# for order in [b"cake", b"soup", b"pie"]:
+#     shop.send("orders", order)
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# Remove `shop.flush()`, and run the program again. The check fails, but why? Where are your orders?
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 8 minutes</summary>
+#
+# Show the controls once. Press **Run**: the picture of your run replaces the code, and the line
+# below it says "The goal is 4". Press **Code** to go back. Shift+Enter runs too, and Escape goes
+# back. If a loop never ends, they press Stop at the bottom, and run again. Give them 7 minutes.
+#
+# With the answer, the check says "The log has 4 orders".
+#
+# *The extra:* without `flush`, it says "has not reached the log". `send` returns at once, and the
+# producer waits for a few milliseconds (`linger.ms`), so that it can send several records together,
+# as a *batch*.
+# </details>
+
+# %% [markdown]
+# ## Task 2: read
+#
+# A consumer has to ask for records. `billing.poll(timeout_ms=10_000)` returns a list of them.
+# **Poll, and print each record's `offset` and `value`.**
+
+# %%
+sim = mk.Simulator(seed=7)
+sim.broker()
+shop = sim.producer(client_id="shop")
+for order in [b"tea", b"cake", b"soup", b"pie"]:
+    shop.send("orders", order)
+shop.flush()
+
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+billing = sim.consumer(client_id="billing", **reading)  # ** passes the dict's items
+billing.subscribe("orders")
+# Poll and print here.
+
+check("workshop.read", sim)
+
+# %% [markdown]
+# <details><summary>Hint</summary>
+#
+# Write `for record in …:` with the call of `poll`. Each record has `.offset` and `.value`.
+# </details>
+# <details><summary>Answer</summary>
+#
+# Write this in place of the comment:
+#
+# ```python
+# for record in billing.poll(timeout_ms=10_000):
+#     print(record.offset, record.value)
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# Add `"max_poll_records": 3` to `reading`. What is the lag now? Make the check pass again.
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 8 minutes</summary>
+#
+# `group_id` names the service, and task 4 says more about it. If somebody asks about `earliest`,
+# ask them to wait for the next slide. Give them 7 minutes.
+#
+# With the answer, the program prints "3 b'pie'" last, and the check says "Billing has read 4
+# orders". A real consumer polls in an endless loop, but here that gives an error, because nothing
+# else would ever run.
+#
+# *The extra:* with `max_poll_records`, the picture says "lag 1". A second poll gets the pie.
 # </details>
 
 # %% [markdown]
 # ## A second reader
 #
-# The shop has written four orders, and billing has read them all.
+# Billing has read the four orders. Now a new service, audit, subscribes to the topic, and polls. It
+# sets only `group_id="audit"`, and keeps all other defaults.
 
-# %%
+# %% jupyter={"source_hidden": true}
+# Billing reads, and then audit polls
 sim = mk.Simulator(seed=7)
 sim.broker()
 with sim.producer(client_id="shop") as shop:
-    for order in (b"tea", b"cake", b"soup", b"pie"):
+    for order in [b"tea", b"cake", b"soup", b"pie"]:
         shop.send("orders", order)
-for name in ("billing", "audit"):
-    consumer = sim.consumer(client_id=name, auto_offset_reset="earliest")
-    consumer.assign([("orders", 0)])
-    consumer.poll(timeout_ms=1_000)
-
-ask("workshop.audit", Offsets(sim))
+billing = sim.consumer(client_id="billing", group_id="billing", auto_offset_reset="earliest")
+audit = sim.consumer(client_id="audit", group_id="audit")
+for consumer in billing, audit:
+    consumer.subscribe("orders")
+    consumer.poll(timeout_ms=4_000)
+ask("workshop.late", Offsets(sim))
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 3 minutes</summary>
 #
-# Have everybody answer before you show the result. Records are deleted by age or size, after seven
-# days by default, whether or not anybody has read them.
+# Count hands for each choice, and ask for a reason. Then press the most popular one. The card says
+# "The answer: 0", but many are right for the wrong reason: they think that billing has taken the
+# orders away.
+#
+# Point out that all four are still in the log. Kafka deletes records by age, after seven days by
+# default, whether or not anybody has read them. Audit has skipped them, because the default of
+# `auto_offset_reset` is `latest`.
 # </details>
 
 # %% [markdown]
-# ## Task: read again
+# ## One topic, two logs
 #
-# A **producer** writes records, and a **consumer** reads them. Make this consumer start over. Look
-# for `seek` in `help(mk.Consumer)`.
-
-
-# %%
-def reread(consumer):
-    """Make the next poll return the first records again."""
-
-
-check("00.2", reread)
-
-# %% [markdown]
-# <details class="notes"><summary>Notes: 7 minutes</summary>
+# A busy topic has several logs, its **partitions**. Each can have its own reader, so Kafka keeps
+# the sequence only within a partition.
 #
-# The answer is `consumer.seek_to_beginning()`. Ask when this is useful: after a bug in the reader,
-# or to fill a new database.
-# </details>
+# Ann orders tea, and then cancels it. But the two records go to different partitions, and the
+# consumer B reads the cancellation before anybody has read the tea.
 
-# %% [markdown]
-# ## Two logs for one topic
-#
-# A **topic** can have several logs, its **partitions**. We write `a` to `f`, to two partitions in
-# turn.
-
-# %%
+# %% jupyter={"source_hidden": true}
+# The two records go to different partitions, and B is faster than A
 sim = mk.Simulator(seed=7)
 sim.broker()
-sim.admin().create_topics([mk.NewTopic("letters", partitions=2)])
-with sim.producer(client_id="writer") as writer:
-    for number, letter in enumerate("abcdef"):
-        writer.send("letters", letter.encode(), partition=number % 2).result()
-reader = sim.consumer(client_id="reader", auto_offset_reset="earliest")
-reader.assign([("letters", 0), ("letters", 1)])
-letters = [record.value.decode() for record in reader.poll(timeout_ms=1_000)]
-Offsets(sim, title=f"The reader gets {', '.join(letters)}")
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+shop = sim.producer(client_id="shop")
+shop.send("orders", b"tea", partition=0).result()
+shop.send("orders", b"cancel", partition=1).result()
+reader = sim.consumer(client_id="B", auto_offset_reset="earliest")
+reader.assign([("orders", 1)])
+reader.poll(timeout_ms=1_000)
+Offsets(sim, title="Two partitions")
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 5 minutes</summary>
+# <details class="notes"><summary>Notes: 2 minutes</summary>
 #
-# Partitions let several brokers and readers share the work. The price is the order between them.
-# Records with the same *key*, such as a customer, go to one partition, and so stay in order.
+# `orders-0` means partition 0 of the topic `orders`, and each partition counts its own offsets.
+#
+# The picture says "B read 1 record", and that is the cancellation. B finds nothing to cancel, so
+# Ann will pay for the tea. Ask how the shop could prevent that: all records of one customer must go
+# to the same partition.
 # </details>
 
 # %% [markdown]
-# ## A group shares the partitions
+# ## Task 3: add a key
 #
-# Each partition is read by one **member** of the **group**.
-
-# %%
-Groups()
-
-# %% [markdown]
-# <details class="notes"><summary>Notes: 7 minutes</summary>
-#
-# A record has the colour of the member that has read it, and the lanes show the owners over time.
-# Let everybody kill a member, and then add one. The partitions are shared out again: a *rebalance*.
-# After a kill, that waits until the broker misses the member's heartbeats, and the group lag grows
-# meanwhile. The next reader continues at the position that the group has stored, the flag.
-# </details>
-
-# %% [markdown]
-# ## A large group
-#
-# A topic has two partitions, and its group has five members.
+# Records with the same **key** go to the same partition, and `send` has an argument `key=`. **Give
+# each order a key, so that each customer's orders stay in sequence.**
 
 # %%
 sim = mk.Simulator(seed=7)
 sim.broker()
 sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
-members = [sim.consumer(client_id=name, group_id="billing") for name in "ABCDE"]
+shop = sim.producer(client_id="shop")
+for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+    shop.send("orders", order)
+shop.flush()
+
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+billing = sim.consumer(client_id="billing", **reading)
+billing.subscribe("orders")
+billing.poll(timeout_ms=10_000)
+
+check("workshop.key", sim)
+
+# %% [markdown]
+# <details><summary>Hint</summary>
+#
+# Which variable of the loop has the same value for Ann's two orders?
+# </details>
+# <details><summary>Answer</summary>
+#
+# Change the line with `send`:
+#
+# ```python
+#     shop.send("orders", order, key=customer)
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# Try `partitions=3`. Do Ann and Kim stay in the same partitions as before?
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 7 minutes</summary>
+#
+# Without keys, these three orders land in one partition, but that is not a promise: the producer
+# may change the partition after about 16 kB. Give them 6 minutes.
+#
+# With the answer, the check says "Each customer's orders are in one partition". The crossed lines
+# show that billing got the soup before the cake. That does no harm, because Ann's tea still comes
+# before her soup.
+#
+# *The extra:* the partition is a hash of the key, modulo the number of partitions. With three, both
+# customers move to "orders-2". So adding partitions to a running topic can break the sequence.
+#
+# **If you are late,** type the answer yourself. That saves 5 minutes.
+# </details>
+
+# %% [markdown]
+# ## Task 4: share
+#
+# Consumers with the same `group_id` are **members** of a **group**, and share the work. **Add a
+# second member, B, and let it poll too.**
+
+# %%
+sim = mk.Simulator(seed=7)
+sim.broker()
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+shop = sim.producer(client_id="shop")
+for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+    shop.send("orders", order, key=customer)
+shop.flush()
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+a = sim.consumer(client_id="A", **reading)
+a.subscribe("orders")
+members = [a]
+for member in members * 10:  # they take turns, ten times
+    for record in member.poll(timeout_ms=500):
+        print(record.key, record.value)
+check("workshop.group", sim)
+
+# %% [markdown]
+# <details><summary>Hint</summary>
+#
+# Copy the two lines that create `a` and subscribe it, and call the copy `b` and `"B"`. Then add `b`
+# to `members`.
+# </details>
+# <details><summary>Answer</summary>
+#
+# Write this in place of `members = [a]`:
+#
+# ```python
+# b = sim.consumer(client_id="B", **reading)
+# b.subscribe("orders")
+# members = [a, b]
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# Replace B's `**reading` by `group_id="audit", auto_offset_reset="earliest"`. The check fails, but
+# how often is each order printed?
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 8 minutes</summary>
+#
+# At work, each member is the same program, started once more. Here they take turns in one loop.
+# Give them 7 minutes. A common mistake is to leave `b` out of `members`.
+#
+# With the answer, the check says "A and B have shared the work". Nobody has told them who reads
+# what, because the group decides that by itself. The small print names its method, and you can
+# ignore that today.
+#
+# *The extra:* with B in its own group, the check says "B is not in the group". Each order is
+# printed twice, because each group gets all records.
+# </details>
+
+# %% [markdown]
+# ## A large group
+#
+# The shop expects a busy day, so it starts five members. The topic has two partitions.
+
+# %% jupyter={"source_hidden": true}
+# Five members subscribe and poll
+sim = mk.Simulator(seed=7)
+sim.broker()
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+with sim.producer(client_id="shop") as shop:
+    for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+        shop.send("orders", order, key=customer)
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+members = [sim.consumer(client_id=name, **reading) for name in "ABCDE"]
 for member in members:
     member.subscribe("orders")
 for member in members * 20:
     member.poll(timeout_ms=100)
+ask("workshop.idle", Groups(sim, title="Who reads?"))
 
-shares = [len(member.assignment()) for member in members]
-ask("workshop.idle", Groups(sim, title="Who reads?"), f"Partitions per member: {shares}")
+# %% [markdown]
+# <details class="notes"><summary>Notes: 2 minutes</summary>
+#
+# Count hands, and press the most popular choice. The picture says "C, D and E have no partition".
+# Two readers of one partition could handle Ann's orders in the wrong sequence, so the number of
+# partitions limits how many members can work.
+#
+# **If you are late,** skip this slide. That saves 2 minutes.
+# </details>
+
+# %% [markdown]
+# ## A member dies
+#
+# B is killed, and cannot say that it leaves. Nobody reads its partition until Kafka notices.
+
+
+# %% jupyter={"source_hidden": true}
+# The shop and two members run at the same time, and B is killed after 10 s
+async def sell(app):
+    shop = app.producer()
+    for number, order in enumerate(b"tea cake soup pie bun jam egg fig".split()):
+        await shop.send("orders", order, partition=number % 2)
+        await app.sleep(7_000)
+
+
+async def serve(app):
+    billing = app.consumer(group_id="billing", auto_offset_reset="earliest")
+    billing.subscribe("orders")
+    while True:
+        await billing.poll(timeout_ms=1_000)
+
+
+sim = mk.Simulator(seed=7)
+sim.broker()
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+sim.process(sell, "shop")
+sim.process(serve, "A")
+sim.call_later(10_000, sim.process(serve, "B").kill)
+sim.run(65_000)
+Groups(sim, title="B is killed")
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 3 minutes</summary>
 #
-# So the number of partitions limits how many members can work at the same time.
-# </details>
-
-# %% [markdown]
-# ## Records travel in batches
+# Press **replay**. The two lower rows show who owns each partition over time, and grey stripes mean
+# that nobody reads. There is "no reader for 47 s". Ask why Kafka waits so long: B might only be
+# slow. Members send a *heartbeat* every 3 s, and the broker removes B 45 s after its last one. A
+# hears of that with its own next heartbeat.
 #
-# A **batch** leaves when it is full, or when its first record has waited for `linger.ms`.
-
-# %%
-Batching()
-
-# %% [markdown]
-# <details class="notes"><summary>Notes: 6 minutes</summary>
+# Then the group shares out its partitions again, which is called a *rebalance*. Members regularly
+# store their next offset in Kafka, which is called a *commit*, and A continues at B's last commit.
+# B had read the cake after that, so the picture says "1 record read twice".
 #
-# Ask everybody to get the twelve records into as few batches as they can, and to read the longest
-# wait. Fewer batches are less work for the broker, and waiting is their price. The defaults of
-# Java's producer are 5 ms and 16 KiB.
+# **If you are late,** only say that Kafka notices a dead program by its missing heartbeats, after
+# 45 s for a member. That saves 2 minutes.
 # </details>
 
 # %% [markdown]
 # ## Break
 #
-# Five minutes.
+# Five minutes. Leave this page open, so that Python keeps running.
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 5 minutes</summary>
 #
-# If you are late, leave out the election, and keep the break.
+# Keep the break even if you are late. Help those who have not finished task 4.
 # </details>
 
 # %% [markdown]
-# ## Three copies of each record
+# ## Billing becomes a function
 #
-# With `replication_factor=3`, one **leader** takes the order, and two **followers** copy it.
+# Your group from task 4 is now a function, so the next tasks can call `bill(sim)`. But all orders
+# are on one broker. **What happens when that broker dies?**
+
 
 # %%
-Replication()
+def bill(sim):
+    reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+    a = sim.consumer(client_id="A", **reading)
+    a.subscribe("orders")
+    b = sim.consumer(client_id="B", **reading)
+    b.subscribe("orders")
+    billed = []
+    for member in [a, b] * 10:
+        for record in member.poll(timeout_ms=500):
+            billed.append(record.value)
+    return billed
+
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 6 minutes</summary>
+# <details class="notes"><summary>Notes: 1 minute</summary>
 #
-# The answer that the shop gets is its *acknowledgement*.
-#
-# Send an order, and step through it. Then slow a follower, and send another. The followers that
-# keep up are *in sync*. A record is *committed* when all of them have it, and the high watermark
-# marks that point.
+# There is nothing to type here. Collect ideas for the question. The one that you need is to keep
+# copies on other brokers. From now on, the topic has one partition, so that the pictures stay
+# small.
 # </details>
 
 # %% [markdown]
-# ## A leader is cut off
+# ## Three copies
 #
-# With `acks=1`, the leader answers the shop (**acknowledges**) without waiting for the followers.
-# Now it is cut off from the other brokers, but the shop still reaches it.
+# One broker, the **leader**, takes each order. Two **followers** copy it, so there are three
+# **replicas**.
 
-# %%
-ask("workshop.acks", Failover(acks=1, fault="cut off"))
+# %% jupyter={"source_hidden": true}
+# One order is written to a topic with three copies
+sim = mk.Simulator(seed=7)
+sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+sim.producer(client_id="shop").send("orders", b"tea").result()
+Replication(sim, title="Three copies")
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 4 minutes</summary>
+# <details class="notes"><summary>Notes: 3 minutes</summary>
 #
-# Let neighbours discuss it for a minute. Does the leader know that it has been replaced?
+# A topic's `replication_factor` is its number of copies, or replicas. A follower is *in sync* while
+# it keeps up.
+#
+# Press **step** several times, and read each sentence aloud. The leader's answer to the shop is the
+# *acknowledgement*. The line "high watermark" marks how far all in-sync copies have come, and
+# consumers read only up to there. The picture calls those records *committed*, which is not the
+# same as a group's commit.
+#
+# One more server, the *controller*, is not in this picture. It watches the brokers, and chooses a
+# new leader when one is needed.
 # </details>
 
 # %% [markdown]
-# ## Which orders survive?
+# ## Task 5: kill the leader
 #
-# Choose `acks`, and then cut off or kill the leader.
+# **Call `leader.kill()` between the two orders**, and see what happens. A **controller** tries to
+# choose a new leader. Then **change one number, so that billing still gets both orders.**
 
 # %%
-Failover()
+sim = mk.Simulator(seed=7)
+sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+topic = mk.NewTopic("orders", replication_factor=1)  # the number of copies
+sim.admin().create_topics([topic])
+shop = sim.producer(client_id="shop")
+
+shop.send("orders", b"tea", key=b"ann").result()  # waits for the acknowledgement
+leader = leader_of(sim, "orders")
+# Kill the leader here.
+shop.send("orders", b"cake", key=b"ann")
+sim.run(20_000)  # 20 seconds pass
+bill(sim)
+
+check("workshop.kill", sim)
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 7 minutes</summary>
+# <details><summary>Hint</summary>
 #
-# Cut off the leader with `acks=1`, and read the names of the lost orders. Repeat it with
-# `acks=all`, which is the default in most clients, but not in aiokafka. The leader now acknowledges
-# nothing while it is alone, so the shop sends those orders again.
+# Another broker can take over only if it has a copy. How many copies does the topic have?
+# </details>
+# <details><summary>Answer</summary>
+#
+# Change the line with `NewTopic`, and write the second line in place of the comment:
+#
+# ```python
+# topic = mk.NewTopic("orders", replication_factor=3)
+# leader.kill()
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# After the 20 seconds, add `leader.restart()` and `sim.run(20_000)`. Does it get the cake? Does it
+# lead again?
 # </details>
 
 # %% [markdown]
-# ## Task: choose safe settings
+# <details class="notes"><summary>Notes: 9 minutes</summary>
 #
-# You have three brokers. The topic must accept orders while one broker is down, and every
-# acknowledged order must be on at least two brokers. With `acks="all"`, the leader refuses an order
-# if fewer than `min_insync_replicas` copies are in sync.
-
-# %%
-settings = {"replication_factor": ..., "min_insync_replicas": ..., "acks": ...}
-check("06.2", settings)
+# `fast_failover_enable=False` gives the simulator Apache Kafka's timing. Give them 8 minutes.
+#
+# With the kill alone, the check says "The only copy was on the dead broker". One copy is Kafka's
+# default, even in a cluster of three brokers.
+#
+# With the answer, the check says "waited 9.2 s for a new leader". Press **replay**. Brokers send
+# heartbeats too, and the controller waits for them before it chooses a follower. The producer finds
+# that broker by itself, so the shop's code has not changed.
+#
+# *The extra:* after a restart, broker 1 copies the cake, and is a "follower" for now.
+# </details>
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 7 minutes</summary>
+# ## A faster shop
 #
-# The answer is 3, 2 and `"all"`. The usual mistake is `min_insync_replicas=3`: one dead broker then
+# With `acks=1`, the leader acknowledges an order without waiting for its followers. The shop sends
+# the tea. A second later, the leader is cut off from the other brokers. It acknowledges the cake,
+# and dies.
+
+# %% jupyter={"source_hidden": true}
+# The leader is cut off, gets the cake, and is killed
+sim = mk.Simulator(seed=7)
+sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+shop = sim.producer(client_id="shop", acks=1)
+shop.send("orders", b"tea").result()
+leader = leader_of(sim, "orders")
+cut_off(sim, leader)
+shop.send("orders", b"cake").result()
+leader.kill()
+sim.run(20_000)
+ask("workshop.billed", Failover(sim))
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 2 minutes</summary>
+#
+# Let neighbours discuss it for a minute, and then press the most popular choice. The picture shows
+# the cake as acknowledged, "but lost". Point out that no program has seen an error.
+#
+# **If you are late,** answer it yourself. That saves 1 minute.
+# </details>
+
+# %% [markdown]
+# ## When does the leader acknowledge?
+#
+# - **`acks`** is a setting of the producer. With `1`, the leader answers as soon as it has the
+#   record. With `"all"`, it waits for all copies that are **in sync**.
+# - A follower that has been behind for 30 to 45 seconds is no longer in sync, so the leader stops
+#   waiting for it.
+# - **`min.insync.replicas`** is a setting of the topic. If fewer copies are in sync, the leader
+#   acknowledges nothing with `acks="all"`. The leader counts as one copy.
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 2 minutes</summary>
+#
+# Read the three points, but do not give the values away, because they are the next task. The limit
+# for a follower is 30 s, and the leader checks it every 15 s. An order without an acknowledgement
+# is not lost yet, because the producer keeps it, and tries again for two minutes.
+# </details>
+
+# %% [markdown]
+# ## Task 6: lose nothing
+#
+# The leader is cut off for 50 s, and dies. **Change the two settings until billing gets both
+# orders.**
+
+# %%
+sim = mk.Simulator(seed=7)
+sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+configs = {"min.insync.replicas": 1}  # a setting of the topic
+topic = mk.NewTopic("orders", replication_factor=3, configs=configs)
+sim.admin().create_topics([topic])
+shop = sim.producer(client_id="shop", acks=1)  # a setting of the producer
+shop.send("orders", b"tea", key=b"ann").result()
+leader = leader_of(sim, "orders")
+cut_off(sim, leader)  # the followers cannot reach the leader any more
+shop.send("orders", b"cake", key=b"ann")
+sim.run(50_000)
+leader.kill()
+sim.run(20_000)
+bill(sim)
+check("workshop.safe", sim)
+
+# %% [markdown]
+# <details><summary>Hint</summary>
+#
+# Change `acks` first. The leader must not acknowledge alone, but after its death, only two copies
+# are left.
+# </details>
+# <details><summary>Answer</summary>
+#
+# Change the two lines with the settings:
+#
+# ```python
+# configs = {"min.insync.replicas": 2}
+# shop = sim.producer(client_id="shop", acks="all")
+# ```
+# </details>
+# <details><summary>Finished early?</summary>
+#
+# Is `"min.insync.replicas": 3` even safer? Try it. The check fails, but why?
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 12 minutes</summary>
+#
+# At first, the picture says "no other replica is in sync". So nobody can read the orders until the
+# dead broker returns, and the cake is lost if its disk is broken. Give them 10 minutes.
+#
+# One setting is not enough. With only `acks="all"`, the check says "the leader stopped waiting for
+# its followers". (The small numbers on the orders let a broker recognise a retry.) With only the
+# minimum of 2, the cake is acknowledged "but lost", because that minimum applies only to
+# `acks="all"`.
+#
+# With the answer, the check says "Billing got every order". The picture says "logs differ", because
+# the cake was written twice: once to the dead broker, and again by the producer's retry to the new
+# leader. An *epoch* numbers the leaders.
+#
+# *The extra:* with a minimum of 3, the check says "too few copies are left", so one dead broker
 # stops the shop.
+#
+# Before you turn the slide, ask everybody to tell their neighbour why the cake survived.
 # </details>
 
 # %% [markdown]
-# ## Who decides who leads?
+# ## Key points
 #
-# A **controller** chooses the leaders. Three nodes can do this job, and they elect one of them.
-
-# %%
-Election()
+# - A topic's partitions are logs. Reading removes nothing.
+# - Records with the same key go to one partition, so they keep their sequence.
+# - In a group, each partition has one reader. Each group gets all records.
+# - Kafka needs about 9 s to replace a dead leader, and 45 s for a dead member.
+# - Use three copies, `acks="all"` and `min.insync.replicas=2`. Then one broker can die, and no
+#   acknowledged record is lost.
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 6 minutes</summary>
+# <details class="notes"><summary>Notes: 2 minutes</summary>
 #
-# Kill the leader, and go step by step. Each node has one vote in an election, so two candidates
-# cannot both get a majority. This algorithm is Raft.
+# Read the points aloud, and ask which task has shown each of them. These are the three things that
+# the first slide promised.
 # </details>
 
 # %% [markdown]
-# ## Task: why was no order lost?
+# ## The same program, with a real client
 #
-# Tell your neighbour, with the words **leader, follower, acknowledgement** and **controller**.
-
-# %%
-Failover(acks="all", fault="kill")
+# ```python
+# from confluent_kafka import Consumer, Producer
+#
+# def report(error, record):
+#     print(error or "acknowledged", record.value())
+#
+# kafka = {"bootstrap.servers": "127.0.0.1:9092"}
+# shop = Producer({**kafka, "acks": "all", "enable.idempotence": True})
+# for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+#     shop.produce("orders", order, key=customer, on_delivery=report)
+# shop.flush()
+#
+# billing = Consumer({**kafka, "group.id": "billing", "auto.offset.reset": "earliest"})
+# billing.subscribe(["orders"])
+# for record in billing.consume(3, timeout=30):
+#     print(record.error() or record.value())
+# billing.close()
+# ```
+#
+# It works with minikafka and with Apache Kafka. The [hand-out](handout.ipynb) shows how to run it.
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 5 minutes</summary>
+# <details class="notes"><summary>Notes: 2 minutes</summary>
 #
-# The leader sends its acknowledgement only when the in-sync followers have the order. The
-# controller chooses the new leader among them. The shop sends again what was not acknowledged.
+# Give out the hand-out now, because earlier it would answer the predictions.
+#
+# This client is confluent-kafka. Ask what differs: `send` is called `produce`, the settings have
+# dots, and `consume` is a poll for several records. The topic's settings are not in the
+# program, because the hand-out creates the topic with a command. `report` shows an order that
+# fails, and `enable.idempotence` keeps a retry from writing an order twice.
 # </details>
 
 # %% [markdown]
 # ## Questions
 #
-# To go on, read the [course](index.ipynb).
+# To go on, read the [course](index.ipynb). Its first chapter repeats today's ideas, and the next
+# ones show how Kafka works inside.
 
 # %% [markdown]
-# <details class="notes"><summary>Notes: 6 minutes</summary>
+# <details class="notes"><summary>Notes: 5 minutes</summary>
 #
-# Give out the [hand-out](handout.ipynb) now. Earlier, it would answer the predictions.
+# This time is also your reserve. **If you are late,** take one question. That saves 4 minutes.
+#
+# If you have 20 more minutes, and everybody has installed minikafka, end with one real cluster for
+# the whole class. Everybody joins one group, and you kill a broker. Prepare it before the lesson,
+# as the manual's page on teaching describes.
 # </details>

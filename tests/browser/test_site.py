@@ -51,6 +51,10 @@ def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     selected = [item for item in request.session.items if item.path == request.path]
     is_soak = any(item.get_closest_marker("soak") for item in selected)
     only = None if is_soak else [*SAMPLE, "glossary.html"]  # the chapters link to its terms
+    return built(folder, only)
+
+
+def built(folder: Path, only: list[str] | None) -> Path:
     build = f"import website; exit(website.main(['--folder', {str(folder)!r}], {only}))"
     done = subprocess.run(
         [sys.executable, "-c", build], cwd=ROOT / "tools", capture_output=True, text=True
@@ -254,25 +258,6 @@ def test_the_opening_needs_no_python_and_the_projector_stays_on(browser: Any, se
     page.get_by_role("button", name="kill the leader").click()
     page.get_by_text("No acknowledged record is lost").wait_for()
     assert page.locator("html[lang=ko][data-size=projector]").count() == 1
-    visit.leave()
-
-
-@pytest.mark.soak
-def test_the_buttons_of_each_slide_fit_on_a_projector(browser: Any, server: str) -> None:
-    visit = Visit(browser, server, "workshop.html")
-    page = visit.page
-    page.set_viewport_size({"width": 1366, "height": 768})
-    page.get_by_role("button", name="Projector", exact=True).click()
-    for number, slide in enumerate(page.locator(".slide").all(), 1):
-        page.evaluate(TWO_FRAMES)
-        assert slide.is_visible()
-        for skip in slide.locator(".mk-skip").all():
-            skip.click()
-            slide.locator(".mk-picture text").first.wait_for()
-        for button in slide.locator(".cell:not(.exercise) .mk-widget button:visible").all():
-            box = button.bounding_box()
-            assert box["y"] + box["height"] <= 768, (number, button.inner_text())
-        page.keyboard.press("ArrowRight")
     visit.leave()
 
 

@@ -82,7 +82,8 @@ def test_the_list_of_chapters_is_that_of_the_notebooks() -> None:
     files = [f"{path.stem}.ipynb" for path in NOTEBOOKS]
     others = ["glossary.ipynb", "handout.ipynb", CONTENTS, "workshop.ipynb"]
     assert [*(chapter.file for chapter in CHAPTERS), *others] == files
-    assert {name.partition(".")[0] for name in EXERCISES} <= {it.number for it in IN_READING_ORDER}
+    owners = {"workshop", *(it.number for it in IN_READING_ORDER)}
+    assert {name.partition(".")[0] for name in EXERCISES} <= owners
 
 
 @each_of_both
@@ -247,14 +248,6 @@ def test_each_link_to_the_glossary_finds_its_term() -> None:
     )
     linked = re.findall(r"glossary\.ipynb#([^)]+)", text) + re.findall(r"\(#([^)]+)", glossary)
     assert linked and set(linked) <= terms
-
-
-def test_the_workshop_fits_90_minutes_and_25_screens() -> None:
-    text = "\n".join(map(source, cells(ROOT / "notebooks/workshop.ipynb")))
-    minutes = [*map(int, re.findall(r"Notes: (\d+) minutes", text))]
-    assert sum(minutes) == 90
-    assert "## Break" in text and "## Questions" in text
-    assert len(minutes) == len(re.findall(r"^##? ", text, re.MULTILINE)) <= 25
 
 
 @pytest.mark.slow

@@ -89,7 +89,10 @@ def _cached_downloads() -> Path:
 
 
 def _download_pyodide(scratch: Path, folder: Path) -> None:
-    _run("npm", ["npm", "pack", "--loglevel=error", "--fetch-retries=1", PYODIDE], scratch)
+    npm = (
+        shutil.which("npm") or "npm"
+    )  # on Windows, it is npm.cmd, which `subprocess` does not find
+    _run("npm", [npm, "pack", "--loglevel=error", "--fetch-retries=1", PYODIDE], scratch)
     (package,) = scratch.glob("*.tgz")
     if hashlib.sha512(package.read_bytes()).digest() != base64.b64decode(PYODIDE_SHA512):
         raise DownloadError(f"{PYODIDE} does not have the pinned hash")

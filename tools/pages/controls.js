@@ -56,6 +56,6 @@ async function drawLiveBox(node, box, kernel) {
 
 // Stop the widgets and plots in an element that is about to be removed.
 function release(parent) {
-  for (const node of parent.querySelectorAll(".widget")) node.view.then(view => view.remove?.(), () => {});
+  for (const node of parent.querySelectorAll(".widget")) node.view?.then(view => view.remove?.(), () => {});
   for (const node of parent.querySelectorAll(".plot")) globalThis.Plotly?.purge(node);
 }

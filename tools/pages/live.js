@@ -99,6 +99,7 @@ class Cell {
     await this.replaceOutputs(() => Promise.all(outputs.map(output => drawOutput(output, this.outputs, kernel)
       .catch(error => drawOutput({ error: `${error}` }, this.outputs)))));
     if (this.root.matches(".opening")) autoplay(this.root);
+    this.root.dispatchEvent(new Event("ran"));
   }
 
   // The stored outputs belong to the original code, so an edited cell shows none.
@@ -145,6 +146,8 @@ async function drawOutput(output, parent, kernel) {
 class Chapter {
   constructor() {
     this.cells = [...document.querySelectorAll(".cell")].map(root => new Cell(root));
+    this.first = this.cells; // the cells that run when Python starts
+    this.startLabel = WORDS.run;
     this.button = document.querySelector("button#run");
     this.button.onclick = () => this.kernel ? this.stop("stopped") : this.start();
   }
@@ -152,19 +155,27 @@ class Chapter {
   show(state, detail = "") {
     document.body.dataset.kernel = state;
     document.getElementById("status").textContent = `${WORDS[state]} ${detail}`;
-    this.button.textContent = this.kernel ? WORDS.stop : WORDS.run;
+    this.button.textContent = this.kernel ? WORDS.stop : this.startLabel;
   }
 
-  // Start Python and run all cells. An error does not stop the others: exercises are independent.
+  // Start Python and run the first cells. An error does not stop the others: exercises are independent.
   start() {
     if (location.protocol === "file:") return this.show("needs_server");
     this.kernel = new Kernel(reason => this.stop("failed", reason));
     this.queue = this.kernel.started.then(() => this.show("running"));
-    this.cells.forEach((cell, i) => {
-      if (!cell.input) cell.makeEditable(i + 1, () => this.kernel ? this.enqueue(cell) : this.start());
+    for (const cell of this.first) {
+      if (!cell.input) this.makeEditable(cell);
       this.enqueue(cell);
-    });
+    }
     this.show("starting");
+  }
+
+  makeEditable(cell) {
+    cell.makeEditable(this.cells.indexOf(cell) + 1, () => {
+      const runsAtStart = !this.kernel && this.first.includes(cell);
+      if (!this.kernel) this.start();
+      if (this.kernel && !runsAtStart) this.enqueue(cell);
+    });
   }
 
   // The worker gets one cell at a time, so it can serve widgets between cells.

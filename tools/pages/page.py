@@ -119,7 +119,9 @@ class Site:
         self._script = self.asset(
             "course.js", f"{MOUNT}\nconst DARK = {json.dumps(tokens)};\n{script}"
         )
-        style = (HERE / "site.css").read_text(encoding="utf-8")
+        style = "".join(
+            (HERE / name).read_text(encoding="utf-8") for name in ("site.css", "slides.css")
+        )
         self._style = self.asset("course.css", theme.css() + style)
         for file in FILES:
             self.add_source(file, Path(COPIES, file.name))

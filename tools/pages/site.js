@@ -54,8 +54,9 @@ document.getElementById("projector").onclick = ({ target }) => setProjector(targ
 document.getElementById("clear").onclick = clearProgress;
 
 setProjector(Boolean(load("projector")));
-if (document.querySelector(".notes")) makeSlides();
-if (WORKER) new Chapter(); // first, because it copies the outputs before they are drawn
+const isDeck = Boolean(document.querySelector(".notes"));
+if (isDeck) new Deck();
+if (WORKER) new (isDeck ? Tasks : Chapter)(); // first, because it copies the outputs before they are drawn
 drawStored(document).then(widgets => {
   autoplay(document.querySelector(".opening"));
   globalThis.minikafka = { widgets };

@@ -1,50 +1,211 @@
 // A page with speaker's notes is a slide deck. Each slide ends with its notes, and the address names the slide.
 //
-// All windows of one browser show the same slide, so the speaker can open the notes in a second one.
+//     workshop.html#3          the stage, for the projector and for each participant
+//     workshop.html?notes#3    the speaker's window: the notes of slide 3, slide 4, and a clock
+//
+// A slide is laid out at one fixed size (slides.css), and then scaled to the window, so it looks the same on every
+// projector and on paper. All windows of one browser show the same slide.
 
-function makeSlides() {
-  const main = document.querySelector("main"), slides = [create("section", { className: "slide" })];
-  for (const node of [...main.children]) {
-    slides.at(-1).append(node);
-    if (node.querySelector(".notes")) slides.push(create("section", { className: "slide" }));
-  }
-  slides.pop();
-  main.append(...slides);
-  document.body.classList.add("deck");
+// A slide has room only for the participant's own line of a traceback, and for the message.
+const LIBRARY_FRAMES = /^(Traceback .*\n|  File "(?!<cell).*\n(    .*\n)*)/gm;
 
-  const windows = new BroadcastChannel("minikafka.slides"), place = create("output");
-  const current = () => Math.max(1, Math.min(slides.length, parseInt(location.hash.slice(1)) || 1));
-  function show(number) {
-    history.replaceState(null, "", `#${number}`);
-    slides.forEach((slide, i) => { slide.hidden = i + 1 !== current(); });
-    place.textContent = `${current()} / ${slides.length}`;
-    scrollTo(0, 0);
-  }
-  function go(number) {
-    if (number < 1 || number > slides.length) return;
-    show(number);
-    windows.postMessage(number);
-  }
-  function toggleNotes() {
-    notes.ariaPressed = `${document.body.classList.toggle("with-notes")}`;
-    for (const node of document.querySelectorAll(".notes")) node.open = true;
-  }
-  const back = () => go(current() - 1), next = () => go(current() + 1);
-  const notes = create("button", { onclick: toggleNotes, ariaPressed: "false", title: "N" }, WORDS.notes);
-  document.getElementById("projector").before(create("button", { onclick: back, ariaLabel: WORDS.previous }, "←"), place,
-    create("button", { onclick: next, ariaLabel: WORDS.next }, "→"), notes);
+class Deck {
+  constructor() {
+    this.stage = document.querySelector("main");
+    this.slides = [];
+    this.notes = [];
+    let parts = [];
+    for (const node of [...this.stage.children]) {
+      if (!node.querySelector(".notes")) parts.push(node);
+      else {
+        this.slides.push(createSlide(parts));
+        this.notes.push(node.querySelector(".notes"));
+        parts = [];
+      }
+    }
+    this.stage.replaceChildren(...this.slides, this.createBar());
+    document.body.classList.add("deck");
+    if (new URLSearchParams(location.search).has("notes")) this.speaker = new Speaker(this);
 
-  const keys = { ArrowLeft: back, PageUp: back, ArrowRight: next, PageDown: next, Home: () => go(1), End: () => go(slides.length), n: toggleNotes };
-  function onKey(event) {
-    if (event.key === "Escape") document.activeElement.blur();
-    if (!keys[event.key] || event.target.matches("textarea, input") || event.ctrlKey || event.metaKey || event.altKey) return;
+    this.windows = new BroadcastChannel("minikafka.slides");
+    this.windows.onmessage = ({ data }) => this.show(data);
+    document.addEventListener("keydown", event => this.onKey(event), true);
+    window.addEventListener("hashchange", () => this.go(this.number));
+    window.addEventListener("resize", () => this.fit());
+    this.fit();
+    this.show(this.number);
+  }
+
+  get number() {
+    const asked = parseInt(location.hash.slice(1)) || 1;
+    return Math.max(1, Math.min(this.slides.length, asked));
+  }
+
+  // The page's own bar moves to the bottom of the stage, and gets the buttons of the deck.
+  createBar() {
+    const bar = document.querySelector("nav[aria-label=Course]");
+    this.place = create("output");
+    bar.querySelector("#status").after(
+      create("button", { onclick: () => this.go(this.number - 1), ariaLabel: WORDS.previous }, "←"),
+      this.place,
+      create("button", { onclick: () => this.go(this.number + 1), ariaLabel: WORDS.next }, "→"),
+      create("button", { onclick: () => this.openNotes(), title: "N" }, WORDS.notes));
+    return bar;
+  }
+
+  fit() {
+    const { offsetWidth, offsetHeight } = this.stage;
+    const share = this.speaker ? 0.4 : 1;
+    const scale = Math.min(share * innerWidth / offsetWidth, innerHeight / offsetHeight);
+    document.body.style.setProperty("--scale", scale);
+  }
+
+  show(number) {
+    history.replaceState(history.state, "", `#${number}`);
+    const shown = this.speaker ? number + 1 : number;
+    this.slides.forEach((slide, i) => slide.classList.toggle("shown", i + 1 === shown));
+    this.place.textContent = `${number} / ${this.slides.length}`;
+    this.speaker?.show(number);
+  }
+
+  go(number) {
+    if (number < 1 || number > this.slides.length) return;
+    this.show(number);
+    this.windows.postMessage(number);
+  }
+
+  openNotes() {
+    if (!this.speaker) open(`?notes#${this.number}`, "minikafka.notes", "popup,width=1100,height=640");
+  }
+
+  // A remote control sends Page Down and Page Up, so no editor or widget may keep those two.
+  onKey(event) {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    const back = () => this.go(this.number - 1);
+    const next = () => this.go(this.number + 1);
+    const always = { PageUp: back, PageDown: next, Escape: () => this.leave() };
+    const unlessTyping = {
+      ArrowLeft: back,
+      ArrowRight: next,
+      Home: () => this.go(1),
+      End: () => this.go(this.slides.length),
+      n: () => this.openNotes(),
+      N: () => this.openNotes(),
+    };
+    const action = always[event.key] ?? (!event.target.matches("textarea, input") && unlessTyping[event.key]);
+    if (!action) return;
     event.preventDefault();
-    keys[event.key]();
+    event.stopPropagation();
+    action();
   }
-  // A widget keeps its keys until Escape leaves it, but a question needs none of these.
-  document.addEventListener("keydown", onKey);
-  document.addEventListener("keydown", event => event.target.closest(".mk-question") && onKey(event), true);
-  windows.onmessage = ({ data }) => show(data);
-  window.addEventListener("hashchange", () => show(current()));
-  show(current());
+
+  // Go from a task's picture back to its code, or else out of the editor.
+  leave() {
+    const slide = this.slides[this.number - 1];
+    if (slide.matches(".with-picture")) showPicture(slide, false);
+    else document.activeElement.blur();
+  }
+}
+
+// The heading goes into a row of its own, which also has the buttons of a task.
+function createSlide(parts) {
+  const slide = create("section", { className: "slide" }, ...parts);
+  const header = create("header", {}, slide.querySelector("h1, h2"));
+  slide.prepend(header);
+  slide.classList.toggle("text", !slide.querySelector(".outputs > *, :is(.cell, .prose) > pre"));
+  const task = slide.querySelector(".exercise");
+  if (!task) return slide;
+
+  const helps = [...slide.querySelectorAll(".prose > details")];
+  for (const help of helps) {
+    const button = create("button", { ariaExpanded: "false" }, help.querySelector("summary").textContent);
+    button.onclick = () => {
+      const opens = !help.checkVisibility();
+      for (const each of helps) each.open = each === help && opens;
+      showPicture(slide, false);
+    };
+    help.ontoggle = () => { button.ariaExpanded = `${help.open}`; };
+    header.append(button);
+  }
+  const flip = () => showPicture(slide, !slide.matches(".with-picture"));
+  header.append(create("button", { className: "flip", onclick: flip }, WORDS.picture));
+  task.addEventListener("ran", () => showResult(slide, task.querySelector(".outputs")));
+  return slide;
+}
+
+function showResult(slide, outputs) {
+  const error = outputs.querySelector(".error");
+  if (error) error.textContent = error.textContent.replace(LIBRARY_FRAMES, "");
+  else if (!outputs.querySelector(".mk-verdict")) outputs.append(create("pre", { className: "output error" }, WORDS.check_last));
+  showPicture(slide, Boolean(outputs.querySelector(".widget")));
+}
+
+// Large enough for the back row, a task's code and its picture do not fit side by side, so they take turns.
+function showPicture(slide, isShown) {
+  const flip = slide.querySelector(".flip");
+  slide.classList.toggle("with-picture", isShown);
+  flip.textContent = isShown ? WORDS.code : WORDS.picture;
+  (isShown ? flip : slide.querySelector("textarea"))?.focus({ preventScroll: true });
+}
+
+// The speaker's window. Its stage shows the next slide.
+class Speaker {
+  constructor({ stage, slides, notes }) {
+    this.slides = slides;
+    this.notes = notes;
+    this.minutes = notes.map(node => Number(node.querySelector("summary").textContent.match(/\d+/)));
+    this.text = create("article", { className: "prose", tabIndex: 0 });
+    this.clock = create("time");
+    this.plan = create("p");
+    const restart = create("button", { onclick: () => this.restart() }, WORDS.restart_clock);
+    stage.before(this.text, create("aside", {}, this.clock, restart, this.plan, create("p", {}, WORDS.next_slide)));
+    for (const slide of slides) slide.inert = true;
+    document.body.classList.add("speaker");
+    if (!history.state?.started) this.restart(); // so a reload keeps the time
+    this.tick();
+    setInterval(() => this.tick(), 1000);
+  }
+
+  restart() {
+    history.replaceState({ started: Date.now() }, "");
+    this.tick();
+  }
+
+  tick() {
+    const seconds = Math.floor((Date.now() - (history.state?.started ?? Date.now())) / 1000);
+    this.clock.textContent = `${Math.floor(seconds / 60)}:${`${seconds % 60}`.padStart(2, "0")}`;
+  }
+
+  show(number) {
+    const notes = this.notes[number - 1];
+    const start = this.minutes.slice(0, number - 1).reduce((sum, each) => sum + each, 0);
+    const slide = this.slides[number - 1];
+    const title = `${number} · ${slide.querySelector("h1, h2").textContent}`;
+    const helps = [...slide.querySelectorAll(".prose > details")].map(help => help.cloneNode(true));
+    for (const part of [notes, ...helps]) part.open = true;
+    this.text.replaceChildren(create("h1", {}, title), notes, ...helps);
+    this.text.scrollTop = 0;
+    this.plan.textContent = `${WORDS.plan} ${start}:00 – ${start + this.minutes[number - 1]}:00`;
+  }
+}
+
+// Python for a deck. The pictures are recordings, so it starts with only the cells that show nothing, which import
+// and define things. A task runs when the reader asks for it, and can be edited before Python is ready.
+class Tasks extends Chapter {
+  constructor() {
+    super();
+    const tasks = this.cells.filter(cell => cell.root.matches(".exercise"));
+    this.first = this.cells.filter(cell => !cell.storedOutputs);
+    this.cells = [...tasks, ...this.first];
+    this.button.textContent = this.startLabel = WORDS.start_python;
+    for (const cell of tasks) {
+      this.makeEditable(cell);
+      cell.showStored();
+    }
+  }
+
+  stop(state, detail) {
+    super.stop(state, detail);
+    for (const slide of document.querySelectorAll(".with-picture")) showPicture(slide, false);
+  }
 }

@@ -134,10 +134,11 @@ export function button(words, act, { label = null, ...more } = {}) {
   return node;
 }
 
-// The pointer's position in the coordinates of a picture that is scaled by `size`.
+// The pointer's position in the coordinates of a picture that is scaled by `size`. A slide scales it once more.
 export function pointIn(svg, size, event) {
   const box = svg.getBoundingClientRect();
-  return [(event.clientX - box.left) / size, (event.clientY - box.top) / size];
+  const scale = (size * box.width) / svg.clientWidth;
+  return [(event.clientX - box.left) / scale, (event.clientY - box.top) / scale];
 }
 
 // Render text in backticks, such as config names, as code.

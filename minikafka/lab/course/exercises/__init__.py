@@ -45,6 +45,7 @@ from minikafka.lab.course.exercises import (
     chapter_16,
     chapter_20,
     chapter_21,
+    workshop,
 )
 from minikafka.lab.course.exercises.loops import EndlessLoop, limited
 from minikafka.lab.course.exercises.untouched import fingerprint_of
@@ -80,6 +81,7 @@ EXERCISES: dict[str, Judge] = {
     **chapter_16.EXERCISES,
     **chapter_20.EXERCISES,
     **chapter_21.EXERCISES,
+    **workshop.EXERCISES,
     **{exercise: partial(_check_function, name) for exercise, name in TASKS.items()},
 }
 

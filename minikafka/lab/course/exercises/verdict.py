@@ -30,6 +30,8 @@ class Verdict:
     fingerprint: str = field(default="", compare=False)
     failed_story: object = field(default=None, compare=False)
     stages_held: int = field(default=0, compare=False)  # before the stage of that story
+    shows_untouched: bool = field(default=False, compare=False)
+    """Whether the reader gets `why` and the widget even before they have changed the cell."""
 
     def __bool__(self) -> bool:
         return bool(self.is_accepted)
@@ -38,7 +40,7 @@ class Verdict:
         if self.is_accepted:
             return banners.PASSED, "accepted:", self.why
         if is_untouched(self.fingerprint):
-            return banners.OPEN, "Your turn.", YOUR_TURN
+            return banners.OPEN, "Your turn.", self.why if self.shows_untouched else YOUR_TURN
         if count := self.stages_held:
             held = "Stage 1 holds" if count == 1 else f"{count} stages hold"
             return banners.PROGRESS, f"{held}. Still to do:", self.why
@@ -58,7 +60,7 @@ class Verdict:
     def outputs(self) -> list[object]:
         """What a notebook shows: the text, and the widget if there is one."""
         shown: list[object] = [replace(self, draw=None)]
-        if self.draw and not is_untouched(self.fingerprint):
+        if self.draw and (self.shows_untouched or not is_untouched(self.fingerprint)):
             with suppress(ValueError):  # a widget refuses a run in which there is nothing to show
                 shown.append(self.draw())
         return shown

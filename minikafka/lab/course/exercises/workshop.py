@@ -1,0 +1,196 @@
+"""The six tasks of the workshop, in which one program grows from a `send` to safe settings.
+
+Each check gets the participant's simulator after their program has run, reads what has happened to
+the orders, and draws that run. A task starts from working code, so the first run is drawn too.
+
+A slide has room for two lines of a verdict.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from minikafka.lab.course.exercises.harm import draw, seconds
+from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.trace import Event
+from minikafka.viz.views.run import counted
+
+Row = dict[str, Any]
+
+FAILOVER_MS = 15_000
+"""By then, the controller has chosen a new leader, if there is one to choose."""
+LAG_MS = 30_000
+"""A leader waits at least this long (`replica.lag.time.max.ms`) before it drops a follower."""
+CUT_MS = 45_000
+"""By then, it has dropped the follower, because it looks every 15 s."""
+
+
+def _send(sim: Simulator) -> Verdict:
+    orders = _orders(sim)
+    if waiting := [order for order in orders if order["offset"] is None]:
+        return not_yet(
+            f"{_name(waiting[0])} has not reached the log. `send` only puts an order into the "
+            "producer's buffer, and `flush` waits until the broker has answered."
+        )
+    if len(orders) < 4:
+        return not_yet(f"The topic `orders` has {counted(len(orders), 'order')}. The goal is 4.")
+    return accepted(f"The log has {len(orders)} orders, and each has its own offset.")
+
+
+def _read(sim: Simulator) -> Verdict:
+    orders = _orders(sim)
+    read = len(orders) - len(_unread(sim))
+    if read < len(orders):
+        hint = " A new member waits 3 s for its group, so give `poll` more time than that."
+        has_polled = bool(_events(sim, "member_joined"))
+        found = f"Billing has read {read} of {len(orders)} orders."
+        return not_yet(found + (hint if has_polled and not read else ""))
+    return accepted(
+        f"Billing has read {counted(read, 'order')}. "
+        "The check cannot see what you print, so compare that with the picture."
+    )
+
+
+def _key(sim: Simulator) -> Verdict:
+    orders = _orders(sim)
+    for order in orders:
+        if order["key"] is None:
+            return not_yet(
+                f"{_name(order)} has no key, so the producer may choose any partition. "
+                "Without keys, it uses one partition for a while, and then changes."
+            )
+        if order["key"] == order["value"]:
+            return not_yet(f"The key of {_name(order)} is the order itself. Use the customer.")
+    counts = Counter(order["key"] for order in orders)
+    if len(counts) == 1:
+        return not_yet("All orders have the same key. Use the variable `customer`, without quotes.")
+    if max(counts.values()) == 1:
+        return not_yet("No two orders have the same key. A customer's orders need the same one.")
+    if len({(order["key"], order["partition"]) for order in orders}) > len(counts):
+        return not_yet("One key is in two partitions, because `partition=` overrules the key.")
+    return accepted("Each customer's orders are in one partition, so they keep their sequence.")
+
+
+def _group(sim: Simulator) -> Verdict:
+    reads = [read for read in sim.reads() if read["group"] == "billing"]
+    members = sorted({read["consumer"] for read in reads})
+    others = [read["consumer"] for read in sim.reads() if read["group"] != "billing"]
+    if len(members) < 2 and others:
+        return not_yet(f"{others[0]} is not in the group `billing`, so it shares no work with it.")
+    if unread := _unread(sim):
+        return not_yet(
+            f"Nobody in the group has read {_name(unread[0])}. "
+            "Each member needs `**reading`, must subscribe, and must be in the list that polls."
+        )
+    if len(members) < 2 and len(_events(sim, "member_joined")) > 1:
+        return not_yet(f"All readers are called {members[0]}. Give each its own `client_id`.")
+    if len(members) < 2:
+        return not_yet(f"{members[0]} does all the work. The goal is two members that both poll.")
+    if len(reads) > len(_orders(sim)):
+        return not_yet("An order was read twice. Create both members before the first poll.")
+    return accepted(f"{' and '.join(members)} have shared the work, and read each order once.")
+
+
+def _kill(sim: Simulator) -> Verdict:
+    death = _death_of_leader(sim)
+    if death is None:
+        return not_yet("The leader is still alive.")
+    later = [order for order in _orders(sim) if order["sent_ms"] >= death.time / MS]
+    if not later:
+        return not_yet("No order was sent after the leader's death. Kill it between the orders.")
+    if harm := _harm(sim, death):
+        return not_yet(harm)
+    if _leaders(sim)[-1].node == death.node:
+        return not_yet("The same broker leads again. The goal is that another one takes over.")
+    waited = seconds(later[0]["latency_ms"] * MS)
+    return accepted(f"{_name(later[0])} waited {waited} for a new leader. Billing got every order.")
+
+
+def _safe(sim: Simulator) -> Verdict:
+    death = _death_of_leader(sim)
+    cuts = _events(sim, "cut")
+    if death is None or not cuts or death.time - cuts[0].time < CUT_MS * MS:
+        return not_yet("Change only the settings. The leader must be alone for 50 s, and then die.")
+    if harm := _harm(sim, death):
+        return not_yet(harm)
+    return accepted("Billing got every order. The leader acknowledged nothing while it was alone.")
+
+
+def _harm(sim: Simulator, death: Event) -> str:
+    """Why billing lacks an order after the leader's death. It is empty if billing has them all."""
+    unread = _unread(sim)
+    if not unread:
+        return ""
+    order = unread[-1]
+    name = _name(order)
+    first, *later = _leaders(sim)
+    if len(first.what["isr"]) == 1:
+        return "The only copy was on the dead broker, so nobody can lead. Ask for more copies."
+    if order["fate"] == "waiting" and later:
+        return f"The shop cannot write {name}, because too few copies are left."
+    is_stranded = not later and sim.now - death.time > FAILOVER_MS * MS
+    if order["latency_ms"] is not None and (order["fate"] == "lost" or is_stranded):
+        if order["latency_ms"] < LAG_MS:
+            return f"The shop did not wait until a follower had {name}. Look at `acks`."
+        return (
+            f"After {seconds(order['latency_ms'] * MS)}, the leader stopped waiting for its "
+            f"followers, and acknowledged {name} alone. How many copies must be in sync?"
+        )
+    return f"Billing has not read {name}. Let 20 s pass after the kill, and then call `bill(sim)`."
+
+
+def _leaders(sim: Simulator) -> list[Event]:
+    return [event for event in _events(sim, "leads") if event.what["topic"] == "orders"]
+
+
+def _death_of_leader(sim: Simulator) -> Event | None:
+    """The first time that a broker was killed while it was the leader."""
+    for death in _events(sim, "killed", "crashed"):
+        earlier = [event.node for event in _leaders(sim) if event.time <= death.time]
+        if earlier[-1:] == [death.node]:
+            return death
+    return None
+
+
+def _events(sim: Simulator, *kinds: str) -> list[Event]:
+    return [event for event in sim.trace or () if event.kind in kinds]
+
+
+def _orders(sim: Simulator) -> list[Row]:
+    return [record for record in sim.records() if record["topic"] == "orders"]
+
+
+def _unread(sim: Simulator) -> list[Row]:
+    read = {read["record"] for read in sim.reads() if read["group"] == "billing"}
+    return [order for order in _orders(sim) if order["record"] not in read]
+
+
+def _name(order: Row) -> str:
+    return f"“{(order['value'] or b'').decode(errors='replace')}”"
+
+
+def _check(judge: Judge, view: str, sim: Any) -> Verdict:
+    if not isinstance(sim, Simulator):
+        return not_yet("Pass the simulator, `sim`, to the check.")
+    for created in _events(sim, "topic_created"):
+        if (topic := created.what["topic"]) not in ("orders", "__consumer_offsets"):
+            return not_yet(f"Your program uses the topic `{topic}`. Our topic is `orders`.")
+    if not _orders(sim):
+        return not_yet("Nothing was sent to the topic `orders`.")
+    picture = partial(draw, view, sim, "Your run")
+    return replace(judge(sim), draw=picture, shows_untouched=True)
+
+
+EXERCISES: dict[str, Judge] = {
+    "workshop.send": partial(_check, _send, "Offsets"),
+    "workshop.read": partial(_check, _read, "Offsets"),
+    "workshop.key": partial(_check, _key, "Offsets"),
+    "workshop.group": partial(_check, _group, "Groups"),
+    "workshop.kill": partial(_check, _kill, "Failover"),
+    "workshop.safe": partial(_check, _safe, "Failover"),
+}

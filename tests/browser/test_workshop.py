@@ -1,0 +1,242 @@
+"""The workshop as a slide deck: on a projector, on paper, and given from its speaker's notes."""
+
+import re
+import shutil
+
+import pytest
+
+from tests.lab.workshop import AUDIT, RESTART, TASKS, edited, solved
+
+from .test_site import TWO_FRAMES, Visit, built
+from .test_site import server as server
+
+DECKS = ["workshop.html", "workshop.ko.html"]
+SMALLEST = 18 / 540  # 18 pt, as a share of the height of a slide of 7.5 in
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    return built(tmp_path_factory.mktemp("site") / "minikafka", DECKS)
+
+
+def open_deck(browser, server, name=DECKS[0], width=1280, height=720):
+    visit = Visit(browser, server, name, reduced_motion="reduce")
+    visit.page.set_default_timeout(120_000)
+    visit.page.set_viewport_size({"width": width, "height": height})
+    return visit
+
+
+LOOK = """() => {
+  const stage = document.querySelector("main").getBoundingClientRect();
+  const slide = document.querySelector(".slide.shown");
+  const room = slide.getBoundingClientRect();
+  const scale = stage.width / slide.offsetWidth;
+  const texts = document.createTreeWalker(slide, NodeFilter.SHOW_TEXT);
+  const seen = [], sizes = [], outside = [];
+  for (let text; (text = texts.nextNode()); ) {
+    const node = text.parentElement, range = new Range();
+    range.selectNode(text);
+    const box = range.getBoundingClientRect();
+    if (!text.data.trim() || !node.checkVisibility() || !box.width) continue;
+    const hasNoRoom = box.left >= room.right - 9 * scale;
+    if (node.closest(".mk-now, .mk-small") && hasNoRoom) continue; // it is left out as a whole
+    const frame = (node.closest(".mk-picture")?.parentNode ?? slide).getBoundingClientRect();
+    const overflows = box.right > room.right + scale || box.bottom > frame.bottom + scale;
+    if (overflows) outside.push(text.data);
+    seen.push(text.data);
+    sizes.push(parseFloat(getComputedStyle(node).fontSize) * scale / stage.height);
+  }
+  return { seen: seen.join(" "), smallest: Math.min(...sizes), outside };
+}"""
+
+
+def look(page):
+    """The words that the room can read. They must all be large enough, and none may be cut off."""
+    page.evaluate(TWO_FRAMES)
+    page.evaluate(TWO_FRAMES)
+    found = page.evaluate(LOOK)
+    assert found["outside"] == [], page.url
+    assert found["smallest"] >= SMALLEST - 1e-5, page.url
+    return " ".join(found["seen"].split())
+
+
+@pytest.mark.parametrize(
+    ("name", "width", "height"),
+    [(DECKS[0], 1280, 720), (DECKS[0], 1920, 1080), (DECKS[1], 1024, 768)],
+)
+def test_each_slide_fills_the_projector_with_large_text(browser, server, name, width, height):
+    visit = open_deck(browser, server, name, width, height)
+    page = visit.page
+    for slide in page.locator(".slide").all():
+        look(page)
+        for button in slide.locator(".mk-skip, .flip").all():
+            button.click()
+            look(page)
+        page.keyboard.press("PageDown")
+    stage = page.locator("main").bounding_box()
+    assert (stage["width"], stage["height"]) == pytest.approx((width, width * 9 / 16), abs=0.1)
+    visit.leave()
+
+
+def test_a_remote_control_turns_the_slide_in_both_windows(browser, server):
+    visit = open_deck(browser, server, "workshop.html#2")
+    page, shown = visit.page, visit.page.locator(".slide.shown")
+    with page.expect_popup() as opened:
+        page.keyboard.press("n")
+    speaker = opened.value
+    shown.get_by_role("button", name="step").click()
+    speaker.get_by_text("2 · Kafka keeps a log").wait_for()
+    page.keyboard.press("PageDown")
+    speaker.get_by_text("3 · Task 1").wait_for()
+    assert "Show the controls once" in speaker.locator("article").inner_text()
+    assert speaker.locator(".slide.shown > header h2").inner_text() == "Task 2: read"
+    assert "6:00 – 14:00" in speaker.locator("aside").inner_text()
+    speaker.wait_for_function("document.querySelector('time').textContent !== '0:00'")
+    assert "Show the controls once" not in page.locator("body").inner_text()
+    shown.locator("textarea, .code").last.click()
+    page.keyboard.press("PageDown")
+    assert page.url.endswith("#4")
+    speaker.get_by_text("4 · Task 2").wait_for()
+    speaker.keyboard.press("PageUp")
+    page.wait_for_url("**#3")
+    visit.leave()
+
+
+def test_printing_gives_one_slide_on_each_page(browser, server):
+    visit = open_deck(browser, server)
+    pages = re.findall(rb"/Type /Page\b", visit.page.pdf(prefer_css_page_size=True))
+    assert len(pages) == visit.page.locator(".slide").count()
+    visit.leave()
+
+
+class Teacher:
+    """Does what the notes say. Each method returns what the room can read after it."""
+
+    def __init__(self, page):
+        self.page = page
+        self.slide = page.locator(".slide.shown")
+        self.pressed = set()
+
+    def look(self):
+        return look(self.page)
+
+    def press(self, name):
+        self.pressed.add(name)
+        self.page.get_by_role("button", name=name, exact=True).click()
+        if name in ("Start Python", "Run"):
+            self.page.wait_for_selector("[data-kernel=ready]")
+        self.look()  # a replay has begun by then
+        self.slide.get_by_role("button", name="pause").wait_for(state="detached")
+        return f"{self.look()} {self.page.locator('#status').inner_text()}"
+
+    def run(self, code):
+        if self.slide.locator("textarea").is_hidden():
+            self.page.keyboard.press("Escape")
+        self.slide.locator("textarea").fill(code)
+        self.page.keyboard.press("Shift+Enter")
+        self.page.wait_for_selector("[data-kernel=ready]")
+        return self.look()
+
+    def solve(self, task, edits=None):
+        return self.run(edited(solved(task), edits or {}))
+
+
+MINIMUM = '"min.insync.replicas": 2'
+PLAY = {
+    "Kafka in 90 minutes": [("press", "Start Python", ["Ready"])],
+    "Kafka keeps a log": [("look", ["lag 2"]), ("press", "replay", [])],
+    "Task 1: send": [
+        ("press", "Run", ["The goal is 4"]),
+        ("press", "Code", []),
+        ("solve", "send", ["The log has 4 orders"]),
+        ("solve", "send", {"shop.flush()": ""}, ["has not reached the log"]),
+    ],
+    "Task 2: read": [
+        ("solve", "read", ["3 b'pie'", "Billing has read 4 orders"]),
+        ("solve", "read", {'"earliest"': '"earliest", "max_poll_records": 3'}, ["lag 1"]),
+    ],
+    "A second reader": [("press", "4", ["The answer: 0"])],
+    "One topic, two logs": [("look", ["B read 1 record"])],
+    "Task 3: add a key": [
+        ("solve", "key", ["Each customer's orders are in one partition"]),
+        ("solve", "key", {"partitions=2": "partitions=3"}, ["orders-2"]),
+    ],
+    "Task 4: share": [
+        ("solve", "group", ["A and B have shared the work"]),
+        ("solve", "group", AUDIT, ["B is not in the group"]),
+    ],
+    "A large group": [("press", "2", ["C, D and E have no partition"])],
+    "A member dies": [
+        ("look", ["no reader for 47 s", "1 record read twice"]),
+        ("press", "replay", []),
+    ],
+    "Three copies": [("look", ["high watermark"]), ("press", "step", [])],
+    "Task 5: kill the leader": [
+        ("solve", "kill", {"factor=3": "factor=1"}, ["The only copy was on the dead broker"]),
+        ("solve", "kill", ["waited 9.2 s for a new leader"]),
+        ("press", "replay", []),
+        ("solve", "kill", RESTART, ["follower"]),
+    ],
+    "A faster shop": [("press", "2", ["but lost"])],
+    "Task 6: lose nothing": [
+        ("press", "Run", ["no other replica is in sync"]),
+        (
+            "solve",
+            "safe",
+            {MINIMUM: MINIMUM.replace("2", "1")},
+            ["the leader stopped waiting for its followers"],
+        ),
+        ("solve", "safe", {'acks="all"': "acks=1"}, ["but lost"]),
+        ("solve", "safe", ["Billing got every order", "logs differ"]),
+        ("solve", "safe", {MINIMUM: MINIMUM.replace("2", "3")}, ["too few copies are left"]),
+    ],
+}
+"""For each slide, what its notes say to do, and the words that they promise after that."""
+
+
+def test_each_note_does_what_it_promises(browser, server):
+    """`PLAY` must have every quotation of a note, and must press every button that it names."""
+    if not shutil.which("npm"):
+        pytest.skip("needs npm to download Pyodide")
+    visit = open_deck(browser, server)
+    page = visit.page
+    requests = []
+    visit.context.on("request", lambda request: requests.append(request.url))
+    html = page.request.get(page.url).text()
+    notes = re.findall(r'(?s)<details class="notes">(.*?)</details>', html)
+    assert len(notes) == page.locator(".slide").count()
+    for note in notes:
+        teacher, promised = Teacher(page), set()
+        title = teacher.slide.locator("h1, h2").first.inner_text()
+        for method, *arguments, words in PLAY.get(title, []):
+            seen = getattr(teacher, method)(*arguments)
+            assert [each for each in words if each not in seen] == [], (title, seen)
+            promised.update(words)
+        text = " ".join(re.sub(r"(?s)<code>.*?</code>", "", note).split())
+        assert set(re.findall("&quot;(.*?)&quot;", text)) == promised, title
+        assert set(re.findall(r"[Pp]ress(?:es)? <strong>(.*?)</", text)) <= teacher.pressed, title
+        page.keyboard.press("PageDown")
+    assert any("anywidget.zip" in url for url in requests)
+    assert not any("plotly" in url for url in requests)
+    visit.leave()
+
+
+def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, server):
+    if not shutil.which("npm"):
+        pytest.skip("needs npm to download Pyodide")
+    visit = open_deck(browser, server, "workshop.html#3")
+    page = visit.page
+    participant = Teacher(page)
+    code = TASKS["send"][0]
+    seen = participant.run(edited(code, {'b"tea"': '"tea"'}))  # this starts Python
+    assert 'shop.send("orders", "tea")' in seen and "producer.py" not in seen
+    assert "must be the last one" in participant.run(f'{code}\nshop.send("orders", b"pie")')
+    assert "Copy the line" in participant.press("Hint")
+
+    participant.slide.locator("textarea").fill("while True: pass")
+    page.keyboard.press("Shift+Enter")
+    assert "Python has stopped" in participant.press("Stop")
+    page.reload()
+    assert participant.slide.locator("textarea").input_value() == "while True: pass"
+    assert "Your turn" not in participant.look()
+    visit.leave()

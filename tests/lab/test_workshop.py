@@ -1,0 +1,121 @@
+"""The workshop's plan, its checks, and the program that participants take home.
+
+tests/browser/test_workshop.py plays the speaker's notes.
+"""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from minikafka.lab import real_brokers
+from minikafka.lab.course.chapters import CHAPTERS
+
+from .workshop import AUDIT, CELLS, NOTEBOOKS, RESTART, TASKS, edited, python_in, solved, sources
+
+NOTES = [" ".join(text.split()) for _, text in CELLS if 'class="notes"' in text]
+MANUAL = (NOTEBOOKS.parent / "docs/teaching.md").read_text(encoding="utf-8")
+
+
+def minutes(pattern, notes=NOTES):
+    return sum(map(int, re.findall(rf"{pattern} (\d+) minute", " ".join(notes))))
+
+
+def test_half_of_the_90_minutes_belong_to_the_participants():
+    assert minutes("Notes:") == 90
+    assert minutes("Give them") == 45
+    for note in NOTES:
+        assert minutes("Give them", [note]) < minutes("Notes:", [note])
+        assert minutes("saves", [note]) <= minutes("Notes:", [note])
+
+
+def test_the_manual_has_the_times_of_the_notes():
+    rows = re.findall(r"(?m)^\| (\d+) \| (\d+)(?: to (\d+))? \|", MANUAL)
+    assert sum(int(total) for total, _, _ in rows) == 90
+    for total, first, last in rows:
+        assert int(total) == minutes("Notes:", NOTES[int(first) - 1 : int(last or first)])
+    assert f"the {len(NOTES)} slides" in MANUAL
+    assert f"save {minutes('saves')} minutes together" in MANUAL
+
+
+def test_the_plan_for_half_a_day_adds_up():
+    timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
+    plan = MANUAL.partition("### Half a day")[2].partition("\n## ")[0]
+    total = sum(map(int, re.findall(r"(?m)^\| (\d+) \|", plan)))
+    assert f"| {total} | [half a day]" in MANUAL
+    found = re.findall(r"\| (\d+) \| \[chapter (\d+)", plan)
+    chapters = {each.number: each for each in CHAPTERS}
+    assert found
+    for stated, number in found:
+        assert int(stated) == timings.sittings_of(chapters[number])[0].minutes
+
+
+def verdict_of(code):
+    """Run a task as the slides do, after the cells that only import and define things."""
+    world = {}
+    for kind, text in CELLS:
+        if kind == "code" and re.search(r"(?m)^def ", text):
+            exec(text, world)
+    program, _, last = code.rpartition("\n")
+    exec(program, world)
+    return eval(last, world)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("task", TASKS)
+def test_a_task_starts_from_working_code_and_accepts_its_answer(task):
+    for code, is_right in (TASKS[task][0], False), (solved(task), True):
+        verdict = verdict_of(code)
+        assert verdict.is_accepted == is_right
+        assert not verdict.draw().missing
+
+
+@pytest.mark.slow
+def test_a_second_group_prints_each_order_again(capsys):
+    verdict_of(edited(solved("group"), AUDIT))
+    assert capsys.readouterr().out.count("b'cake'") == 2
+
+
+MISTAKES = [
+    ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
+    ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
+    ("read", {"10_000": "1_000"}, "give `poll` more time"),
+    ("key", {"key=customer": "key=order"}, "is the order itself"),
+    ("key", {"key=customer": 'key=b"customer"'}, "All orders have the same key"),
+    ("key", {"key=customer": "key=customer + order"}, "No two orders"),
+    ("key", {"key=customer": "key=customer, partition=len(order) % 2"}, "in two partitions"),
+    ("group", {"[a, b]": "[a]"}, "two members that both poll"),
+    ("group", {'client_id="B"': 'client_id="A"'}, "All readers are called A"),
+    ("group", {'"B", **reading': '"B", group_id="billing"'}, "needs `**reading`"),
+    ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
+    ("kill", {"factor=3": "factor=1", **RESTART}, "The same broker leads again"),
+    ("kill", {"20_000": "0", "bill(sim)": ""}, "Let 20 s pass"),
+    ("safe", {"50_000": "1_000"}, "Change only the settings"),
+    ("safe", {"cut_off(sim, leader)": ""}, "Change only the settings"),
+    ("safe", {'acks="all"': "acks=0"}, "Look at `acks`"),
+    ("safe", {"factor=3": "factor=2"}, "too few copies are left"),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("task", "edits", "said"), MISTAKES)
+def test_a_check_names_the_mistake(task, edits, said):
+    verdict = verdict_of(edited(solved(task), edits))
+    assert not verdict.is_accepted
+    assert said in verdict.why
+
+
+@pytest.mark.slow
+def test_the_program_to_take_home_bills_each_order_on_real_brokers(tmp_path):
+    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    handout = "\n".join(text for _, text in sources("handout"))
+    (program,) = python_in(handout)
+    assert any(program in text for _, text in CELLS)
+    (create,) = re.findall(r"(?m)^minikafka topics create .*", handout)
+    with real_brokers(3) as address:
+        subprocess.run([sys.executable, "-m", *create.split(), "-b", address], check=True)
+        command = [sys.executable, "-c", edited(program, {"127.0.0.1:9092": address})]
+        printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    orders = ["b'cake'", "b'soup'", "b'tea'"]
+    assert sorted(printed.splitlines()) == [*(f"acknowledged {each}" for each in orders), *orders]
