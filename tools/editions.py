@@ -14,8 +14,8 @@ Cards are translated in minikafka/lab/course/questions/, where `ko.english` is t
 English words, and a phrase adds `language=` to their `ask`.
 
 When an English text changes, so does its key, and the build fails until the translation is updated.
-To translate another chapter, create an empty file: the build lists what is missing. A new language
-also needs a table in tools/pages/words.toml.
+Only a comment may stay partly English. To translate another chapter, create an empty file: the
+build lists what is missing. A new language also needs a table in tools/pages/words.toml.
 """
 
 from __future__ import annotations

@@ -67,6 +67,8 @@ def look(page):
 def test_each_slide_fills_the_projector_with_large_text(browser, server, name, width, height):
     visit = open_deck(browser, server, name, width, height)
     page = visit.page
+    page.evaluate("localStorage['minikafka.projector'] = true")  # as a chapter's button does
+    visit.go(name)
     for slide in page.locator(".slide").all():
         look(page)
         for button in slide.locator(".mk-skip, .flip").all():
@@ -125,7 +127,8 @@ class Teacher:
         self.page.get_by_role("button", name=name, exact=True).click()
         if name in ("Start Python", "Run"):
             self.page.wait_for_selector("[data-kernel=ready]")
-        self.look()  # a replay has begun by then
+        if name in ("replay", "step"):
+            self.slide.locator("[data-progress]:not([data-progress='1'])").wait_for()
         self.slide.get_by_role("button", name="pause").wait_for(state="detached")
         return f"{self.look()} {self.page.locator('#status').inner_text()}"
 
@@ -236,7 +239,13 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     participant.slide.locator("textarea").fill("while True: pass")
     page.keyboard.press("Shift+Enter")
     assert "Python has stopped" in participant.press("Stop")
+    assert "hello" in participant.run('check = None\nprint("hello")')
+    assert "accepted" in participant.solve("send")
+
+    page.keyboard.press("Escape")
+    assert "Your turn" in participant.press("Restore the original")
+    page.keyboard.press("ControlOrMeta+z")
     page.reload()
-    assert participant.slide.locator("textarea").input_value() == "while True: pass"
+    assert participant.slide.locator("textarea").input_value() == solved("send")
     assert "Your turn" not in participant.look()
     visit.leave()

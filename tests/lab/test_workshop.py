@@ -51,9 +51,9 @@ def test_the_plan_for_half_a_day_adds_up():
         assert int(stated) == timings.sittings_of(chapters[number])[0].minutes
 
 
-def verdict_of(code):
+def verdict_of(code, world=None):
     """Run a task as the slides do, after the cells that only import and define things."""
-    world = {}
+    world = {} if world is None else world
     for kind, text in CELLS:
         if kind == "code" and re.search(r"(?m)^def ", text):
             exec(text, world)
@@ -72,7 +72,11 @@ def test_a_task_starts_from_working_code_and_accepts_its_answer(task):
 
 
 @pytest.mark.slow
-def test_a_second_group_prints_each_order_again(capsys):
+def test_the_extras_of_tasks_4_and_5_end_as_their_notes_say(capsys):
+    world = {}
+    assert verdict_of(edited(solved("kill"), RESTART), world)
+    partition = world["sim"].admin().describe_topics(["orders"])["orders"].partitions[0]
+    assert partition.leader == 2 and 1 in partition.in_sync_replicas
     verdict_of(edited(solved("group"), AUDIT))
     assert capsys.readouterr().out.count("b'cake'") == 2
 
@@ -80,19 +84,29 @@ def test_a_second_group_prints_each_order_again(capsys):
 MISTAKES = [
     ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
-    ("read", {"10_000": "1_000"}, "give `poll` more time"),
+    ("read", {"10_000": "1_000"}, "Poll for 10_000 ms"),
+    ("read", {"earliest": "latest"}, "keep the two settings"),
+    ("key", {"    shop.send": "    pass\nshop.send"}, "inside the loop"),
     ("key", {"key=customer": "key=order"}, "is the order itself"),
     ("key", {"key=customer": 'key=b"customer"'}, "All orders have the same key"),
-    ("key", {"key=customer": "key=customer + order"}, "No two orders"),
+    ("key", {"key=customer": "key=customer + order"}, "they need the same key"),
     ("key", {"key=customer": "key=customer, partition=len(order) % 2"}, "in two partitions"),
     ("group", {"[a, b]": "[a]"}, "two members that both poll"),
-    ("group", {'client_id="B"': 'client_id="A"'}, "All readers are called A"),
+    ("group", {'client_id="B"': 'client_id="A"'}, "its own `client_id`"),
+    ("group", {"partitions=2": "partitions=3"}, "keep `partitions=2`"),
     ("group", {'"B", **reading': '"B", group_id="billing"'}, "needs `**reading`"),
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
     ("kill", {"factor=3": "factor=1", **RESTART}, "The same broker leads again"),
-    ("kill", {"20_000": "0", "bill(sim)": ""}, "Let 20 s pass"),
+    ("kill", {"20_000": "0", "bill(sim)": ""}, "come 20 s after the kill"),
     ("safe", {"50_000": "1_000"}, "Change only the settings"),
     ("safe", {"cut_off(sim, leader)": ""}, "Change only the settings"),
+    ("safe", {"50_000": "150_000"}, "Change only the settings"),
+    ("safe", {'shop.send("orders", b"cake", key=b"ann")': ""}, "Change only the settings"),
+    (
+        "safe",
+        {'s": 2': 's": 1', "kill()": "kill()\nleader.restart()\nsim.heal()"},
+        "only the leader",
+    ),
     ("safe", {'acks="all"': "acks=0"}, "Look at `acks`"),
     ("safe", {"factor=3": "factor=2"}, "too few copies are left"),
 ]

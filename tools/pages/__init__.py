@@ -5,6 +5,7 @@
     reference.py the API reference and the list of trace events, from the package's code
     site.js      starts the widgets and plots of a page
     live.js      "Run this chapter here", with editor.js and the kernel in tools/kernel
+    slides.js    a page with speaker's notes as a slide deck, with slides.css
     words.toml   the text of the controls, in each language
 
 The pages load nothing from other servers, unlike nbconvert's pages. They work from any file server,

@@ -70,8 +70,13 @@ class Cell {
 
   makeEditable(number, run) {
     const { key } = this.root.dataset;
-    const setCode = code => { this.input.value = code; this.input.oninput(); };
-    const restore = create("button", { onclick: () => { setCode(this.original); this.input.focus(); } }, WORDS.restore);
+    const onRestore = () => {
+      this.input.focus();
+      this.input.select();
+      document.execCommand("insertText", false, this.original); // this can be undone
+      this.root.dispatchEvent(new Event("restored"));
+    };
+    const restore = create("button", { onclick: onRestore }, WORDS.restore);
     const onChange = () => {
       restore.hidden = !this.isEdited;
       store("edits", { ...load("edits"), [key]: this.isEdited ? this.input.value : undefined });
@@ -85,7 +90,8 @@ class Cell {
     this.input = createEditor(this.root.querySelector("pre.code"), { label: `${WORDS.cell} ${number}`, onChange, onRun });
     this.input.parentNode.after(create("div", { className: "actions" },
       create("button", { onclick: onRun, title: "Shift+Enter" }, WORDS.run_cell), restore, this.note));
-    setCode(load("edits")?.[key] ?? this.original);
+    this.input.value = load("edits")?.[key] ?? this.original;
+    this.input.oninput();
   }
 
   async run(kernel) {

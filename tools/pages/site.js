@@ -53,9 +53,9 @@ darkScheme.addEventListener("change", () => document.querySelectorAll(".plot").f
 document.getElementById("projector").onclick = ({ target }) => setProjector(target.ariaPressed !== "true");
 document.getElementById("clear").onclick = clearProgress;
 
-setProjector(Boolean(load("projector")));
 const isDeck = Boolean(document.querySelector(".notes"));
 if (isDeck) new Deck();
+else setProjector(Boolean(load("projector")));
 if (WORKER) new (isDeck ? Tasks : Chapter)(); // first, because it copies the outputs before they are drawn
 drawStored(document).then(widgets => {
   autoplay(document.querySelector(".opening"));

@@ -201,7 +201,14 @@ class Tasks extends Chapter {
     for (const cell of tasks) {
       this.makeEditable(cell);
       cell.showStored();
+      cell.root.addEventListener("restored", () => cell.showStored());
     }
+  }
+
+  // The definitions run again before each task, because an earlier attempt may have reused their names.
+  enqueue(cell) {
+    if (!this.first.includes(cell)) for (const each of this.first) super.enqueue(each);
+    super.enqueue(cell);
   }
 
   stop(state, detail) {

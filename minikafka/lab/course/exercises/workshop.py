@@ -8,7 +8,6 @@ A slide has room for two lines of a verdict.
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -26,8 +25,8 @@ FAILOVER_MS = 15_000
 """By then, the controller has chosen a new leader, if there is one to choose."""
 LAG_MS = 30_000
 """A leader waits at least this long (`replica.lag.time.max.ms`) before it drops a follower."""
-CUT_MS = 45_000
-"""By then, it has dropped the follower, because it looks every 15 s."""
+CUT_MS = 50_000
+"""By then, the leader has dropped its followers, but the producer has not given up."""
 
 
 def _send(sim: Simulator) -> Verdict:
@@ -46,10 +45,8 @@ def _read(sim: Simulator) -> Verdict:
     orders = _orders(sim)
     read = len(orders) - len(_unread(sim))
     if read < len(orders):
-        hint = " A new member waits 3 s for its group, so give `poll` more time than that."
-        has_polled = bool(_events(sim, "member_joined"))
-        found = f"Billing has read {read} of {len(orders)} orders."
-        return not_yet(found + (hint if has_polled and not read else ""))
+        hint = "" if read else " Poll for 10_000 ms, and keep the two settings in `reading`."
+        return not_yet(f"Billing has read {read} of {len(orders)} orders.{hint}")
     return accepted(
         f"Billing has read {counted(read, 'order')}. "
         "The check cannot see what you print, so compare that with the picture."
@@ -58,6 +55,8 @@ def _read(sim: Simulator) -> Verdict:
 
 def _key(sim: Simulator) -> Verdict:
     orders = _orders(sim)
+    if len(orders) < 3:
+        return not_yet("Send all three orders. Is the line with `send` inside the loop?")
     for order in orders:
         if order["key"] is None:
             return not_yet(
@@ -66,12 +65,12 @@ def _key(sim: Simulator) -> Verdict:
             )
         if order["key"] == order["value"]:
             return not_yet(f"The key of {_name(order)} is the order itself. Use the customer.")
-    counts = Counter(order["key"] for order in orders)
-    if len(counts) == 1:
+    keys = {order["key"] for order in orders}
+    if len(keys) == 1:
         return not_yet("All orders have the same key. Use the variable `customer`, without quotes.")
-    if max(counts.values()) == 1:
-        return not_yet("No two orders have the same key. A customer's orders need the same one.")
-    if len({(order["key"], order["partition"]) for order in orders}) > len(counts):
+    if len({order["key"] for order in orders if order["value"] in (b"tea", b"soup")}) > 1:
+        return not_yet("Ann has ordered the tea and the soup, so they need the same key.")
+    if len({(order["key"], order["partition"]) for order in orders}) > len(keys):
         return not_yet("One key is in two partitions, because `partition=` overrules the key.")
     return accepted("Each customer's orders are in one partition, so they keep their sequence.")
 
@@ -88,7 +87,10 @@ def _group(sim: Simulator) -> Verdict:
             "Each member needs `**reading`, must subscribe, and must be in the list that polls."
         )
     if len(members) < 2 and len(_events(sim, "member_joined")) > 1:
-        return not_yet(f"All readers are called {members[0]}. Give each its own `client_id`.")
+        return not_yet(
+            f"Only the name {members[0]} has read orders. Give each member its own `client_id`, "
+            "let them poll in turns, and keep `partitions=2`."
+        )
     if len(members) < 2:
         return not_yet(f"{members[0]} does all the work. The goal is two members that both poll.")
     if len(reads) > len(_orders(sim)):
@@ -114,10 +116,20 @@ def _kill(sim: Simulator) -> Verdict:
 def _safe(sim: Simulator) -> Verdict:
     death = _death_of_leader(sim)
     cuts = _events(sim, "cut")
-    if death is None or not cuts or death.time - cuts[0].time < CUT_MS * MS:
-        return not_yet("Change only the settings. The leader must be alone for 50 s, and then die.")
+    unchanged = (
+        "Change only the settings. The leader must be alone for 50 s, get an order, and die."
+    )
+    if death is None or not cuts or round((death.time - cuts[0].time) / MS, -3) != CUT_MS:
+        return not_yet(unchanged)
+    since_ms, until_ms = cuts[0].time / MS, death.time / MS
+    at_risk = [order for order in _orders(sim) if since_ms <= order["sent_ms"] < until_ms]
+    if not at_risk:
+        return not_yet(unchanged)
     if harm := _harm(sim, death):
         return not_yet(harm)
+    for order in at_risk:
+        if (order["acknowledged_ms"] or until_ms) < until_ms:
+            return not_yet(f"For a while, only the leader had the acknowledged {_name(order)}.")
     return accepted("Billing got every order. The leader acknowledged nothing while it was alone.")
 
 
@@ -141,7 +153,7 @@ def _harm(sim: Simulator, death: Event) -> str:
             f"After {seconds(order['latency_ms'] * MS)}, the leader stopped waiting for its "
             f"followers, and acknowledged {name} alone. How many copies must be in sync?"
         )
-    return f"Billing has not read {name}. Let 20 s pass after the kill, and then call `bill(sim)`."
+    return f"Billing has not read {name}. Does `bill(sim)` come 20 s after the kill?"
 
 
 def _leaders(sim: Simulator) -> list[Event]:
