@@ -115,7 +115,8 @@ def test_a_stored_card_is_text_with_a_folded_answer_that_its_run_proves(path: Pa
         assert collapsed <= {"source_hidden"}, "Run All would unfold a hidden output"
         for name in ASK.findall(source(cell)):
             (card,) = cell["outputs"]
-            assert card["data"].keys() == {"text/html", "text/plain"} and not cell["metadata"]
+            assert card["data"].keys() == {"text/html", "text/plain"}
+            assert not cell["metadata"] or path.stem == "workshop", "only a slide hides its code"
             seen, _, folded = "".join(card["data"]["text/html"]).partition("<details>")
             assert "Predict" in seen and "<img" not in seen and "The answer: " in folded
             assert DIFFERS not in folded, f"{name} does not show its evidence"
@@ -140,7 +141,8 @@ def test_an_id_never_gets_another_question() -> None:
 def test_a_stored_exercise_says_your_turn(path: Path) -> None:
     for cell in cells(path):
         if cell["cell_type"] == "code" and 'check("' in source(cell):
-            assert "".join(cell["outputs"][0]["data"]["text/plain"]).startswith("Your turn.")
+            verdict, *_ = (output["data"] for output in cell["outputs"] if "data" in output)
+            assert "".join(verdict["text/plain"]).startswith("Your turn.")
 
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
