@@ -81,6 +81,13 @@ def test_the_extras_of_tasks_4_and_5_end_as_their_notes_say(capsys):
     assert capsys.readouterr().out.count("b'cake'") == 2
 
 
+@pytest.mark.slow
+def test_an_order_that_is_sent_after_the_takeover_has_not_waited_for_it():
+    verdict = verdict_of(edited(solved("kill"), {"kill()": "kill()\nsim.run(15_000)"}))
+    assert verdict.is_accepted
+    assert "waited" not in verdict.why
+
+
 MISTAKES = [
     ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
@@ -96,6 +103,7 @@ MISTAKES = [
     ("group", {"partitions=2": "partitions=3"}, "keep `partitions=2`"),
     ("group", {'"B", **reading': '"B", group_id="billing"'}, "needs `**reading`"),
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
+    ("kill", {"leader.kill()": "leader.close()"}, "has not been killed"),
     ("kill", {"factor=3": "factor=1", **RESTART}, "The same broker leads again"),
     ("kill", {"20_000": "0", "bill(sim)": ""}, "come 20 s after the kill"),
     ("safe", {"50_000": "1_000"}, "Change only the settings"),

@@ -101,14 +101,17 @@ def _group(sim: Simulator) -> Verdict:
 def _kill(sim: Simulator) -> Verdict:
     death = _death_of_leader(sim)
     if death is None:
-        return not_yet("The leader is still alive.")
+        return not_yet("The leader has not been killed.")
     later = [order for order in _orders(sim) if order["sent_ms"] >= death.time / MS]
     if not later:
         return not_yet("No order was sent after the leader's death. Kill it between the orders.")
     if harm := _harm(sim, death):
         return not_yet(harm)
-    if _leaders(sim)[-1].node == death.node:
+    successor = _leaders(sim)[-1]
+    if successor.node == death.node:
         return not_yet("The same broker leads again. The goal is that another one takes over.")
+    if later[0]["sent_ms"] >= successor.time / MS:
+        return accepted("Another broker has taken over, and billing got every order.")
     waited = seconds(later[0]["latency_ms"] * MS)
     return accepted(f"{_name(later[0])} waited {waited} for a new leader. Billing got every order.")
 
