@@ -4,7 +4,7 @@
     producer config linger.ms
     minikafka.Producer.flush(timeout_ms=...)
 
-    PYTHONPATH=RELEASE python tests/compat/api.py > tests/compat/api-VERSION.txt
+    PYTHONPATH=RELEASE python RELEASE/tests/compat/api.py > tests/compat/api-VERSION.txt
 
 This records the API of the release that is unpacked in the folder RELEASE (CONTRIBUTING.md).
 

@@ -16,7 +16,9 @@ RELEASES = sorted(Path(__file__).parent.glob("api-*.txt"))
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
 def test_what_a_release_offered_is_still_there(release: Path) -> None:
-    assert not broken(release.read_text(encoding="utf-8").splitlines(), api())
+    lost = broken(release.read_text(encoding="utf-8").splitlines(), api())
+    advice = "Users rely on these. Keep the old form working, and do not edit the record:"
+    assert not lost, "\n".join([advice, *lost])
 
 
 @pytest.mark.parametrize(

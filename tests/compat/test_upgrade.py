@@ -21,8 +21,9 @@ import pytest
 
 import minikafka as mk
 
+from .releases import LATEST_RELEASE
+
 ROOT = Path(__file__).parents[2]
-LATEST_RELEASE = "7383be26f6924f75a29e2478e4a726f10879d723"
 
 
 def run(*command: str | Path, cwd: Path) -> str:

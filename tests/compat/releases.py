@@ -1,0 +1,14 @@
+"""The table of releases. CONTRIBUTING.md has the steps that add one.
+
+Each release has two records in this folder: its public names in `api-VERSION.txt`, and its stored
+data in `data-VERSION.tar.xz`. A record is made by the code of that release, and never changes.
+"""
+
+RELEASES = {
+    "0.1.0": "7383be26f6924f75a29e2478e4a726f10879d723",  # the last of four with this version
+    "0.2.0": "8f444936355d7a05d950891a7cdc219e078b12e3",
+    "0.3.0": "2aea80e8e50957ec1b94980beeb84b75f333f1a1",
+}
+"""The commit of each version, the oldest first. The repository has no tags."""
+
+LATEST_RELEASE = [*RELEASES.values()][-1]

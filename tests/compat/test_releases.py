@@ -1,0 +1,38 @@
+"""Each released version has its records, so that the other tests of this folder protect it."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+import minikafka as mk
+
+from .releases import RELEASES
+
+HERE = Path(__file__).parent
+STEPS = 'Follow "Make a release" in CONTRIBUTING.md.'
+
+
+def released() -> list[str]:
+    """The changelog's versions, the oldest first, without the one that is being prepared."""
+    changelog = (HERE.parents[1] / "CHANGELOG.md").read_text(encoding="utf-8")
+    versions = re.findall(r"^## (\d+\.\d+\.\d+)\b", changelog, re.MULTILINE)
+    return [version for version in reversed(versions) if version != mk.__version__]
+
+
+def test_the_table_has_the_released_versions_of_the_changelog() -> None:
+    assert mk.__version__ not in RELEASES, "raise the version in minikafka/version.py"
+    assert [*RELEASES] == released(), (
+        f"RELEASES in tests/compat/releases.py needs the commit of each of {released()}, "
+        f"in this order. {STEPS}"
+    )
+
+
+@pytest.mark.parametrize("record", ["api-{}.txt", "data-{}.tar.xz"])
+@pytest.mark.parametrize("version", released())
+def test_a_released_version_has_its_records(version: str, record: str) -> None:
+    path = HERE / record.format(version)
+    is_recorded = path.exists() and path.stat().st_size > 0
+    assert is_recorded, f"tests/compat/{path.name} is missing or empty. {STEPS}"
