@@ -8,6 +8,7 @@ The website has the same page, and its API reference links to it.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from pathlib import Path
 
 from pages.reference import escaped
@@ -35,7 +36,11 @@ INTRODUCTION = """\
 
 This page lists each config with its default. Write a name with dots in a file or a command
 (`linger.ms=20`), and with underscores in a Python call (`linger_ms=20`). `null` means that the
-config is not set. `make configs` writes this page from the code."""
+config is not set. `make configs` writes this page from the code.
+
+Where a default differs from that of Apache Kafka 4.3, its line gives Kafka's too.
+`PostgresConnector` and `ExtractNewRecordState` are compared with Debezium 3.7 instead. The two JDBC
+connectors are not compared; [FIDELITY.md](FIDELITY.md#connect) lists their known differences."""
 TRANSFORMS = (
     *("Cast", "ExtractField", "ExtractNewRecordState", "HoistField", "InsertField"),
     *("RegexRouter", "ReplaceField", "TimestampConverter", "ValueToKey"),
@@ -70,8 +75,8 @@ SECTIONS: dict[str, dict[str, type[Config]]] = {
     "Transforms": {name: getattr(transforms, name) for name in TRANSFORMS},
 }
 NOTES = {
-    "Producer": "Unless you set `enable.idempotence`, `acks=0`, `acks=1` and `retries=0` turn it "
-    "off, as in Kafka.",
+    "Producer": "With `acks=0`, `acks=1` or `retries=0`, idempotence is off by default, as in "
+    "Kafka. Setting `enable.idempotence=true` with one of them is an error.",
     "Consumer": "By default, a broker accepts a `session.timeout.ms` from 6000 to 1800000.",
     "Streams": "It also takes the configs of producers and consumers, with these defaults: "
     "`auto.offset.reset=earliest`, `linger.ms=100`, `max.poll.records=1000` and "
@@ -79,8 +84,14 @@ NOTES = {
     "Broker": "Without `listeners`, `minikafka broker` listens only on 127.0.0.1:9092. The broker "
     "of the pytest fixture has [a few other defaults](docs/testing.md#limits).",
     "Worker": "The internal topics are `connect-configs`, `connect-offsets` and `connect-status`, "
-    "unless you name others. `minikafka connect` makes `group.instance.id` from the host's name "
-    "and `--listen`. [Workers](docs/connect.md#workers) explains the configs of its clients.",
+    "unless you name others. Apache Kafka has no default names. `minikafka connect` makes "
+    "`group.instance.id` from the host's name and `--listen`. [Workers](docs/connect.md#workers) "
+    "explains the configs of its clients.",
+    **dict.fromkeys(
+        ("MirrorSourceConnector", "MirrorCheckpointConnector"),
+        "A security config that is not set has the default of [all clients](#all-clients). "
+        "For the target cluster, the worker's own value comes first.",
+    ),
 }
 WITHOUT_CLASS: dict[str, list[tuple[str, str | None, str]]] = {
     "Quorum": [
@@ -98,6 +109,59 @@ WITHOUT_CLASS: dict[str, list[tuple[str, str | None, str]]] = {
     "StringConverter": [("converter.encoding", "UTF-8", "The encoding of the text.")],
 }
 """The name, default and meaning of each config that the code reads directly."""
+NULL_BECOMES_DEFAULT = {"replace.null.with.default": "true"}
+MIRROR_ALIAS = {"source.cluster.alias": None}
+THEIR_DEFAULTS: dict[str, Mapping[str, str | None]] = {
+    "Streams": {"default.dsl.store": "rocksDB", "state.dir": "/tmp/kafka-streams"},
+    "Broker": {
+        "listener.security.protocol.map": "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,"
+        "SASL_PLAINTEXT:SASL_PLAINTEXT",
+        "node.id": None,
+        "queued.max.request.bytes": "-1",
+    },
+    "Quorum": {"controller.listener.names": None},
+    "Worker": {
+        **dict.fromkeys(("bootstrap.servers", "group.id", "key.converter", "value.converter")),
+        **{f"{kind}.storage.replication.factor": "3" for kind in ("config", "offset", "status")},
+        "heartbeat.interval.ms": "3000",
+        "offset.flush.interval.ms": "60000",
+    },
+    "All connectors": {
+        "errors.deadletterqueue.topic.replication.factor": "3",
+        "errors.retry.delay.max.ms": "60000",
+    },
+    "PostgresConnector": {
+        "database.hostname": None,
+        "plugin.name": "decoderbufs",
+        "publication.autocreate.mode": "all_tables",
+        "publication.name": "dbz_publication",
+        "skipped.operations": "t",
+        "slot.name": "debezium",
+        "time.precision.mode": "adaptive",
+    },
+    "MirrorSourceConnector": {
+        **MIRROR_ALIAS,
+        "refresh.topics.interval.seconds": "600",
+        "replication.factor": "2",
+        "topics.exclude": r"mm2.*\.internal,.*\.replica,__.*",
+    },
+    "MirrorCheckpointConnector": {
+        **MIRROR_ALIAS,
+        "sync.group.offsets.enabled": "false",
+        "sync.group.offsets.interval.seconds": "60",
+    },
+    "JsonConverter": {
+        **NULL_BECOMES_DEFAULT,
+        "decimal.format": "BASE64",
+        "schemas.cache.size": "1000",
+    },
+    **dict.fromkeys(TRANSFORMS, NULL_BECOMES_DEFAULT),
+}
+"""Apache Kafka's or Debezium's default where ours differs. None means that they have no default.
+
+tests/test_defaults_against_apache_kafka.py compares the page with their own config classes.
+"""
+DEBEZIUM = ("PostgresConnector", "ExtractNewRecordState")
 WITHOUT_EFFECT = r"(log\.)?(preallocate|local\.retention\.)|share\.|streams\.|remote\.log\."
 
 
@@ -123,7 +187,17 @@ def described(title: str, config: type[Config]) -> list[str]:
         parts.append(NOTES[title])
     for name, default, meaning in WITHOUT_CLASS.get(title, ()):
         keys.append(ConfigKey(name, ConfigType.STRING, default, meaning))
-    return [*parts, "\n".join(map(item, sorted(keys, key=lambda key: key.name)))]
+    items = (item(key) + their_default(title, key) for key in sorted(keys, key=lambda k: k.name))
+    return [*parts, "\n".join(items)]
+
+
+def their_default(title: str, key: ConfigKey) -> str:
+    if key.name not in THEIR_DEFAULTS.get(title, {}):
+        return ""
+    who = "Debezium" if title in DEBEZIUM else "Apache Kafka"
+    if (default := THEIR_DEFAULTS[title][key.name]) is None:
+        return f" *{who} has no default.*"
+    return f" *{who}'s default is `{default}`.*"
 
 
 def item(key: ConfigKey) -> str:

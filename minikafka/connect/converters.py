@@ -122,9 +122,15 @@ class ByteArrayConverter:
 
 class JsonConfig(Config, kind="JsonConverter"):
     schemas_enable: bool = boolean(True, "Whether each record includes its schema.")
-    decimal_format: str | None = string(None, "How to write decimals.", one_of("BASE64", "NUMERIC"))
-    replace_null_with_default: bool | None = boolean(None, "Whether a null becomes the default.")
-    schemas_cache_size: str | None = string(None, "It has no effect.")
+    decimal_format: str | None = string(
+        None,
+        "How to write decimals. By default BASE64 with schemas, and NUMERIC without.",
+        one_of("BASE64", "NUMERIC"),
+    )
+    replace_null_with_default: bool | None = boolean(
+        None, "Whether a null field gets its schema's default. If not set, it stays null."
+    )
+    schemas_cache_size: str | None = string(None, "This config has no effect.")
 
 
 class JsonConverter:

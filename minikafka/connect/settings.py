@@ -57,7 +57,7 @@ CLIENTS: dict[str, type[Config]] = {
     "admin": AdminConfig,
 }
 CONVERTERS = ("key.converter", "value.converter")
-REPLICAS = "The replication factor of this topic. By default 3, or the number of brokers if less."
+REPLICAS = "The topic's replication factor. By default 3, or the number of brokers if fewer."
 
 WORKER_IGNORED = (
     "plugin.*", "rest.*", "listeners", "admin.listeners", "access.control.*", "header.converter*",
@@ -87,7 +87,7 @@ class WorkerConfig(Config, kind="worker"):
     config_storage_replication_factor: int | None = int_(None, REPLICAS)
     offset_storage_replication_factor: int | None = int_(None, REPLICAS)
     status_storage_replication_factor: int | None = int_(None, REPLICAS)
-    offset_storage_partitions: int = int_(25, "This many workers can share tasks.", at_least(-1))
+    offset_storage_partitions: int = int_(25, "At most this many workers get tasks.", at_least(-1))
     status_storage_partitions: int = int_(5, "The status topic's partitions.", at_least(-1))
     offset_flush_interval_ms: int = int_(1_000, "How often tasks store offsets.", at_least(0))
     session_timeout_ms: int = int_(

@@ -133,7 +133,9 @@ class Transform(Config, kind="transform"):
 class FieldTransform(Transform, kind="transform"):
     """A transform that reads the fields of a struct, or of a map without a schema."""
 
-    replace_null_with_default: bool | None = boolean(None, "Whether a null becomes the default.")
+    replace_null_with_default: bool | None = boolean(
+        None, "Whether a null field gets its schema's default. If not set, it stays null."
+    )
 
     def step(
         self,
@@ -251,11 +253,11 @@ class InsertField(FieldTransform, kind="InsertField"):
     """A name that ends with ! makes the field required, and one that ends with ? optional."""
 
     topic_field: str = string("", "The field for the record's topic.")
-    partition_field: str = string("", "The field for its partition.")
-    offset_field: str = string("", "The field for its offset. Only a sink's records have one.")
-    timestamp_field: str = string("", "The field for its timestamp.")
+    partition_field: str = string("", "The field for the record's partition.")
+    offset_field: str = string("", "The field for the record's offset, in a sink only.")
+    timestamp_field: str = string("", "The field for the record's timestamp.")
     static_field: str = string("", "The field for static.value.")
-    static_value: str | None = string(None, "A fixed text.")
+    static_value: str | None = string(None, "The fixed text for static.field.")
 
     def build(self, side: str) -> Step:
         def moment(record: Record) -> Any:
@@ -348,7 +350,7 @@ class Retyping(FieldTransform, kind="transform"):
 
 
 class Cast(Retyping, kind="Cast"):
-    spec: tuple[str, ...] = list_((), "A list of field:type, or one type for the whole.")
+    spec: tuple[str, ...] = list_((), "A list of field:type, or one type for everything.")
 
     def build(self, side: str) -> Step:
         self.require("spec")
@@ -498,9 +500,9 @@ class ExtractNewRecordState(FieldTransform, kind="ExtractNewRecordState"):
     delete_handling_mode: str | None = string(
         None, "The older setting for a delete's envelope.", one_of("drop", "none", "rewrite")
     )
-    drop_tombstones: bool | None = boolean(None, "The older setting for its tombstone.")
+    drop_tombstones: bool | None = boolean(None, "The older setting for a delete's tombstone.")
     add_fields: tuple[str, ...] = list_((), "Fields to copy, such as op:kind or source.ts_ms.")
-    add_fields_prefix: str = string("__", "The start of their new names.")
+    add_fields_prefix: str = string("__", "The prefix for the names of the added fields.")
 
     def _deletes(self) -> tuple[str, bool]:
         is_older = (self.delete_handling_mode, self.drop_tombstones) != (None, None)

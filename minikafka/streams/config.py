@@ -50,7 +50,7 @@ def checked_name(what: str, given: object) -> str:
 
 
 class StreamsConfig(Config, kind="streams"):
-    application_id: str = string(None, "Names the consumer group, and begins each internal topic.")
+    application_id: str = string(None, "The group's id, and the prefix of its internal topics.")
     processing_guarantee: str = string(
         "at_least_once",
         "With exactly_once_v2, a transaction commits the output, the state and the offsets.",
@@ -67,7 +67,11 @@ class StreamsConfig(Config, kind="streams"):
         "The folder for SQLite's files, in which {name} stands for the name of the process. "
         "Without it, the files are temporary.",
     )
-    replication_factor: int = short(-1, "Of internal topics; -1 is the broker's.", at_least(-1))
+    replication_factor: int = short(
+        -1,
+        "The replication factor of internal topics; -1 means the broker's default.",
+        at_least(-1),
+    )
     errors_dead_letter_queue_topic_name: str | None = string(
         None, "The topic for bad records. Without it, a bad record stops the program."
     )

@@ -106,14 +106,14 @@ class SqlSourceConfig(SqlConfig, kind="JdbcSourceConnector"):
         one_of("bulk", "incrementing", "timestamp", "timestamp+incrementing"),
     )
     incrementing_column_name: str = string("", "An integer column. The default is the primary key.")
-    timestamp_column_name: tuple[str, ...] = list_((), "The first that is not NULL counts.")
+    timestamp_column_name: tuple[str, ...] = list_((), "Time columns; the first non-NULL counts.")
     timestamp_delay_interval_ms: int = int_(0, "The time a row may take to commit.", at_least(0))
-    validate_non_null: bool = boolean(True, "Whether a NULL in these columns stops the task.")
+    validate_non_null: bool = boolean(True, "Whether a NULL id or timestamp stops the task.")
     table_whitelist: tuple[str, ...] = list_((), "The tables to read. By default, all.")
     table_blacklist: tuple[str, ...] = list_((), "The tables to leave out.")
     schema_pattern: str | None = string(None, "The schemas to read, as a pattern for LIKE.")
     query: str = string("", "A SELECT to read instead of tables.")
-    topic_prefix: str = string("", "The table's name follows it. A query's topic is this alone.")
+    topic_prefix: str = string("", "A topic is this prefix and the table's name, if any.")
     poll_interval_ms: int = int_(5000, "The pause between two readings.", at_least(1))
     batch_max_rows: int = int_(100, "The most rows in one batch.", at_least(1))
     numeric_mapping: str = string(
@@ -149,7 +149,7 @@ class SqlSinkConfig(SqlConfig, kind="JdbcSinkConnector"):
     auto_evolve: bool = boolean(False, "Whether to add a missing column.")
     table_name_format: str = string("${topic}", "The table. A dot here ends the schema's name.")
     quote_sql_identifiers: str = string(
-        "always", "never uses lower case names in PostgreSQL.", one_of("always", "never")
+        "always", "With never, names in PostgreSQL are in lower case.", one_of("always", "never")
     )
     batch_size: int = int_(3000, "The most records in one transaction.", at_least(1))
 

@@ -121,7 +121,7 @@ class MirrorConfig(CommonConfig, kind="mirror"):
         one_of(PREFIXED, IDENTITY),
     )
     replication_policy_separator: str = string(".", "The text between the alias and the name.")
-    replication_factor: int | None = int_(None, "Of the copies. By default 3, or all brokers.")
+    replication_factor: int | None = int_(None, "A copy's replicas: by default 3, or all brokers.")
     refresh_topics_interval_seconds: int = int_(5, "How often to look for topics.", at_least(1))
 
     def name_of_copy(self, topic: str) -> str | None:
@@ -141,8 +141,8 @@ class CheckpointConfig(CommonConfig, kind="mirror"):
     groups_exclude: tuple[str, ...] = list_(
         ("console-consumer-.*", "connect-.*", "__.*"), "Patterns for the groups to leave out."
     )
-    sync_group_offsets_enabled: bool = boolean(True, "Without it, the connector does nothing.")
-    sync_group_offsets_interval_seconds: int = int_(5, "How often to copy them.", at_least(1))
+    sync_group_offsets_enabled: bool = boolean(True, "If false, the connector does nothing.")
+    sync_group_offsets_interval_seconds: int = int_(5, "How often offsets are copied.", at_least(1))
 
 
 def matches(name: str, included: Iterable[str], excluded: Iterable[str]) -> bool:

@@ -37,15 +37,15 @@ class PostgresConfig(Config, kind="PostgresConnector"):
     database_user: str | None = string(None, "A user with the REPLICATION attribute.")
     database_password: str | None = password(None, "The user's password.")
     database_dbname: str = string("", "The database.")
-    database_sslmode: str = string("prefer", "As in libpq.")
+    database_sslmode: str = string("prefer", "Whether to use TLS; the values are libpq's.")
     topic_prefix: str = string("", "A table's topic is prefix.schema.table.")
     table_include_list: tuple[str, ...] = list_(
-        (), "Expressions for schema.table. By default, all."
+        (), "Patterns for the tables to capture, as schema.table. By default, all."
     )
-    table_exclude_list: tuple[str, ...] = list_((), "Expressions for the tables to leave out.")
-    schema_include_list: tuple[str, ...] = list_((), "Expressions for schemas. By default, all.")
-    schema_exclude_list: tuple[str, ...] = list_((), "Expressions for the schemas to leave out.")
-    plugin_name: str = string("pgoutput", "The decoder.", one_of("pgoutput"))
+    table_exclude_list: tuple[str, ...] = list_((), "Patterns for the tables to leave out.")
+    schema_include_list: tuple[str, ...] = list_((), "Patterns for the schemas. By default, all.")
+    schema_exclude_list: tuple[str, ...] = list_((), "Patterns for the schemas to leave out.")
+    plugin_name: str = string("pgoutput", "PostgreSQL's decoding plug-in.", one_of("pgoutput"))
     slot_name: str = string("", "The replication slot. By default, each connector has its own.")
     publication_name: str = string("", "The publication. By default, it has the slot's name.")
     publication_autocreate_mode: str = string(

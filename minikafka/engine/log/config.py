@@ -184,7 +184,9 @@ class LogConfig(Config, kind="topic"):
         False, "Tiered storage, which this broker does not support.", one_of(False)
     )
     retention_bytes: int = long(
-        -1, "Delete the oldest segment if the others have at least this many bytes; -1: no limit."
+        -1,
+        "Delete the oldest segment if the others have at least this many bytes, so a partition "
+        "can stay larger than this. -1 means no limit.",
     )
     retention_ms: int = long(
         7 * DAY_MS,

@@ -11,9 +11,7 @@ from minikafka.engine.log.config import UNLIMITED, BrokerLogConfig, LogConfig
 class ReplicaConfig(BrokerLogConfig, kind="broker"):
     """BrokerConfig includes these. The log configs provide the topic defaults."""
 
-    node_id: int = int_(
-        1, "The broker's id, unique in its cluster. (Kafka has no default.)", at_least(0)
-    )
+    node_id: int = int_(1, "The broker's id, unique in its cluster.", at_least(0))
     broker_rack: str | None = string(None, "The broker's rack, which clients see in metadata.")
     replica_lag_time_max_ms: int = long(
         30_000, "A follower that has not caught up for this long leaves the ISR."
@@ -49,9 +47,9 @@ class ReplicaConfig(BrokerLogConfig, kind="broker"):
         at_least(0),
     )
     replication_quota_window_num: int = int_(
-        11, "How many windows these rates are measured over.", at_least(1)
+        11, "How many windows a throttled replication rate is measured over.", at_least(1)
     )
-    replication_quota_window_size_seconds: int = int_(1, "The length of each window.", at_least(1))
+    replication_quota_window_size_seconds: int = int_(1, "A rate window's length.", at_least(1))
 
     def topic(self, configs: Mapping[str, object]) -> LogConfig:
         """The config of a topic with the overrides `configs`."""

@@ -122,7 +122,7 @@ class BrokerConfig(
     )
     listener_security_protocol_map: str = string(
         f"{PLAINTEXT}:{PLAINTEXT}",
-        "The protocols of listeners with custom names: name:protocol, separated by commas.",
+        "Listeners' protocols, as name:protocol. A listener named after its protocol needs none.",
     )
     broker_heartbeat_interval_ms: int = int_(
         2000, "How often a broker sends a heartbeat to the controller."
@@ -177,11 +177,11 @@ class BrokerConfig(
     quota_window_num: int = int_(
         11, "How many windows a client's rate is measured over, for quotas.", at_least(1)
     )
-    quota_window_size_seconds: int = int_(1, "The length of each window.", at_least(1))
+    quota_window_size_seconds: int = int_(1, "The length of a client quota's window.", at_least(1))
     controller_quota_window_num: int = int_(
         11, "How many windows of controller mutation quota a client may use at once.", at_least(1)
     )
-    controller_quota_window_size_seconds: int = int_(1, "The length of each window.", at_least(1))
+    controller_quota_window_size_seconds: int = int_(1, "A quota window's length.", at_least(1))
 
     authorizer_class_name: str = string(
         "",

@@ -64,7 +64,7 @@ class ListenerConfig(SslConfig, kind="listener"):
         100, "How long a client waits to learn that its password is wrong.", at_least(0)
     )
     security_inter_broker_protocol: str = string(
-        PLAINTEXT, "Brokers use the listener with this name for each other.", one_of(*PROTOCOLS)
+        PLAINTEXT, "The name of the listener that other brokers connect to.", one_of(*PROTOCOLS)
     )
     sasl_mechanism_inter_broker_protocol: str = string(
         "GSSAPI", "The mechanism with which a broker logs in to other brokers."
