@@ -3,8 +3,9 @@
     python tools/fidelity.py            writes FIDELITY.md
     python tools/fidelity.py --check    exit code 1 if FIDELITY.md is out of date
 
-The differences are the source lines that begin with `Not done:` or `Differs:`. The tests are those
-that run Apache Kafka, its tools or third-party clients.
+The differences are the source lines that begin with `Not done:` or `Differs:`. The page shows such
+a line without the text around it, so the line must name its subject. The tests are those that run
+Apache Kafka, its tools or third-party clients.
 """
 
 from __future__ import annotations
@@ -32,10 +33,30 @@ PARTS = {
     "Streams": "streams",
     "Connect": "connect",
     "HTTP servers": "web",
-    "Running a node": "runtime launch rules .",
+    "Running a node": "runtime launch .",
     "The tiny Kafka": "tiny",
 }
 """The folders of each section; "." stands for the top-level modules."""
+BY_SUBJECT = {
+    "rules/access.py": "security",
+    "rules/batching.py": "producer",
+    "rules/broker.py": "broker",
+    "rules/coordinator.py": "group",
+    "rules/failover.py": "controller",
+    "rules/fetcher.py": "consumer",
+    "rules/partitions.py": "replica",
+    "rules/raft.py": "raft",
+    "rules/segments.py": "log",
+    "rules/transactions.py": "transaction",
+    "rules/__init__.py": ".",
+    "engine/broker/access.py": "security",
+    "engine/broker/active_controller.py": "controller",
+    "engine/broker/registration.py": "controller",
+    "engine/broker/settings/security.py": "security",
+    "engine/runtime/certificates.py": "security",
+    "engine/runtime/logins.py": "security",
+}
+"""The files that are listed with another folder, because their subject belongs there."""
 NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli"}
 JUDGES = (
     "tests/interop/test_*.py",
@@ -58,10 +79,11 @@ The largest differences:
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
   delegation tokens.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
-- A broker whose process has ended is replaced at once, not after 9 s.
+- [Failover is faster](ARCHITECTURE.md#8-failover-rulesfailoverpy) by default.
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.
 
-Below, *Not done* marks what is missing or simpler, and *Differs* marks other behaviour.
+Below, *Not done* marks what minikafka lacks or does in a simpler way, and *Differs* marks other
+behaviour. [CONFIGS.md](CONFIGS.md) marks the defaults that differ.
 """
 
 
@@ -70,7 +92,8 @@ def modules() -> Iterator[tuple[str, Path]]:
     package = ROOT / "minikafka"
     for path in sorted(package.rglob("*.py")):
         *folders, _ = (each for each in path.relative_to(package).parts if each != "engine")
-        yield "web" if "web" in folders else next(iter(folders), "."), path
+        folder = "web" if "web" in folders else next(iter(folders), ".")
+        yield BY_SUBJECT.get(path.relative_to(package).as_posix(), folder), path
 
 
 def docstring(path: Path) -> str:
@@ -123,7 +146,7 @@ def differences() -> Iterator[str]:
         *" ".join(PARTS.values()).split(),
         *NOT_IN_KAFKA,
     }
-    assert not unknown, f"add {unknown} to PARTS or to NOT_IN_KAFKA"
+    assert not unknown, f"add {unknown} to PARTS or NOT_IN_KAFKA, or its files to BY_SUBJECT"
     for part, folders in PARTS.items():
         yield f"## {part}\n\n| file | difference |\n|---|---|"
         for folder, path in modules():

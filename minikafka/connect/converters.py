@@ -6,7 +6,8 @@
 A schema is often ten times as long as its payload, and rarely changes. `JsonConverter` therefore
 builds one function for each schema, and recognizes a schema's text without parsing it again.
 
-Differs: A null stays null, unless `replace.null.with.default` is set. Kafka's default is true.
+Differs: `JsonConverter` keeps a null in a field that has a default, unless
+`replace.null.with.default` is set. Kafka's default is true.
 Differs: With schemas enabled, plain JSON is read as a value without a schema. Kafka fails.
 Differs: `JsonConverter` reads zero bytes as null. Kafka does so only with `schemas.enable=false`,
 and fails otherwise.

@@ -3,8 +3,8 @@
     connection.password = s3cret                     [hidden]
     connection.url = postgresql://ann:s3cret@db/x    postgresql://ann:[hidden]@db/x
 
-Differs: Kafka Connect's REST API returns passwords. As in Kafka, the config topic holds them in
-plain text.
+Differs: the REST API hides passwords, whereas Kafka Connect's returns them. As in Kafka, the config
+topic holds them in plain text.
 """
 
 from __future__ import annotations

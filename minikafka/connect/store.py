@@ -15,9 +15,9 @@
 The topics are compacted, and a null value deletes its key. A worker changes its own copy only by
 reading, so it writes a record and then reads to the end. See Kafka's `KafkaBasedLog`.
 
-Differs: Kafka sends each change to a leader among the workers. Here every worker writes, and the
-order in the config topic decides. The keys `restart-task-`, `create-connector-` and `switch-` are
-minikafka's.
+Differs: Kafka Connect sends each change of a connector to a leader among the workers. Here every
+worker writes, and the order in the config topic decides. The keys `restart-task-`,
+`create-connector-` and `switch-` in the internal topics are ours.
 """
 
 from __future__ import annotations

@@ -5,10 +5,11 @@
 
 A *moment* is a datetime in UTC, without a zone, in whole milliseconds.
 
-Differs: Java reads month 13 as January of the next year, and the fraction .123456 as 123 seconds.
-Such a text is a bad record here, and so is a year before 1583, where Java changes the calendar.
-Not done: pattern letters other than those in `LETTERS`, names in other languages than English, and
-reading years with two digits or the names of zones other than UTC and GMT.
+Differs: Kafka's `TimestampConverter` reads month 13 as January of the next year, and the fraction
+.123456 as 123 seconds. Such a text is a bad record here, and so is a year before 1583, where Java
+changes the calendar.
+Not done: in `TimestampConverter`'s patterns, letters other than `yMdHhmsSEaXZz`, names in languages
+other than English, and reading years with two digits or the names of zones other than UTC and GMT.
 """
 
 from __future__ import annotations

@@ -8,18 +8,19 @@
 
 Each transform is its own `Config`, with a method that builds the function.
 
-Differs: A null stays null, unless `replace.null.with.default` is set. Kafka's default is true.
+Differs: A transform keeps a null in a field that has a default, unless `replace.null.with.default`
+is set. Kafka's default is true.
 Differs: `ValueToKey` passes a tombstone whose key already has the fields, or that has no key. Kafka
 fails. `ReplaceField` still obeys `whitelist` and `blacklist`, which Kafka 4 ignores.
 Differs: `TimestampConverter` knows the unit of Debezium's times. Kafka takes it from
 `unix.precision`.
 Differs: `InsertField` replaces a field of the same name, and a map loses its schema. Kafka fails.
 Differs: `Cast` of a whole time or decimal drops the name of its type. Kafka keeps it, or fails.
-Differs: A null or a rename passes although the schema lacks the named field. Kafka fails. Two
-fields that are renamed to one name make a bad record.
+Differs: A transform accepts a null or a rename although the schema lacks the named field. Kafka
+fails. Two fields that are renamed to one name make a bad record.
 Differs: `ExtractNewRecordState` passes a TRUNCATE, unless it drops deletes, and also unwraps an
 envelope without a schema. Debezium drops the first, and passes the second unchanged.
-Not done: predicates, nested field paths, and transforms other than those in `TRANSFORMS`.
+Not done: predicates, nested field paths, and transforms other than the nine in CONFIGS.md.
 """
 
 from __future__ import annotations

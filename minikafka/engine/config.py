@@ -18,8 +18,8 @@ defines a config completely. Parsing, DescribeConfigs, help and documentation us
 Values are text (from requests, files, the command line) or Python values. A parsed value is a bool,
 int, float, str, None, or a tuple of str for a LIST. See Kafka's ConfigDef.
 
-Not done: config providers (`${file:…}`), and reading passwords from files. Not done: NaN. Kafka
-accepts it as a number within any limits; here it is rejected.
+Not done: config providers (`${file:…}`), and reading passwords from files.
+Differs: a config's value cannot be NaN. Kafka accepts NaN as a number within any limits.
 """
 
 from __future__ import annotations

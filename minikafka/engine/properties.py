@@ -13,8 +13,8 @@ See `java.util.Properties.load`. tests/engine/test_properties.py compares the tw
 indicates UTF-16. If a file uses a legacy encoding, non-ASCII characters are accepted in comments
 only, because the encoding cannot be determined.
 
-Differs: Kafka reads Latin-1, so a `grün` that was saved as UTF-8 becomes `grÃ¼n` there. Both read
-`gr\u00fcn` correctly.
+Differs: a `.properties` file is read as UTF-8 or UTF-16. Kafka reads Latin-1, so a `grün` that was
+saved as UTF-8 becomes `grÃ¼n` there. Both read `gr\u00fcn` correctly.
 """
 
 from __future__ import annotations

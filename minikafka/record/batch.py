@@ -22,7 +22,8 @@ counts the records by their lengths (`decompressed` does so for compressed recor
 
 Sources: KIP-98 (the format), `DefaultRecordBatch`, `DefaultRecord`, `LogValidator`.
 
-Not done: formats v0 and v1 (Kafka 4 does not accept them from producers either, KIP-724).
+Not done: reading the old record formats v0 and v1. Kafka 4 still reads them in old logs, but does
+not accept them from producers (KIP-724).
 Not done: Kafka's broker decodes each record of a produced batch. minikafka checks only the record
 lengths, so a client can store a batch that no consumer can read. Consumers report an error for that
 batch, later batches are unaffected, and a ListOffsets timestamp lookup that reads it gets

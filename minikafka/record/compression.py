@@ -19,7 +19,7 @@ into a buffer that grows up to the limit; and snappy's sizes are compared with t
 Libraries are imported when their codec is first used, so the package starts faster, and works
 without them.
 
-Not done: several gzip members in a row, which Java reads. No known client writes them.
+Not done: a batch with several gzip members in a row, which Java reads. No known client writes them.
 
 Sources: `CompressionType`, `Lz4BlockOutputStream`, xerial's `SnappyOutputStream`, KIP-110,
 KIP-390 (levels).

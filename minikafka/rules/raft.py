@@ -9,8 +9,8 @@ A log is described by the pair (epoch of its last record, end offset). Pairs com
 the later epoch is ahead, and within one epoch the longer log is. Sections (§) are those of the
 paper by Ongaro and Ousterhout.
 
-Differs: with five voters or more, `resigns_in_ms` can resign earlier than Kafka. Kafka restarts one
-timer whenever a majority has fetched, and the rule looks at each voter's last fetch.
+Differs: with five voters or more, the quorum's leader can resign earlier than Kafka's. Kafka
+restarts one timer when a majority has fetched; `resigns_in_ms` uses each voter's last fetch.
 """
 
 from __future__ import annotations

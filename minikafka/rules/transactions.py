@@ -9,7 +9,7 @@ This is two-phase commit. It does not block when the coordinator dies, because t
 replicated log, and the next coordinator writes the markers. A producer is known by its
 `transactional.id`, and only its latest *epoch* may write.
 
-Differs: `marker_error` lacks Kafka's exception for a marker with the largest epoch, 32767.
+Differs: `marker_error` lacks Kafka's special case for a transaction marker with the epoch 32767.
 """
 
 from __future__ import annotations

@@ -14,7 +14,8 @@ reaches a join or a store:
 
 To find a key that is in two partitions, an instance remembers up to 50,000 keys.
 
-Differs: Kafka Streams checks only the partition counts.
+Differs: a program stops if it finds equal keys of a join's inputs in different partitions. Kafka
+Streams checks only that the inputs have the same number of partitions.
 """
 
 from __future__ import annotations

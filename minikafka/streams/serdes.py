@@ -16,7 +16,8 @@ A key is stored more briefly, because its text is its identity: a dataclass has 
 of `__init__`, and a datetime has its offset instead of its zone. A fixed offset of another library,
 such as dateutil, comes back as a `timezone`.
 
-Differs: Kafka Streams needs serdes for stores and internal topics, and has other formats there.
+Differs: stores and internal topics need no serdes, because they use JSON. Kafka Streams needs
+serdes for them, so the two cannot read each other's internal topics.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ producer's id and a sequence number, so the leader recognizes such a retry.
 Differs: a batch takes the record that crosses `batch.size`. Kafka's producer opens a new batch.
 Not done: `buffer.memory` and compression (engine/producer/accumulator.py).
 Not done: several topics, several requests in flight, `acks=0`, and a result for each record
-(engine/producer/sender.py). An error that no retry can mend ends the client.
+(engine/producer/sender.py). An error that no retry can fix ends the client.
 """
 
 from collections import defaultdict, deque

@@ -23,7 +23,7 @@ all other administration (engine/broker/apis/). CreateTopics refuses configs, as
 Not done: placing replicas only on live brokers (engine/controller/placement.py).
 Differs: a fetch that has reached the end of a closed segment still waits for its `min_bytes`.
 Differs: Metadata also lists dead brokers. A batch with an old `producer_epoch` gets the error
-OUT_OF_ORDER_SEQUENCE_NUMBER.
+OUT_OF_ORDER_SEQUENCE_NUMBER, and not Kafka's INVALID_PRODUCER_EPOCH.
 Differs: an unknown producer must begin with sequence number 0. Kafka usually takes any number from
 it, because retention may have removed its earlier batches.
 """

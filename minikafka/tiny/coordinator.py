@@ -15,9 +15,9 @@ assignments on in SyncGroup.
 A commit is a record in the topic `__consumer_offsets`, and **the leader of that topic's partition
 is the coordinator**. Offsets are therefore replicated like any records, and a new leader has them.
 
-Not done: more than one such partition, Kafka's format for its records, and storing the members, so
-a new coordinator makes all of them join again (engine/group/shard.py). Not done: static members
-(engine/group/classic.py), and the consumer protocol of KIP-848 (engine/group/consumer.py).
+Not done: several partitions of `__consumer_offsets`, Kafka's format for its records, and storing
+the members, so they all join a new coordinator again (engine/group/shard.py). Not done: static
+members (engine/group/classic.py), and the consumer protocol of KIP-848 (engine/group/consumer.py).
 Differs: a member's session also runs out while it waits for the leader's SyncGroup. A static
 member, which wants to keep its place across restarts, is treated as an ordinary one. A commit for
 an unknown topic is stored.

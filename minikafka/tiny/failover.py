@@ -24,10 +24,10 @@ committed record.
 Differs: a broker whose heartbeats have had no answer for 7 s may soon be replaced, so it stops
 serving. Those 7 s are its *lease*. Kafka's broker keeps serving, and Kafka's clients compare leader
 epochs instead (KIP-320).
-Differs: Kafka compares no logs. It takes a broker out of the ISR after an unclean shutdown.
+Differs: the controller compares a restarted broker's logs. Kafka only asks if it stopped cleanly.
 
 Not done: a clean shutdown (engine/controller/brokers.py), and noticing that a process is gone
-(engine/broker/active_controller.py). Both take the 9 s here.
+(engine/broker/active_controller.py). In both cases, the controller waits for 9 s.
 """
 
 from contextlib import suppress

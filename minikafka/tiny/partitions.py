@@ -27,8 +27,8 @@ second time, in the folder `epochs`. After a restart, its log ends where the two
 The metadata log is replicated in the same way. Without raft.py, broker 1 always leads it.
 
 Not done: one fetch for many partitions (engine/replica/fetcher.py), so each has its own connection.
-Not done: saying in a fetch which run of the follower has sent it (KIP-903). A fetch that is delayed
-past a restart counts for the restarted broker (engine/broker/registration.py).
+Not done: saying in a fetch which start of the follower has sent it (KIP-903). A fetch that is
+delayed past a restart counts for the restarted broker (engine/broker/registration.py).
 Not done: moving replicas, and giving a partition back to its first leader (engine/controller/).
 """
 

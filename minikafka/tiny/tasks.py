@@ -15,8 +15,8 @@ nothing needs a lock. After an `await`, anything may have changed.
 A `Node` has no clock and no socket. Its world, the simulator or real sockets, calls `receive` and
 `poll`, and sends what is in `outbox`. The same code therefore runs in both (docs/nodes.md).
 
-Not done: each turn asks every task whether it can go on. engine/broker/purgatory.py wakes only the
-requests whose partitions have changed.
+Not done: waking only the requests whose partitions have changed (engine/broker/purgatory.py). Here,
+each turn asks every task whether it can go on.
 """
 
 import types

@@ -3,8 +3,9 @@
 Every request first reads the internal topics to their end. Any worker can therefore answer it, and
 a client sees its own changes on all of them.
 
-Differs: invalid JSON gets 400, where Kafka Connect answers 500. A restart without `includeTasks`
-restarts the failed tasks, because a connector has no instance of its own here.
+Differs: Connect's REST API answers invalid JSON with 400, where Kafka Connect answers 500. A
+restart without `includeTasks` restarts the failed tasks, because a connector has no instance of its
+own here.
 Not done: /admin/loggers, and /connector-plugins for converters and transforms.
 """
 

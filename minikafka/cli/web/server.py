@@ -16,8 +16,8 @@ request to it. These requests are refused:
 
 Beyond loopback, a server starts only with credentials (launch/credentials.py).
 
-Not done: TLS, and rights per user. Everybody who has a password may use every route, and acts in
-Kafka as the server's own user.
+Not done: TLS, and permissions per user, in all HTTP servers. Everybody who has a password may use
+every route, and acts in Kafka as the server's own user.
 """
 
 from __future__ import annotations

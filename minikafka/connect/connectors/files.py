@@ -17,9 +17,10 @@ change inside a file only in its first 256 bytes and the latest 64 KiB.
 
 Differs: Kafka's file source counts characters but skips bytes, so it sends parts of lines again
 after a restart. Kafka's connectors use standard input or output if `file` is not set.
-Differs: A byte order mark is left out, and a line that is not UTF-8 is a bad record. Kafka sends
-the mark, and replaces such bytes. It also holds back a last line that ends with CR.
-Differs: The sink writes a struct, a list, bytes or a time as JSON or unchanged, not as Java does.
+Differs: The file source leaves out a byte order mark, and a line that is not UTF-8 is a bad record.
+Kafka sends the mark, and replaces such bytes. It also holds back a last line that ends with CR.
+Differs: The file sink writes a struct, a list, bytes or a time as JSON or unchanged. Kafka's writes
+Java's text for them.
 """
 
 from __future__ import annotations

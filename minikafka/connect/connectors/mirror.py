@@ -11,9 +11,11 @@ offset, so the two are stored together, and agree after any crash.
 
 The last 64 runs of each partition are kept. A group that is further behind may read records again.
 
-Differs: MirrorMaker 2 notes about one offset in a hundred, in a topic of the source cluster. These
-connectors translate exactly within the runs that they keep, and write nothing to the source.
-Differs: only committed records are copied. MirrorMaker 2 also copies aborted ones by default.
+Differs: MirrorMaker 2 notes about one offset in a hundred, in a topic of the source cluster. Our
+mirror translates offsets exactly within the last 64 runs of consecutive records, and writes nothing
+to the source.
+Differs: the mirror copies only committed records. MirrorMaker 2 also copies aborted ones by
+default.
 Not done: MirrorMaker 2's heartbeat and checkpoint topics, ACLs, later changes of a topic's configs,
 and translating offsets back from a copy to its original.
 """

@@ -9,10 +9,11 @@ An envelope's `source` has `connector`, `name`, `db`, `schema`, `table`, `snapsh
 and `lsn`. A changed key gives a delete, a tombstone and a create, with the headers
 `__debezium.newkey` and `__debezium.oldkey`.
 
-Differs: A TRUNCATE is sent, with `op` "t". Debezium skips it by default.
+Differs: Change capture sends a TRUNCATE, with `op` "t". Debezium skips it by default.
 Differs: A delete's `before` has null for an unknown column, where Debezium can have 0.
-Differs: The envelope and `source` have fewer fields. `ts_ms` and `lsn` are those of the commit, and
-`snapshot` is "true" or "false". Schemas have no defaults, and all their fields are optional.
+Differs: A change's envelope and its `source` have fewer fields than Debezium's. `ts_ms` and `lsn`
+are those of the commit, and `snapshot` is "true" or "false". Schemas have no defaults, and all
+their fields are optional.
 Differs: A key's fields have the table's order. With REPLICA IDENTITY USING INDEX, that index is the
 key. A unique index is no key otherwise.
 Differs: A large value that an update did not touch is read from the table. Only if the row is gone

@@ -28,8 +28,9 @@ changes until then are sent first, because they may have other columns than the 
 - Two rows can share a deferrable key within a transaction. After each delete in such a table, a row
   that still has the key is sent again.
 
-Differs: Only the chosen tables are published, and never one without a replica identity, because
-PostgreSQL would then refuse the application's updates. Debezium publishes all tables by default.
+Differs: Change capture publishes only the chosen tables, and never one without a replica identity,
+because PostgreSQL would then refuse the application's updates. Debezium publishes all tables by
+default.
 Differs: UUIDs, JSON, arrays, intervals and other such types are sent as PostgreSQL's text.
 Differs: A new table is copied. Debezium sends only its changes. With `snapshot.mode=no_data`, it is
 copied only if it was published after its creation.
@@ -41,7 +42,7 @@ Differs: Generated columns are left out, unless the publication has them. Debezi
 its snapshot, but not in the changes that it reads through pgoutput.
 Differs: A partitioned table has one topic. Debezium sends its changes to each partition's topic.
 Differs: In a topic's name, `주` becomes `_uc8fc`. Debezium writes `_`.
-Differs: Records lack the `__debezium.context.*` headers.
+Differs: Change records lack Debezium's `__debezium.context.*` headers.
 """
 
 from __future__ import annotations

@@ -31,11 +31,14 @@ A replaced table is also copied again after its keys are compared. With `skipped
 that have gone or got other key values cause only a warning. With `snapshot.mode=no_data`, the task
 copies no table again, and fails only if it cannot capture a table.
 
-Differs: Debezium notices none of these, and sends no record for them.
-Not done: What is done and undone between two comparisons can go unnoticed, such as a partition that
-is created, filled and dropped, or truncated and then rewritten, or a table that was unlogged.
-A partitioned table therefore gets a warning at the start. The task also misses the changes before
-its first note of a table, a changed composite type, and a renamed label in a nested type.
+Differs: Change capture notices changes that are not in PostgreSQL's logical log, such as an
+attached or dropped partition or a rewritten column. It then copies the table again, warns or fails.
+Debezium does not notice them, and sends no record for them.
+Not done: A change that is made and undone between two checks of the catalog can go unnoticed, such
+as a partition that is created, filled and dropped, or truncated and then rewritten, or a table that
+was unlogged. A partitioned table therefore gets a warning at the start. The task also misses the
+changes before its first check of a table, a changed composite type, and a renamed label in a nested
+type.
 """
 
 from __future__ import annotations

@@ -7,9 +7,9 @@ Names are always quoted, and values are always parameters (sql_values.py). With
 `quote.sql.identifiers=never`, a name in PostgreSQL is in lower case, unless the exact name exists.
 A row that merely has columns named `before`, `after`, `source` and `op` is not an envelope.
 
-Differs: Confluent's sink takes a dot in a topic's name for the end of a schema's name, and stores
-a routed topic's new name with `pk.mode=kafka`. Its upsert in SQLite resets the columns that a
-record lacks. Its new tables have defaults, NOT NULL and PostgreSQL's arrays.
+Differs: Unlike our JDBC sink, Confluent's takes a dot in a topic's name for the end of a schema's
+name, and stores a routed topic's new name with `pk.mode=kafka`. Its upsert in SQLite resets the
+columns that a record lacks. Its new tables have defaults, NOT NULL and PostgreSQL's arrays.
 """
 
 from __future__ import annotations

@@ -23,11 +23,13 @@ share a topic fail the task: give each its own connector and `topic.prefix`.
 
 With any of these values, a time of day is Kafka's `Time`, in milliseconds.
 
-Differs: Times have microseconds and Debezium's types, unless `timestamp.granularity` is set.
+Differs: The JDBC source's times have microseconds and Debezium's types, unless
+`timestamp.granularity` is set.
 Differs: Every field is optional, a `real` is a double, and a type that Confluent's connector leaves
 out or sends as bits is text. A decimal without a size keeps its own scale, and `best_fit` never
 rounds one.
-Differs: `best_fit` makes doubles only of decimals with at most 15 digits, not 18.
+Differs: `numeric.mapping=best_fit` makes doubles only of decimals with at most 15 digits.
+Confluent's limit is 18.
 Differs: Without `schema.pattern`, a table outside the search path needs its full name. The default
 incrementing column is the primary key, and the first reading includes negative ids and times.
 Differs: A table whose sequence has started again is read from its beginning.

@@ -15,9 +15,10 @@ because two rows could become one. The integer 16777217 for a `real` is a bad re
 "007" for an integer. The noise of binary arithmetic is rounded away, up to a ten-thousandth of the
 column's last place. So `0.1 + 0.2` and `26.0 - 25.71` fit `numeric(9,2)`.
 
-Differs: Confluent's sink lets the database round and cut any value. It stores dates and times in
-SQLite as the driver's numbers, where this one stores ISO 8601 text. It also shifts a date or a time
-of day by `db.timezone`, which applies only to timestamps here.
+Differs: our JDBC sink refuses a value that its column cannot hold. Confluent's lets the database
+round and cut any value. It stores dates and times in SQLite as the driver's numbers, where ours
+stores ISO 8601 text. It also shifts a date or a time of day by `db.timezone`, which applies only to
+timestamps here.
 """
 
 from __future__ import annotations

@@ -9,8 +9,9 @@ origin. It asks the configs of all connectors in its group which topics reach th
 at the source can also merge tables in one topic. The sink therefore reads a topic once more if it
 is not named after the truncated table.
 
-Not done: rows that another program or group of workers wrote, or a connector that was deleted or
-changed since, are not recognized.
+Not done: before the JDBC sink applies a TRUNCATE, it checks that the table has only one origin.
+That check misses the rows of another program or group of workers, and those of a connector that was
+deleted or changed since.
 """
 
 from __future__ import annotations

@@ -28,8 +28,8 @@ A call that names several resources tries them all; if some fail, it raises the 
 can be visible: if the response to CreateTopics is lost, the call raises TOPIC_ALREADY_EXISTS, as in
 Kafka's own client.
 
-Not done: operations on replicas; Connect, share and streams groups; appending to and subtracting
-from list configs.
+Not done: `Admin` cannot move a replica between log directories, describe Connect, share or streams
+groups, or append to and subtract from a list config.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ There are two types of groups. In a classic group, the members assign the partit
 coordinator stores the result as bytes, which this file decodes. In a consumer group (KIP-848), the
 coordinator assigns the partitions, and also reports epochs and targets.
 
-Not done: authorized operations.
+Not done: a group's description does not list the authorized operations.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ not elect a leader. See Kafka's KafkaApis, ControllerApis and AuthHelper.
 Differs: Kafka logs every denial. minikafka logs a repeated denial once a minute, and at most 20
 different ones a minute for each principal.
 Differs: a Produce request with a transactional id needs WRITE on that id even if none of its
-batches is transactional.
+batches is transactional. Kafka checks the id only if one of them is.
 """
 
 from __future__ import annotations

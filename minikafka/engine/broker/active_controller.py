@@ -5,10 +5,9 @@
 
 A new instance is created for each epoch in which this node is the active controller.
 
-Differs: Kafka fences a broker that has been silent for 9 seconds. Here, a broker is fenced as soon
-as its process is known to be gone. An unreachable broker may still be alive, so Kafka's timeout
-applies to it. `fast.failover.enable=false` selects Kafka's rule (rules/failover.py).
-The same holds for the quorum's leader: its followers start an election at once, and Kafka's wait.
+Differs: a broker is fenced as soon as its process is known to be gone, and the voters replace such
+a leader of the quorum at once. Kafka waits for a timeout, which is 9 s for a broker.
+`fast.failover.enable=false` selects Kafka's rule (rules/failover.py).
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ The "completed" event in the trace shows why a parked fetch ended:
       session    a newer fetch of the same session has replaced it, so it gets no records
       closed     its connection has closed, so it gets no response
 
-Not done: while a fetch waits, Kafka counts at most max_bytes per partition. A batch that exceeds
+Differs: while a fetch waits, Kafka counts at most max_bytes per partition. A batch that exceeds
 both that limit and min_bytes ends the wait in minikafka, but not in Kafka.
 """
 

@@ -12,8 +12,9 @@ the broker notes beforehand which parts of the request have something to change.
 gets that error from a repeated attempt, and the metadata now shows the change, it has succeeded.
 Requests for configs, quotas and features can be repeated without an error.
 
-Differs: Kafka passes on the error of the repeated attempt. Here, if two clients ask for the same
-change while the controller fails, both may be told that they have succeeded.
+Differs: if the controller fails during an admin request, the broker repeats the request. Kafka then
+passes on an error such as TOPIC_ALREADY_EXISTS, although the first attempt made the change.
+minikafka reports success, so two clients that ask for the same change may both succeed.
 """
 
 from __future__ import annotations

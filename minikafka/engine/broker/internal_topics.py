@@ -10,7 +10,7 @@ always compacted (metadata_follower.py), or their state would be lost.
 
 A cluster creates such a topic only when enough brokers are registered for its replication factor.
 
-Differs: a stand-alone broker creates these topics with one replica, regardless of
+Differs: a stand-alone broker creates Kafka's internal topics with one replica, regardless of
 `offsets.topic.replication.factor` and similar configs.
 """
 

@@ -21,10 +21,10 @@ All clients of a user share that user's quota; those that have not authenticated
 ANONYMOUS. A default quota applies to each user or client id separately.
 See Kafka's ClientQuotaManager, its DefaultQuotaCallback, Rate and TokenBucket.
 
-Not done: `request_percentage` and `connection_creation_rate` are stored and shown, but have no
-effect.
-Not done: the simulator drops the queued requests of a muted connection when it closes. On sockets
-they are still served, as in Kafka, unless the connection was reset.
+Not done: the quotas `request_percentage` and `connection_creation_rate` are stored and shown, but
+have no effect.
+Not done: the simulator drops the queued requests of a throttled connection when it closes. On
+sockets they are still served, as in Kafka, unless the connection was reset.
 Not done: only a request's records count towards a quota, not its other bytes.
 """
 

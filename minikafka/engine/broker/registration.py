@@ -24,8 +24,8 @@ written, unless a disk error has ended the process. `fast.failover.enable=false`
 behaviour.
 Differs: a running broker registers again after it was unregistered. Kafka's must be restarted.
 
-Not done: reading flushed segments at startup, which Kafka does not do either. A replica with
-damaged bytes inside an older segment can lead again, and its consumers then get CORRUPT_MESSAGE.
+As in Kafka, flushed segments are not read at startup. A replica with damaged bytes inside an older
+segment can lead again, and its consumers then get CORRUPT_MESSAGE.
 """
 
 from __future__ import annotations

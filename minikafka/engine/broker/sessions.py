@@ -22,9 +22,10 @@ The cache is bounded (`max.incremental.fetch.session.cache.slots`). A full cache
 session (the response has session id 0, and that client keeps using full fetches) unless it can
 evict one with a lower priority (`_evict_for`). See Kafka's FetchSession.
 
-Differs: a session belongs to the principal that began it. For all others, it does not exist.
+Differs: only the principal that began a fetch session can use it. Kafka does not check this.
 
-Not done: sharding the cache, which Kafka does to reduce contention between threads.
+Not done: sharding the cache of fetch sessions, which Kafka does to reduce contention between
+threads.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ that is shutting down does. If that happens twice before any request has succeed
 connection is a *probe*: it asks whether the listener wants SASL, or sends ApiVersions without TLS.
 
 Not done: closing idle connections (`connections.max.idle.ms`), and logging in again on an open
-connection (KIP-368). When the broker closes it instead, the client opens a new one.
+connection (KIP-368). When the broker closes a connection, the client opens a new one.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ first, and the new owner receives it in the second. Members keep reading all oth
 Members exchange subscriptions and assignments in Kafka's format, so a group can mix different
 client libraries.
 
-Not done: racks (KIP-881); user data for custom assignors.
+Not done: assigning partitions by rack (KIP-881), and user data for custom assignors.
 
 Sources: `RangeAssignor`, `RoundRobinAssignor`, `AbstractStickyAssignor`, KIP-54, KIP-429, KIP-792.
 """

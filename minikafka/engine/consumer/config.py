@@ -3,7 +3,7 @@
 `key.deserializer` and `value.deserializer` are not configs here, since they are Java class names.
 Pass functions to `Consumer(value_deserializer=…)` instead.
 
-Not done: interceptors, metrics reporters.
+Not done: the consumer's interceptors and metrics reporters.
 """
 
 from __future__ import annotations

@@ -33,12 +33,12 @@ second.
 
 Sources: `AbstractFetch`, `FetchCollector`, `SubscriptionState`, KIP-227, KIP-320, KIP-392.
 
-Differs: the Java consumer starts fetches only during poll. This one also does so between polls.
+Differs: the Java consumer starts fetches only during poll. Ours also does so between polls.
 Differs: the Java consumer sends no fetch to a broker while it has unread records from that broker.
-This one fetches if another partition on that broker is known to have more data.
+Ours fetches if another partition on that broker is known to have more data.
 Differs: when the leader changes, the Java consumer drops the records that it has fetched, and
-fetches them again. This one returns them, and then checks its position with the new leader.
-Differs: after repeated empty responses, this consumer leaves up to 10 ms between two fetches. The
+fetches them again. Ours returns them, and then checks its position with the new leader.
+Differs: after repeated empty responses, our consumer leaves up to 10 ms between two fetches. The
 Java consumer does not pause.
 Differs: fetches have their own connection. In the Java consumer, other requests to that broker can
 wait behind a fetch.

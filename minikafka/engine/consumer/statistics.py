@@ -3,10 +3,10 @@
 The names come from Kafka's `consumer-fetch-manager-metrics`, with underscores. The counters change
 once per request or poll, not per record.
 
-Not done: Kafka's windows (`metrics.sample.window.ms`). Averages, maxima and rates cover the
-consumer's lifetime. For the last few seconds, take the difference of two totals. Byte counts cover
-fetched batches, whereas Kafka counts only returned records. There are no per-topic metrics, and no
-`fetch-throttle-time-*`.
+Not done: time windows for the consumer's metrics (`metrics.sample.window.ms`). Averages, maxima and
+rates cover the consumer's lifetime. For the last few seconds, take the difference of two totals.
+Byte counts cover fetched batches, whereas Kafka counts only returned records. There are no
+per-topic metrics, and no `fetch-throttle-time-*`.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ controller gives every broker another 9 s. See Kafka's ClusterControlManager and
 BrokerHeartbeatManager; KIP-631, KIP-841, KIP-966.
 
 Differs: a broker that was allowed to stop, or whose connection has closed, can register again
-before its old session has ended.
+before its old session has ended. Kafka refuses the new process until then.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ resets the rest. Both APIs produce a list of changes, which is applied atomicall
 
 See Kafka's ConfigurationControlManager.
 
-Not done: client metrics, and alter-config policies.
+Not done: configs for client metrics, and policies (`alter.config.policy.class.name`).
 """
 
 from __future__ import annotations

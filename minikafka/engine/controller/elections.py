@@ -12,7 +12,7 @@ It also completes reassignments: as soon as every added replica is in the ISR, t
 replicas are removed. See Kafka's PartitionChangeBuilder, which produces the same records.
 
 Differs: in Kafka a broker can stay eligible, or lead as the last leader, after it has stopped being
-a replica.
+a replica of the partition. Here it cannot.
 Differs: a change of min.insync.replicas keeps the eligible replicas of a partition whose ISR is
 still too small. Kafka clears them, and may then need an unclean election for that partition.
 Differs: a partition's only replica leads even if no last leader is known. In Kafka, that partition

@@ -18,8 +18,8 @@ Fenced brokers get replicas only if there are too few other brokers, and never l
 are shutting down, and those whose directories are all cordoned (KIP-1066), get none. See Kafka's
 StripedReplicaPlacer.
 
-Differs: Kafka cycles through the racks, and shuffles them after a while, instead of changing the
-shift. That spreads leaders evenly only on average.
+Differs: replicas are placed in a ring of brokers, which spreads a topic's leaders evenly. Kafka
+cycles through the racks and shuffles them after a while, which does so only on average.
 """
 
 from __future__ import annotations

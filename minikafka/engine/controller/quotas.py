@@ -8,8 +8,8 @@
 Each quota is one record. An entity's changes are applied atomically. See Kafka's
 ClientQuotaControlManager.
 
-Not done: host names for `ip`, which must be an address. Kafka also accepts NaN for any quota, and
-infinity for fractional quotas; minikafka rejects both.
+Not done: host names in a quota for an `ip`, which must be an address. Kafka also accepts NaN for
+any quota, and infinity for fractional quotas; minikafka rejects both.
 """
 
 from __future__ import annotations

@@ -6,7 +6,8 @@
 
 Rules and error codes follow Kafka's ReplicationControlManager.
 
-Differs: a name that the controller's disk cannot hold is refused (`check_case`, `disk/system.py`).
+Differs: a topic name that the controller's disk cannot hold is refused, such as `Orders` beside
+`orders` on a disk that ignores case (`check_case`, disk/system.py).
 Not done: create-topic policies.
 """
 

@@ -13,7 +13,8 @@ Apache Kafka 4.3, so a partition can move between its brokers and ours, and `kaf
 
 The records of the newer consumer groups (KIP-848) are in consumer_records.py.
 
-Not done: record types 10 to 15 and 17 to 23, for share groups and streams groups.
+Not done: the records of share groups and streams groups in `__consumer_offsets` (types 10 to 15 and
+17 to 23).
 """
 
 from __future__ import annotations

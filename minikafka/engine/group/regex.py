@@ -13,8 +13,9 @@ serves other requests in between. Kafka uses the RE2/J library for the same reas
 
 Topic names use only 65 different characters, so a character class is a small set.
 
-Not done: Unicode scripts other than Latin (`\\p{Greek}`), which no topic name can match.
-Not done: expressions with more than 10,000 characters or parts, or 50 levels of parentheses.
+Not done: in a pattern for topics, Unicode scripts other than Latin (`\\p{Greek}`), which no topic
+name can match.
+Not done: patterns with more than 10,000 characters or parts, or 50 levels of parentheses.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@
 The log holds a hash of these topics' ids and sizes. When a topic is created, grows or is deleted,
 the hash changes, and the group gets a new epoch. A new coordinator detects the change too.
 
-Differs: Kafka uses a different hash function, so a group's epoch increases when it moves between
-Kafka and minikafka; its members keep their partitions.
+Differs: Kafka hashes a group's subscribed topics with another function, so a group's epoch
+increases when it moves between Kafka and minikafka; its members keep their partitions.
 """
 
 from __future__ import annotations

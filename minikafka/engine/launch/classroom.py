@@ -12,7 +12,7 @@ The nodes have a password too, because other people may have accounts on the tea
 is in their config files, so it works before the cluster has any SCRAM user. `enrol` logs in with
 it, and so the participants' credentials never cross the network.
 
-Not done: TLS, which would need a certificate on every laptop. Nothing is encrypted. SCRAM keeps the
+Nothing is encrypted, because TLS would need a certificate on every laptop. SCRAM keeps the
 passwords off the network, but whoever can see the traffic can read the records, and whoever can
 change it can take over a connection.
 """

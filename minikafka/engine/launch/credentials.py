@@ -6,8 +6,8 @@
 They come from the environment or from a file, because every user of a machine can read the
 arguments of a process.
 
-Not done: TLS. Basic authentication does not encrypt the password, so a network that others can
-read needs a reverse proxy with TLS.
+The servers have no TLS, and Basic authentication does not encrypt the password. So a network that
+others can read needs a reverse proxy with TLS.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ The cleaner works for about 2 ms in every 4 ms, and the broker handles requests 
 a timer only while a compacted log has a closed, dirty segment. The metadata log is not in the
 `LogDirectory`, so it is never cleaned. See Kafka's LogCleaner and LogCleanerManager.
 
-Not done: threads. `log.cleaner.threads` logs are cleaned in turn, on the broker's only core.
+Not done: cleaner threads. The broker's only thread cleans `log.cleaner.threads` logs in turn.
 """
 
 from __future__ import annotations

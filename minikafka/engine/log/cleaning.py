@@ -28,9 +28,10 @@ Kafka's Cleaner runs in a thread. Here the passes are generators. They yield the
 their work in µs, and `step` stops when its slice is used up. No clock is needed, so simulations are
 deterministic.
 
-Differs: Kafka keeps only each producer's last header, and none for a leader epoch, so it can remove
-the markers of a producer's last transactions sooner. It also empties a marker that only holds a
-producer's epoch; here that marker stays intact.
+Differs: compaction keeps the headers of each producer's last five batches, and of the first batch
+in each leader epoch. Kafka keeps only each producer's last header, so it can remove the markers of
+a producer's last transactions sooner. It also empties a marker that only holds a producer's epoch;
+here that marker stays intact.
 """
 
 from __future__ import annotations

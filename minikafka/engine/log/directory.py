@@ -16,8 +16,10 @@ more data. If it were too high, recovery would trust unflushed bytes. That is wh
 writes the lower recovery point. For the same reason, a deleted log leaves the checkpoints before
 its directory is renamed: a new log with the same name can never inherit its offsets.
 
-Not done: `__cluster_metadata-0` is opened by the quorum, not here.
-Not done: checking one log in slices. After a crash, a large unflushed segment takes one long turn.
+The quorum opens `__cluster_metadata-0` itself.
+
+Not done: recovering one log in slices. The broker does nothing else while it checks a large
+segment.
 Not done: several data directories, and continuing without one whose disk has failed.
 """
 

@@ -23,8 +23,9 @@ where they were found, after a `!` or a `~`:
 A dump is often needed for a damaged file, so it continues as long as it can find the next batch.
 The caller passes the bytes, which may be a memory-mapped file.
 
-Differs: control characters in keys, values and header keys are escaped; Kafka prints them raw.
-Not done: decoding the records of internal topics, whose values are shown as bytes.
+Differs: `dump-log` escapes control characters in keys, values and header keys. Kafka's tool does
+not.
+Not done: `dump-log` does not decode the records of internal topics, and shows them as bytes.
 
 See `DumpLogSegments`.
 """

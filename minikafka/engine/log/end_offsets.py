@@ -9,7 +9,8 @@ claim needs evidence, and the high watermark checkpoint is up to 5 s old. This f
 It starts again at each checkpoint. It is never flushed, because nobody trusts a broker after a
 power failure.
 
-Differs: Kafka has no such file, because it distrusts every broker that was killed.
+Differs: a broker notes the end of each replicated log in the file `log-end-offsets`. Kafka needs no
+such file, because it assumes that a killed broker may have lost records.
 """
 
 from __future__ import annotations

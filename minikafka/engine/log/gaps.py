@@ -12,8 +12,9 @@ A compacted log without the file may have any gaps, and they are listed when it 
 compaction never leaves a part of a batch, so a segment that ends with one was cut.
 replica/manager.py decides what happens to a log with missing records.
 
-Differs: Kafka accepts every gap, and has no such file. If Apache Kafka compacts a log that
-minikafka opens again later, its new gaps are reported as missing records, once.
+Differs: a gap between two segments counts as missing records, unless `segment-gap-checkpoint` lists
+it. Kafka has no such file, and accepts every gap. If Kafka compacts a log that minikafka opens
+again later, its new gaps are reported as missing records, once.
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ the segment was opened are kept in two arrays (readers near the end of the log u
 ones stay on disk: a binary search over 10 MB of index takes 20 reads of 8 bytes, about 20 µs. A
 broker therefore starts without reading any index, and its memory use does not grow with its data.
 
-Not done: preallocation. Kafka creates the active segment's index files at their full size of 10 MB
-and trims them later. Here the files hold only the entries.
+Not done: preallocating indexes. Kafka creates the active segment's index files at their full size
+of 10 MB and trims them later. Here the files hold only the entries.
 """
 
 from __future__ import annotations

@@ -4,8 +4,8 @@ A segment is deleted if it is below the log start offset, or if rules/segments.p
 Only segments whose records are all committed are considered. See UnifiedLog.deleteOldSegments.
 
 Not done: `local.*` and `remote.*` retention (tiered storage).
-Not done: the age of a segment without timestamps is measured from when it was opened; Kafka uses
-the file's modification time.
+Differs: the age of a segment without timestamps is measured from when it was opened; Kafka uses the
+file's modification time.
 """
 
 from __future__ import annotations

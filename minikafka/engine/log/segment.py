@@ -12,7 +12,8 @@ An index only provides the starting point for a search. Each lookup compares the
 the batch at that position. If they disagree, both indexes are rebuilt and the lookup is retried. A
 damaged index therefore delays a reader but causes no error. See Kafka's LogSegment.
 
-Not done: Kafka checks an index only when it opens an unclean log.
+Differs: each lookup checks its index entry, and rebuilds a damaged index. Kafka rebuilds an index
+only when it opens the log.
 Differs: a segment remembers where its newest batch is, and finds that batch without a search. Kafka
 asks the index and then walks, for every offset.
 """

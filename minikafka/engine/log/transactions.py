@@ -19,8 +19,9 @@ A missing or wrong entry would show aborted records as committed, and the format
 So `txnindex-checksum-checkpoint` has one for each index, and is written before the recovery points.
 At a start, the indexes are rebuilt from the first one that differs, or from the recovery point.
 
-Differs: Kafka has no such checksums. It rebuilds a `.txnindex` when its segment's `.index` is gone.
-Differs: the entries are also kept in memory, 34 bytes each.
+Differs: each `.txnindex` file has a checksum in `txnindex-checksum-checkpoint`, and is rebuilt if
+it is damaged. Kafka has no such checksums, and rebuilds one when its segment's `.index` is gone.
+Differs: the entries of the `.txnindex` files are also kept in memory, 34 bytes each.
 """
 
 from __future__ import annotations

@@ -14,11 +14,11 @@ decompressed and its records are counted, so that invalid data causes an error f
 rather than for consumers. If a topic has its own codec (`compression.type=zstd`), batches in other
 codecs are recompressed, which is the most expensive case.
 
-Not done: if the records are not read, `message.timestamp.after.max.ms` is checked against the
-largest timestamp in the header. Kafka checks each record, and corrects the header.
-Not done: the fields after a record's key are not checked, and in ordinary topics no fields are.
-Kafka rejects invalid lengths.
-Not done: Kafka responds with UNKNOWN_SERVER_ERROR if records fail to decompress, and does not limit
+Differs: in an ordinary topic, `message.timestamp.after.max.ms` is checked against the largest
+timestamp in a batch's header. Kafka checks each record, and corrects the header.
+Not done: checking each field of a produced record. Kafka rejects invalid lengths. Here the fields
+after the key are never checked, and in an ordinary topic no fields are.
+Differs: Kafka responds with UNKNOWN_SERVER_ERROR if records fail to decompress, and does not limit
 their size. Here the errors are CORRUPT_MESSAGE and MESSAGE_TOO_LARGE. Kafka accepts extra bytes
 after a gzip member, an lz4 frame or the last snappy block. Here they are refused.
 """

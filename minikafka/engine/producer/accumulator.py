@@ -30,7 +30,7 @@ they take more records until they are sent, so fewer sends block, and the latenc
 
 Differs: on sockets, a partition's first batch travels alone. Apache Kafka 4.3 can refuse it while
 it creates the partition, and then accept the second (KAFKA-15591). A minikafka broker refuses both,
-so in the simulator the producer does not wait, like Java's.
+so the simulated producer does not wait. Java's never waits.
 
 **Sequence numbers** (KIP-98, KIP-360). A batch gets its base sequence number when it is first sent,
 and keeps it for retries, so the broker recognises a batch that it already has, and does not write

@@ -17,7 +17,7 @@ Three rules involve several configs (Kafka's `ProducerConfig.postProcessAndValid
 names mean nothing in Python. Pass functions instead, as in `Producer(partitioner=…)`
 (partitioner.py).
 
-Not done: interceptors; `send.buffer.bytes` and `receive.buffer.bytes`.
+Not done: the producer's interceptors, `send.buffer.bytes` and `receive.buffer.bytes`.
 """
 
 from __future__ import annotations

@@ -25,8 +25,8 @@ seconds (5,000 in 35 s). To get an accurate rate sooner, subtract two totals.
 
 Sources: `SenderMetricsRegistry`, `SenderMetrics`, `BufferPool`, `Rate`, `SampledStat`.
 
-Not done: Kafka's socket metrics (requests and bytes, in total and per broker), record sizes,
-throttle times, and metadata age.
+Not done: the producer's metrics for sockets (requests and bytes, in total and per broker), record
+sizes, throttle times, and metadata age.
 """
 
 from __future__ import annotations

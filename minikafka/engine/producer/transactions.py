@@ -12,7 +12,8 @@ A call is a queue of requests, which are sent one at a time and retried. If one 
 transaction can only be aborted. Every abort leads to a new epoch, in which sequence numbers start
 over and late batches are refused. See Kafka's TransactionManager.
 
-Differs: before KIP-890, the Java producer asks for a new epoch only after some errors.
+Differs: with the protocol from before KIP-890, our producer asks for a new epoch after every abort.
+Java's does so only after some errors.
 """
 
 from __future__ import annotations

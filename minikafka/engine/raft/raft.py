@@ -36,8 +36,8 @@ KIP-595 (quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
 Differs: a candidate that has lost tries again after a random backoff. In Kafka 4.3, it waits until
 its election timeout ends.
 
-Not done: responses always give the address of the leader's first listener, whichever listener the
-request used.
+Not done: the quorum's responses always give the address of the leader's first listener, whichever
+listener the request used.
 """
 
 from __future__ import annotations

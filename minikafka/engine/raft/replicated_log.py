@@ -13,7 +13,7 @@ step for each epoch that is in only one of the logs (KIP-101, KIP-595).
 Records that a snapshot covers may be deleted. The log keeps everything after the second-latest
 snapshot, so a follower that lags slightly needs no snapshot. See Kafka's KafkaRaftLog.
 
-Not done: `metadata.max.retention.bytes` and `.ms`. Two snapshots are kept.
+Not done: `metadata.max.retention.bytes` and `.ms`. The metadata log keeps two snapshots.
 """
 
 from __future__ import annotations

@@ -25,7 +25,8 @@ NOT_LEADER_OR_FOLLOWER, and clients retry.
 
 Not done: moving a partition between directories.
 Differs: Kafka flushes a log's topic id before the first append. Here a power failure can lose the
-id. Such a log is set aside, unless it may be the last copy: then it is matched by topic name.
+id. A log without an id is set aside, unless it may be the last copy: then it is matched by topic
+name.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ If a leader dies with records that no other replica has, it truncates them when 
       new leader   0 0 0 0 1 2 2 2                                      "epoch 1 ends at 5 here"
       old leader   0 0 0 0 1                                            truncates and continues
 
-Not done: a stand-alone broker does not begin a new leader epoch when it starts.
+Differs: a stand-alone broker does not begin a new leader epoch when it starts. Kafka's does.
 """
 
 from __future__ import annotations

@@ -13,8 +13,8 @@ A leader sends no records for a throttled partition while its rate is too high: 
 waits as if there were nothing new. A follower does not fetch such a partition. See Kafka's
 ReplicationQuotaManager.
 
-Differs: Kafka's follower considers itself in sync when it has all committed records. Here, follower
-and leader both use the ISR.
+Differs: a follower is exempt from the replication throttle while it is in the ISR. Kafka's follower
+is exempt while it has all committed records.
 Not done: `replica.alter.log.dirs.io.max.bytes.per.second`, because a broker has one directory.
 """
 

@@ -7,8 +7,9 @@
 At the connection limit, the server stops accepting: the operating system queues new connections,
 and the poller does not report them. See Kafka's `SocketServer.Acceptor`.
 
-Differs: a server always accepts OPERATOR_CONNECTIONS, both in total and from each local address. In
-Kafka, an operator who sets a limit too low may be unable to connect and undo it.
+Differs: whatever its connection limits are, a broker accepts two connections, both in total and
+from each local address. In Kafka, an operator who sets a limit too low may be unable to connect and
+undo it.
 """
 
 from __future__ import annotations

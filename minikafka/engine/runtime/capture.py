@@ -10,7 +10,7 @@
 
 Clients connect to the address that a broker advertises, so the broker must advertise the proxy.
 
-Not done: high load. The proxy is meant for inspection, and uses two threads per connection.
+The proxy uses two threads per connection, so it is meant for inspection and not for high load.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ If the wall clock is set back, time stays ahead of it by `lead_us`. Logs subtrac
 compute the age of records, so they delete nothing early.
 
 Differs: after the wall clock is set back, the timestamps that a process assigns stay ahead until it
-is restarted.
+is restarted. Kafka's timestamps follow the wall clock.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 A stranger can connect to a secured listener, so a connection costs little until it has logged in:
 its requests are limited to `LOGIN_BYTES`, and its time to `LOGIN_US`.
 
-Differs: Kafka gives a client `connections.max.idle.ms` for each step of its login, and allows
-`sasl.server.max.receive.size`, by default 512 KiB. Here, that config can only lower the limit.
+Differs: a login may take 10 s, and each of its requests 4 KiB; `sasl.server.max.receive.size` can
+only lower that size. Kafka allows `connections.max.idle.ms` for each step, and 512 KiB by default.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ r"""Turns the name in a client's certificate into a user name (KIP-371).
 
 The first rule that matches the whole name applies. L and U convert to lower and upper case.
 
-Differs: the patterns are Python's regular expressions, and only the first match is replaced.
+Differs: the patterns in `ssl.principal.mapping.rules` are Python's regular expressions, and only
+the first match is replaced. Kafka uses Java's, and replaces each match.
 """
 
 from __future__ import annotations

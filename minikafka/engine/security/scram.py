@@ -16,7 +16,8 @@ the password, and read the rest of the connection: only TLS prevents that.
 As in Kafka, passwords are UTF-8 and are not normalised, and there is no channel binding.
 
 Differs: a user name may have any characters. Kafka's SCRAM accepts only ASCII names.
-Differs: the broker accepts the final nonce of librdkafka before 2.6.1, which repeats its own part.
+Differs: the broker accepts a SCRAM login of librdkafka before 2.6.1, whose final nonce repeats its
+own part. Kafka refuses it.
 """
 
 from __future__ import annotations

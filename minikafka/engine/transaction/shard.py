@@ -11,11 +11,12 @@ rules/transactions.py has the table. Each transition is one record, so a new coo
 from any state. Markers are sent only when the Prepare record is committed, and the Complete record
 is written only when all markers are. See Kafka's TransactionCoordinator.
 
-Differs: a partition that is added while the previous transaction's markers are being written waits
-for them, for up to 100 ms. Kafka responds with CONCURRENT_TRANSACTIONS, and the sender retries.
+Differs: a request to add a partition to a transaction while the previous transaction's markers are
+being written waits for them, for up to 100 ms. Kafka responds with CONCURRENT_TRANSACTIONS, and the
+sender retries.
 Differs: an InitProducerId with an outdated epoch is refused before it can abort a transaction.
-Differs: a zombie's EndTxn is refused after a successor with the protocol from before KIP-890 has
-ended a transaction. Kafka takes it for a retry, and returns the successor's epoch.
+Differs: a fenced producer's EndTxn is refused after a successor with the protocol from before
+KIP-890 has ended a transaction. Kafka takes it for a retry, and returns the successor's epoch.
 Not done: two-phase commit with an external coordinator (KIP-939).
 """
 

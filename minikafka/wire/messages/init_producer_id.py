@@ -3,8 +3,7 @@
 Versions 0-5. v2 is flexible, v3 lets a producer keep its id with a higher epoch (KIP-360), v4 may
 return PRODUCER_FENCED (KIP-588), v5 TRANSACTION_ABORTABLE (KIP-890).
 
-Not done: version 6 (two-phase commit, KIP-939), which Kafka 4.3 marks as unstable
-and does not advertise either.
+Kafka 4.3 marks version 6 (two-phase commit, KIP-939) as unstable, and does not advertise it.
 """
 
 from __future__ import annotations

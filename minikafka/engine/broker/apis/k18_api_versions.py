@@ -5,8 +5,8 @@ Versions: 0 to 4. KIPs: KIP-35, KIP-511 (client name and version), KIP-584 (feat
 A client cannot know the broker's versions before this request. If its version is too new, it gets a
 version 0 response with UNSUPPORTED_VERSION and the supported ApiVersions range, and retries.
 
-Not done: on a client listener, supported ranges of features other than metadata.version,
-kraft.version, group.version and transaction.version.
+Not done: on a client listener, reporting the supported ranges of features other than
+metadata.version, kraft.version, group.version and transaction.version.
 """
 
 from __future__ import annotations

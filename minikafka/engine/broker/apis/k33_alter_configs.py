@@ -3,7 +3,9 @@
 Versions: 0 to 2. KIPs: KIP-133; deprecated by KIP-339, whose IncrementalAlterConfigs does not
 overwrite concurrent changes.
 
-Not done: client metrics as a resource. Loggers are not supported either, as in Kafka.
+Not done: client metrics as a resource.
+
+As in Kafka, this API cannot change loggers.
 """
 
 from __future__ import annotations

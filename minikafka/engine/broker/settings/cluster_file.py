@@ -18,10 +18,11 @@ file, because no other log has its records. The broker warns about this (event `
 `minikafka storage convert` makes it the first node of a cluster (conversion.py).
 
 Differs: Kafka requires each directory to be formatted with the cluster id first. Here, a new
-directory gets an id derived from `voters`, so the nodes in one cluster agree on it. See format.py
-for the other cases.
-Not done: with a fixed list of voters, a controller with a replaced disk may vote immediately, as in
-Kafka. Start it only while the other controllers have a leader, or committed metadata can be lost.
+directory gets an id derived from `controller.quorum.voters`, so all nodes agree on it. See
+broker/storage/format.py for a cluster without that list.
+
+As in Kafka, a controller with a replaced disk may vote immediately if the list of voters is fixed.
+Start it only while the other controllers have a leader, or committed metadata can be lost.
 """
 
 from __future__ import annotations

@@ -14,7 +14,9 @@ accepts a few connections from its own machine (`OPERATOR_CONNECTIONS` in runtim
 
 Differs: a running Kafka accepts a negative `log.flush.interval.ms`, and a minimum compaction lag
 above the maximum. It does not start with either, and the second blocks all topic config changes.
-Both are rejected here. See Kafka's DynamicBrokerConfig; KIP-226.
+Both are rejected here.
+
+See Kafka's DynamicBrokerConfig; KIP-226.
 """
 
 from __future__ import annotations

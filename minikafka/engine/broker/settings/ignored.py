@@ -5,8 +5,9 @@ is checked by a test. They are shown, and those that a running Kafka can change 
 an operator's scripts work here too.
 
 Not done: changing listeners, passwords, classes or security mechanisms while a broker runs.
-Not done: validating ignored configs in a file. Their values are shown as given.
-Differs: a thread count may change by any factor. Kafka accepts only half to double the old value.
+Not done: validating a file's configs for features that minikafka lacks. They are shown as given.
+Differs: a config for a thread count may change by any factor while the broker runs. Kafka accepts
+only half to double the old value.
 """
 
 from __future__ import annotations

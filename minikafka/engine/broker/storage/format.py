@@ -16,7 +16,7 @@ Kafka requires formatting before the first start. Here, a node formats an empty 
 its settings leave no choice (`claim`): a single controller starts a new cluster, and a broker asks
 the controllers for their cluster id. See Kafka's Formatter.
 
-Not done: the options `--release-version` and `--feature`.
+Not done: the options `--release-version` and `--feature` of `kafka-storage format`.
 """
 
 from __future__ import annotations
