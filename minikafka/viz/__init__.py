@@ -20,8 +20,9 @@
     picture.py    pictures as text: `picture(trace)`, `picture(statistics)`
     page.py       a widget as one HTML file that needs no kernel and no network
 
-simulator/history.py reads the logs, leaders, positions and commits of a run for all of them.
-LANGUAGE.md explains the visual conventions and how to add a picture.
+The pictures take logs, leaders and the fates of records from simulator/account/, so they agree. A
+picture reads the trace itself for the details that only it draws.
+CONTRIBUTING.md has the recipe for adding a view, and LANGUAGE.md the visual conventions.
 
 This package imports quickly. The widgets need the `lab` extra and are imported on first use.
 """

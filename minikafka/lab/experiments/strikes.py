@@ -8,6 +8,7 @@ there. So a strike counts the steps (simulator/process.py) after records arrive,
 commit.
 
 Each function plays one run. It gets the seed's first run, and returns None if it does not apply.
+Each choice is recorded as an act, even the partition count, so a seed and its acts repeat a run.
 
 A script with a handler for SIGTERM also gets that signal. An exit status or an exception after it
 is no harm. widening.py decides whether a story can have three partitions.

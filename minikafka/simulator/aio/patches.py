@@ -1,4 +1,7 @@
-"""Replaces attributes while a program's code runs, and restores them afterwards."""
+"""Replaces attributes while a program's code runs, and restores them afterwards.
+
+All replacements for scripts and asyncio programs are made here, so that none is left in place.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,7 @@ Without a simulator, a view plays a built-in story, and reads that run in the sa
 
 **more** opens an instrument, which is made only then. The view shares the instrument's traits, so
 the browser has one model for both. The view also has the instrument's attributes and methods.
+The overview (overview/) is a view without an instrument.
 """
 
 from __future__ import annotations

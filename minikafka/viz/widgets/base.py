@@ -9,6 +9,9 @@ The browser gets a widget's story once and plays it. The kernel only learns the 
 JupyterLab never falls back from a widget to another form of the same output: without the kernel,
 it shows "model not found". There, the picture is therefore a second output, and a style sheet
 hides it when the live picture is there (one_of_two.css).
+
+anywidget drops the messages of a widget that needs more than 2 s to load. loading.js reconnects
+ours, so no test may lift that limit. It cannot reconnect plotly's `FigureWidget`, so we use none.
 """
 
 from __future__ import annotations

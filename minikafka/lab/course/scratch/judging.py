@@ -8,6 +8,8 @@
 
 A story looks at what happens: files, responses, and their times. It never looks at the code, so any
 right solution passes. The learner sees the first story that fails, and its picture at that moment.
+An exported Kafka is tested with the installed stories, so a story may call only methods that
+existed when its task was added.
 
 A hard function is built in *stages*, each of which adds one promise. `stages` sorts its stories
 into them. A function that keeps the first two promises must pass the stories of those two stages.
