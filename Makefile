@@ -7,7 +7,8 @@
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make format      format the widgets' JavaScript (needs npm)
-# make notebooks   execute the notebooks again and keep their outputs
+# make notebooks   execute the notebooks again, keep their outputs, and correct their minutes;
+#                  ARGS="04 from_scratch/7" builds only those that begin so
 # make site        the course, whose cells run in the browser, and the manual, in build/site
 # make figures     draw figures/*.svg again
 # make fidelity    FIDELITY.md: what is as in Kafka, what is simpler, which tests show it

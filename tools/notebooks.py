@@ -9,6 +9,9 @@ committed too, so that a reader without a kernel sees their outputs, and `pytest
 compare those with a fresh run. Two builds give the same file: cell ids are numbered, and widget
 state, the random ids of views and execution times are left out.
 
+A build first corrects the chapters' minutes (timings.py). If they have changed, it also builds the
+notebooks that show them.
+
 A script that has translations becomes one notebook per language (editions.py).
 
 Each drawing (SVG, or a plotly figure) is also stored as PNG, because code hosts may not show the
@@ -22,14 +25,18 @@ import argparse
 import base64
 import json
 import os
+import subprocess
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import nbformat
+import timings
 from editions import Edition, TranslationError, editions
 from nbclient import NotebookClient
 
+from minikafka.lab.course.chapters import MINUTES
+from minikafka.lab.course.copies import CONTENTS
 from minikafka.lab.course.exercises import untouched
 from minikafka.viz.chromium import chromium, executable, png_of_svg, with_palette
 
@@ -40,6 +47,7 @@ ROOT = Path(__file__).resolve().parent.parent
 NOTEBOOKS = ROOT / "notebooks"
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 SVG, PLOTLY, PNG = "image/svg+xml", "application/vnd.plotly.v1+json", "image/png"
+EARLIER = "earlier copies"
 
 Notebook = Any  # nbformat's NotebookNode: a dict with attribute access
 
@@ -50,13 +58,13 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("names", nargs="*", help="name prefixes of the notebooks to build")
     parser.add_argument("--check", action="store_true", help="change nothing, report differences")
     options = parser.parse_args(arguments)
-    sources = [
-        edition
-        for edition in editions(NOTEBOOKS / "src")
-        if not options.names or edition.file.startswith(tuple(options.names))
-    ]
+    every = editions(NOTEBOOKS / "src")
+    sources = [each for each in every if each.file.startswith(tuple(options.names) or "")]
     if not sources:
         parser.error(f"no notebook starts with {', '.join(options.names)}")
+    if not options.check:
+        changed = _update_minutes()
+        sources = [each for each in every if each in sources or each.script in changed]
     try:
         stale = [source for source in sources if not _build(source, check=options.check)]
     except TranslationError as error:
@@ -64,6 +72,15 @@ def main(arguments: list[str] | None = None) -> int:
     for source in stale:
         print(f"{_target(source).relative_to(ROOT)} is out of date: run `make notebooks`")
     return 1 if stale else 0
+
+
+def _update_minutes() -> list[Path]:
+    """Returns the scripts whose notebooks must be built again, among the other changed files."""
+    changed = timings.update()
+    for path in changed:
+        print(f"{path.relative_to(ROOT)}  has new minutes")
+    contents = (NOTEBOOKS / "src" / CONTENTS).with_suffix(".py")
+    return [*changed, contents] if MINUTES in changed else changed
 
 
 def _target(source: Edition) -> Path:
@@ -97,9 +114,24 @@ def _note_untouched(source: Edition, notebook: Notebook) -> bool:
     known = json.loads(untouched.FILE.read_bytes())
     if known.get(source.name, "") == found:
         return False
-    text = json.dumps(known | {source.name: found}, indent=1, sort_keys=True)
-    untouched.FILE.write_text(text + "\n", encoding="utf-8")
+    # Readers may have the committed notebook, but none has a draft.
+    replaced = [each for each in _committed(source).split() if each not in found.split()]
+    earlier = dict.fromkeys([*known[EARLIER].split(), *replaced])
+    known |= {source.name: found, EARLIER: " ".join(earlier)}
+    untouched.FILE.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     return True
+
+
+def _committed(source: Edition) -> str:
+    """A notebook's fingerprints in the last commit. Without git, those in the file."""
+    command = ["git", "show", f"HEAD:./{untouched.FILE.name}"]
+    try:
+        text = subprocess.check_output(
+            command, cwd=untouched.FILE.parent, stderr=subprocess.DEVNULL
+        )
+    except (OSError, subprocess.CalledProcessError):
+        text = untouched.FILE.read_bytes()
+    return str(json.loads(text).get(source.name, ""))
 
 
 def run(source: Edition) -> Notebook:

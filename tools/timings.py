@@ -1,6 +1,9 @@
-"""How long each chapter takes. It prints the table for docs/teaching.md.
+"""Estimates how long each chapter takes.
 
-    python tools/timings.py
+    python tools/timings.py     print what each chapter contains, its minutes and its sittings
+
+`make notebooks` calls `update`, which writes the minutes to minikafka/lab/course/minutes.json,
+after "**Time:**" in each script, and into the lesson plans of docs/teaching.md.
 
 The pace is assumed, not measured: it is that of a reader in a second language. Lines of code
 include the source code that a chapter shows, but no collapsed cell. A chapter states its minutes,
@@ -12,8 +15,9 @@ exercise, 10 for writing a function, and 4 for each further stage of it.
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from math import ceil
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -21,14 +25,17 @@ from typing import Any, NamedTuple
 import jupytext
 
 from minikafka import viz
-from minikafka.lab.course.chapters import CHAPTERS, LESSONS, Chapter
+from minikafka.lab.course.chapters import IN_READING_ORDER, LESSONS, MINUTES, Chapter
 from minikafka.lab.course.exercises import RULES
 from minikafka.lab.course.predictions import question_of
 from minikafka.lab.course.scratch import IDS, OPTIONAL, REQUIRED
 from minikafka.lab.course.scratch.lessons import show_tiny
 from minikafka.lab.course.source import show_rule
 
-SOURCES = Path(__file__).parent.parent / "notebooks/src"
+ROOT = Path(__file__).resolve().parent.parent
+SOURCES = ROOT / "notebooks/src"
+PLANS = ROOT / "docs/teaching.md"
+TIME = re.compile(r"(\*\*Time:\*\*[\s#]+)\d+")
 WIDGETS = {*viz.__all__, "LiveChart"} - {"picture"}
 
 
@@ -52,12 +59,20 @@ class Length(NamedTuple):
         return 5 * ceil((reading + looking + writing) / 5)
 
 
+def script_of(chapter: Chapter) -> Path:
+    return (SOURCES / chapter.file).with_suffix(".py")
+
+
 def length_of(chapter: Chapter) -> Length:
-    return Length(*map(sum, zip(*sittings_of(chapter), strict=True)))
+    return _sum_of(sittings_of(chapter))
+
+
+def _sum_of(sittings: list[Length]) -> Length:
+    return Length(*map(sum, zip(*sittings, strict=True)))
 
 
 def sittings_of(chapter: Chapter) -> list[Length]:
-    cells = jupytext.read((SOURCES / chapter.file).with_suffix(".py")).cells
+    cells = jupytext.read(script_of(chapter)).cells
     sittings: list[list[Any]] = [[]]
     for cell in _without_optional(cells) if chapter in LESSONS else cells:
         if cell.source.startswith("## Break\n"):
@@ -100,9 +115,60 @@ def _without_optional(cells: list[Any]) -> Iterator[Any]:
             yield cell
 
 
+def outdated() -> dict[Path, str]:
+    """The files that state other minutes than today's estimates, each with its correct text."""
+    sittings = {chapter.number: sittings_of(chapter) for chapter in IN_READING_ORDER}
+    minutes = {number: _sum_of(each).minutes for number, each in sittings.items()}
+    until_break = {number: each[0].minutes for number, each in sittings.items()}
+    texts = {
+        MINUTES: json.dumps(minutes, indent=1) + "\n",
+        PLANS: with_sums(PLANS.read_text(encoding="utf-8"), minutes, until_break),
+    }
+    for chapter in IN_READING_ORDER:
+        script = script_of(chapter)
+        text = script.read_text(encoding="utf-8")
+        texts[script] = TIME.sub(rf"\g<1>{minutes[chapter.number]}", text, count=1)
+    return {path: text for path, text in texts.items() if text != path.read_text(encoding="utf-8")}
+
+
+def update() -> list[Path]:
+    """Correct the minutes wherever they are stated. Returns the files that have changed."""
+    texts = outdated()
+    for path, text in texts.items():
+        path.write_text(text, encoding="utf-8")
+    return [*texts]
+
+
+def with_sums(page: str, minutes: dict[str, int], until_break: dict[str, int]) -> str:
+    """The page of lesson plans, with the right number at the start of each row about chapters.
+
+    A plan with a name in italics covers the chapters that the first sentence of its row lists.
+    """
+
+    def whole_chapters(row: re.Match[str]) -> str:
+        numbers = re.findall(r"\d\d", row["covers"])
+        if row["name"] == "Build Kafka":
+            numbers = [each.number for each in LESSONS]
+        return str(sum(minutes[number] for number in numbers))
+
+    def first_sitting(row: re.Match[str]) -> str:
+        return str(until_break[row["number"]])
+
+    page = _in_rows(page, r"\[?\*(?P<name>[\w ]+)\*.*? \| (?P<covers>.*?)\.", whole_chapters)
+    page = _in_rows(page, r"\[chapter (?P<number>\d\d)\]\S+ up to its break", first_sitting)
+    half_day = page.partition("### Half a day")[2].partition("\n## ")[0]
+    total = sum(map(int, re.findall(r"(?m)^\| (\d+) \|", half_day)))
+    return _in_rows(page, r"\[half a day\]", lambda _: str(total))
+
+
+def _in_rows(page: str, rest: str, minutes_of: Callable[[re.Match[str]], str]) -> str:
+    """Replace the number in the first column of each row that continues with `rest`."""
+    return re.sub(rf"(?m)(?<=^\| )\d+(?= \| {rest})", minutes_of, page)
+
+
 def main() -> None:
     print("| chapter |", " | ".join(Length._fields), "| minutes | sittings |\n" + "|---" * 11 + "|")
-    for chapter in CHAPTERS + LESSONS:
+    for chapter in IN_READING_ORDER:
         length = length_of(chapter)
         numbers = (f"{each:,} |" for each in (*length, length.minutes))
         sittings = ", ".join(str(each.minutes) for each in sittings_of(chapter))

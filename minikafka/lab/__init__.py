@@ -11,7 +11,11 @@ from minikafka.lab import search, sweep, museum       experiments with your own 
 from minikafka.lab import count_work                  what a story's programs have lost or repeated
 from minikafka.lab import my_kafka, export_kafka      the Kafka that a learner builds
 from minikafka.lab import rehearse                    failures in a copy of a real cluster
-from minikafka.lab import Incident                    a broken system to investigate and mend
+from minikafka.lab import Incident                    a broken system to investigate and fix
+from minikafka.lab import Database, run_service       a database (chapter 13); a service's run (15)
+from minikafka.lab import RealCluster, still_of       three processes, and their picture (20)
+from minikafka.lab import shop_layout, has_package    a cluster to rehearse; an optional package
+from minikafka.lab.build_kafka import Run, batch      experiments with the Kafka that you build
 from minikafka.lab.chaos import Chaos                 the fault search with a built-in workload
 """
 
@@ -25,11 +29,16 @@ from minikafka import moved
 if TYPE_CHECKING:
     from minikafka.engine.producer.partitioner import murmur2
     from minikafka.lab.course.at_work import real_brokers
+    from minikafka.lab.course.billing import run_service
     from minikafka.lab.course.chapters import Progress, contents
+    from minikafka.lab.course.databases import Database
     from minikafka.lab.course.exercises import check
+    from minikafka.lab.course.exercises.chapter_20 import shop_layout
     from minikafka.lab.course.incidents import Incident
+    from minikafka.lab.course.librdkafka import has_package
     from minikafka.lab.course.live import LiveChart, goal
     from minikafka.lab.course.predictions import ask, predict, reveal
+    from minikafka.lab.course.processes import RealCluster, still_of
     from minikafka.lab.course.scratch.diagrams import show_case, show_logs
     from minikafka.lab.course.scratch.folder import export_kafka
     from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
@@ -44,9 +53,11 @@ if TYPE_CHECKING:
     from minikafka.lab.experiments.work import count_work
 
 __all__ = [
+    "Database",
     "Incident",
     "LiveChart",
     "Progress",
+    "RealCluster",
     "ask",
     "check",
     "contents",
@@ -54,19 +65,23 @@ __all__ = [
     "export_kafka",
     "feed",
     "goal",
+    "has_package",
     "murmur2",
     "my_kafka",
     "predict",
     "real_brokers",
     "rehearse",
     "reveal",
+    "run_service",
     "search",
+    "shop_layout",
     "show_case",
     "show_logs",
     "show_map",
     "show_rule",
     "show_tables",
     "show_tiny",
+    "still_of",
     "sweep",
     "verify",
 ]
@@ -97,6 +112,12 @@ _WHERE = {
     "sweep": "experiments.sweeping",
     "rehearse": "experiments.rehearsal",
     "Incident": "course.incidents",
+    "Database": "course.databases",
+    "run_service": "course.billing",
+    "RealCluster": "course.processes",
+    "still_of": "course.processes",
+    "shop_layout": "course.exercises.chapter_20",
+    "has_package": "course.librdkafka",
 }
 
 

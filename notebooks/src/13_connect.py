@@ -20,7 +20,7 @@
 # start() sets up two databases, a broker and the connectors
 import minikafka as mk
 from minikafka.connect import Worker
-from minikafka.lab.course.databases import Database
+from minikafka.lab import Database
 
 
 def start(source, sink):

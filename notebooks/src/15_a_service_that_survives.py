@@ -21,7 +21,7 @@ import json
 
 from aiokafka import AIOKafkaConsumer
 
-from minikafka.lab.course.billing import run
+from minikafka.lab import run_service as run
 
 GROUP = {"group_id": "billing", "enable_auto_commit": False, "auto_offset_reset": "earliest"}
 KILL = ["3.5 s: kill program billing at step 2", "5 s: restart program billing"]

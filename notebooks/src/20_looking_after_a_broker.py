@@ -18,7 +18,7 @@
 
 # %% tags=["nbval-ignore-output"]
 import minikafka as mk
-from minikafka.lab.course.processes import RealCluster
+from minikafka.lab import RealCluster
 from minikafka.viz import ClusterWatch
 
 cluster = RealCluster()
@@ -55,7 +55,7 @@ watch
 # Two helpers: wait_until() and picture()
 import time
 
-from minikafka.lab.course.processes import still_of
+from minikafka.lab import still_of
 
 
 def wait_until(condition):
@@ -291,9 +291,9 @@ check("20.3", keep)
 # with `SHOP.with_topic(name, replicas=[[…], …])`, which lists the brokers of each partition.
 
 # %%
-from minikafka.lab import rehearse
-from minikafka.lab.course.exercises.chapter_20 import SHOP
+from minikafka.lab import rehearse, shop_layout
 
+SHOP = shop_layout()
 rehearse(SHOP)["rack a"]  # without ["rack a"], you get all the failures
 
 # %%

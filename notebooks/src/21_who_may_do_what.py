@@ -128,7 +128,9 @@ search_in(overheard(scram, "shop"), "A login with SCRAM")
 
 # %% jupyter={"source_hidden": true}
 # fits() tests one guess
-from minikafka.engine.security.scram import client
+import hashlib
+import hmac
+from base64 import b64decode
 
 sent = [event.what for event in scram.trace.of("sent") if hasattr(event.what.body, "auth_bytes")]
 talk = [bytes(each.body.auth_bytes) for each in sent]
@@ -136,9 +138,14 @@ hello, challenge, proof = talk[[b"n=alice" in each for each in talk].index(True)
 
 
 def fits(guess):
-    pretender = client("SCRAM-SHA-256", "alice", guess, nonce=hello.decode().split(",r=")[1])
-    next(pretender)
-    return pretender.send(challenge) == proof
+    """Compute the proof that a client with this password would send (RFC 5802, section 3)."""
+    _, salt, iterations = (field[2:] for field in challenge.split(b","))
+    salted = hashlib.pbkdf2_hmac("sha256", guess.encode(), b64decode(salt), int(iterations))
+    key = hmac.digest(salted, b"Client Key", "sha256")
+    final, _, recorded = proof.partition(b",p=")
+    messages = b",".join([hello.removeprefix(b"n,,"), challenge, final])
+    signature = hmac.digest(hashlib.sha256(key).digest(), messages, "sha256")
+    return bytes(a ^ b for a, b in zip(key, signature, strict=True)) == b64decode(recorded)
 
 
 # %%
@@ -189,9 +196,9 @@ def order_with_tls(certified_host):
 # %%
 from IPython.display import display
 
-from minikafka.lab.course.librdkafka import has_trustme
+from minikafka.lab import has_package
 
-if has_trustme():  # the package that makes our certificates
+if has_package("trustme"):  # the package that makes our certificates
     display(search_in(order_with_tls(certified_host="127.0.0.1"), "PLAIN inside TLS"))
 
 # %% [markdown]
@@ -203,7 +210,7 @@ if has_trustme():  # the package that makes our certificates
 # %%
 import logging
 
-if has_trustme():
+if has_package("trustme"):
     logging.disable(logging.WARNING)  # both sides would log the refused connection
     try:
         order_with_tls(certified_host="eavesdropper.example.com")
@@ -253,7 +260,7 @@ def who_may_write(topics, acls):
 
 
 # %%
-from minikafka.engine.admin import Acl
+from minikafka import Acl
 
 everybody = Acl("User:*", "write", "topic", "shop-", pattern="prefixed")
 TOPICS = ["shop-orders", "shop-prices", "salaries"]
@@ -281,7 +288,7 @@ ask("21.bob", who_may_write(TOPICS, [everybody, forbid, allow_one]))
 # The exercises need only this cell, even after a kernel restart.
 
 # %%
-from minikafka.engine.admin import Acl
+from minikafka import Acl
 from minikafka.lab import check
 
 # %% [markdown]

@@ -39,6 +39,7 @@ MODULES = [
     "minikafka",
     "minikafka.connect",
     "minikafka.lab",
+    "minikafka.lab.build_kafka",
     "minikafka.lab.scenarios",
     "minikafka.node",
     *(f"minikafka.rules.{name}" for name in RULES.split()),

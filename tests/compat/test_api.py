@@ -21,6 +21,30 @@ def test_what_a_release_offered_is_still_there(release: Path) -> None:
     assert not lost, "\n".join([advice, *lost])
 
 
+EARLIER_IMPORTS = {
+    "engine.admin": "Acl",
+    "engine.security.scram": "client",
+    "lab.course.billing": "run",
+    "lab.course.databases": "Database",
+    "lab.course.exercises.chapter_20": "SHOP",
+    "lab.course.librdkafka": "has_librdkafka, has_trustme",
+    "lab.course.processes": "RealCluster, still_of",
+    "lab.course.scratch.judging": "Run, batch",
+    "lab.course.scratch.stories.coordinator": "start_pair",
+    "lab.course.scratch.stories.failover": "shop",
+    "lab.course.scratch.stories.partitions": "lone_replica",
+    "lab.course.scratch.stories.raft": "Voter, elect, lead, stand, start, vote",
+    "lab.course.scratch.way": "follow_record",
+    "simulator.hardware": "Link",
+}
+"""What the chapters imported from internal modules before they had public names."""
+
+
+@pytest.mark.parametrize("module", EARLIER_IMPORTS)
+def test_a_readers_copy_of_a_chapter_can_still_import_its_helpers(module: str) -> None:
+    exec(f"from minikafka.{module} import {EARLIER_IMPORTS[module]}", {})
+
+
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [

@@ -48,7 +48,9 @@ def test_the_plan_for_half_a_day_adds_up():
     chapters = {each.number: each for each in CHAPTERS}
     assert found
     for stated, number in found:
-        assert int(stated) == timings.sittings_of(chapters[number])[0].minutes
+        assert int(stated) == timings.sittings_of(chapters[number])[0].minutes, (
+            "run `make notebooks`"
+        )
 
 
 def verdict_of(code, world=None):

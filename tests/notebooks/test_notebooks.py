@@ -43,10 +43,17 @@ ASK = re.compile(r'\bask\(\s*"([^"]+)"')
 VIEWS = {"Offsets", "Segments", "Batching", "Fetching"}
 VIEWS |= {"Replication", "Election", "Failover", "Groups"}
 COURSE = CHAPTERS[:10]
+SCRIPTS = sorted(ROOT.glob("notebooks/src/**/*.py"))
+PUBLIC = re.compile(r"minikafka(\.(lab|lab\.build_kafka|viz|streams|connect|tiny(\.\w+)?))?")
+TAUGHT = re.compile(r"minikafka\.(node|record|wire)\b.*")
+"""A lesson may be about these modules, if the manual describes them."""
 TRUSTED_TAGS = {"raises-exception", "nbval-ignore-output", "opening"}
+REBUILD = "run `make notebooks`"
+RECIPE = 'See "Add a chapter" in CONTRIBUTING.md.'
 
 
 def cells(path: Path) -> list[dict[str, Any]]:
+    assert path.exists(), f"{REBUILD}, which makes {path.name} from its script"
     return json.loads(path.read_text(encoding="utf-8"))["cells"]
 
 
@@ -56,16 +63,17 @@ def source(cell: dict[str, Any]) -> str:
 
 def test_every_script_has_its_notebook() -> None:
     scripts = {path.stem for path in (ROOT / "notebooks/src").rglob("*.py")}
-    assert scripts == {path.stem for path in WITH_LESSONS}
+    assert scripts == {path.stem for path in WITH_LESSONS}, f"{REBUILD}, or delete the notebook"
 
 
 @each_notebook
 def test_cells_are_short_and_their_outputs_stable(path: Path) -> None:
     for cell in cells(path):
         if cell["cell_type"] == "code":
-            assert 0 < len(source(cell).splitlines()) <= 25
-            assert not UNSTABLE.search(source(cell))
-            assert set(cell["metadata"].get("tags", [])) <= TRUSTED_TAGS
+            assert 0 < len(source(cell).splitlines()) <= 25, "give a cell 1 to 25 lines"
+            assert not UNSTABLE.search(source(cell)), "remove this call, whose output varies"
+            tags = set(cell["metadata"].get("tags", []))
+            assert tags <= TRUSTED_TAGS, f"use only the tags {sorted(TRUSTED_TAGS)}"
 
 
 @each_notebook
@@ -73,25 +81,31 @@ def test_a_reader_without_a_kernel_sees_every_drawing(path: Path) -> None:
     for cell in cells(path):
         for output in cell.get("outputs", []):
             data = output.get("data", {})
-            assert "application/vnd.jupyter.widget-view+json" not in data
+            assert "application/vnd.jupyter.widget-view+json" not in data, "use a view or LiveChart"
             is_drawn = {"image/svg+xml", "application/vnd.plotly.v1+json"} & data.keys()
-            assert bool(is_drawn) == ("image/png" in data), "PNG for code hosts"
+            assert bool(is_drawn) == ("image/png" in data), f"install Chromium, and {REBUILD}"
 
 
 def test_the_list_of_chapters_is_that_of_the_notebooks() -> None:
     files = [f"{path.stem}.ipynb" for path in NOTEBOOKS]
     others = ["glossary.ipynb", "handout.ipynb", CONTENTS, "workshop.ipynb"]
-    assert [*(chapter.file for chapter in CHAPTERS), *others] == files
+    assert [*(chapter.file for chapter in CHAPTERS), *others] == files, (
+        f"CHAPTERS must list the notebooks in the order of their names. {RECIPE}"
+    )
     owners = {"workshop", *(it.number for it in IN_READING_ORDER)}
-    assert {name.partition(".")[0] for name in EXERCISES} <= owners
+    assert {name.partition(".")[0] for name in EXERCISES} <= owners, (
+        'begin an exercise\'s id with the number of its chapter, as in "10.4"'
+    )
 
 
 @each_of_both
 def test_a_chapter_is_called_what_the_list_calls_it(chapter: Chapter) -> None:
     (first, *_), titles = cells(NOTEBOOKS[0].parent / chapter.file), set()
     titles = {line for line in source(first).splitlines() if line.startswith("# ")}
-    assert titles == {f"# {chapter.number} · {chapter.title}"}
-    assert Path(chapter.file).name.startswith(f"{chapter.number.removeprefix('B')}_")
+    title = f"# {chapter.number} · {chapter.title}"
+    assert titles == {title}, f"begin the script with {title!r}, and {REBUILD}"
+    prefix = f"{chapter.number.removeprefix('B')}_"
+    assert Path(chapter.file).name.startswith(prefix), f"begin the file's name with {prefix}"
 
 
 def code_of(path: Path) -> list[str]:
@@ -102,10 +116,10 @@ def code_of(path: Path) -> list[str]:
 def test_a_notebook_has_at_most_three_cards_and_they_are_its_own(path: Path) -> None:
     code = "\n".join(code_of(path))
     asked = ASK.findall(code)
-    assert len(set(asked)) == len(asked) <= 3
-    assert not re.search(r"\b(predict|reveal)\(", code)
+    assert len(set(asked)) == len(asked) <= 3, "ask at most three questions, and each only once"
+    assert not re.search(r"\b(predict|reveal)\(", code), "use `ask` in a chapter"
     chapter = "B" * (path.parent.name == "from_scratch") + path.stem.partition("_")[0]
-    assert all(name.startswith(f"{chapter}.") for name in asked)
+    assert all(name.startswith(f"{chapter}.") for name in asked), f"begin each id with {chapter}."
 
 
 @each_notebook
@@ -119,9 +133,13 @@ def test_a_stored_card_is_text_with_a_folded_answer_that_its_run_proves(path: Pa
             assert not cell["metadata"] or path.stem == "workshop", "only a slide hides its code"
             seen, _, folded = "".join(card["data"]["text/html"]).partition("<details>")
             assert "Predict" in seen and "<img" not in seen and "The answer: " in folded
-            assert DIFFERS not in folded, f"{name} does not show its evidence"
+            assert DIFFERS not in folded, (
+                f"the `evidence` of {name} must be words that its run shows"
+            )
             words = question_of(name)
-            assert words["answer"] in words.get("choices", [words["answer"]])
+            assert words["answer"] in words.get("choices", [words["answer"]]), (
+                f"add the answer of {name} to its choices"
+            )
 
 
 def test_an_id_never_gets_another_question() -> None:
@@ -134,7 +152,11 @@ def test_an_id_never_gets_another_question() -> None:
         for key, words in tomllib.loads(file.read_text(encoding="utf-8")).items():
             meaning = words["question"].split(), words.get("choices"), words["answer"]
             found[f"{file.stem}.{key}"] = f"{crc32(repr(meaning).encode()):08x}"
-    assert found == {name: each for name, each in known.items() if each != "retired"}
+    new = [f"{name} {found[name]}" for name in found if name not in known]
+    assert not new, "\n".join(["add these lines to tests/notebooks/question_ids.txt:", *new])
+    assert found == {name: each for name, each in known.items() if each != "retired"}, (
+        "readers have answered this question. Restore it, and give the changed one a new id"
+    )
 
 
 @each_notebook
@@ -142,14 +164,18 @@ def test_a_stored_exercise_says_your_turn(path: Path) -> None:
     for cell in cells(path):
         if cell["cell_type"] == "code" and 'check("' in source(cell):
             verdict, *_ = (output["data"] for output in cell["outputs"] if "data" in output)
-            assert "".join(verdict["text/plain"]).startswith("Your turn.")
+            assert "".join(verdict["text/plain"]).startswith("Your turn."), (
+                f"end the cell with `check(…)`, and {REBUILD}:\n{source(cell)}"
+            )
 
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
 def test_the_course_keeps_its_instruments_behind_more(chapter: Chapter) -> None:
     allowed = VIEWS | {"Chart", {"00": "Pipelines", "03": "WireExplorer"}.get(chapter.number)}
     text = (ROOT / "notebooks" / chapter.file).read_text(encoding="utf-8")
-    assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed
+    assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed, (
+        "use a view here, because its button `more` opens the instrument. Add a new view to VIEWS"
+    )
 
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
@@ -161,9 +187,34 @@ def test_the_course_shows_public_code_and_collapses_only_its_playgrounds(chapter
             section = [section, *re.findall(r"(?m)^## (.*)", code)][-1]
             continue
         imported = re.findall(r"(?:from|import) (minikafka[\w.]*)", code)
-        assert set(imported) <= {"minikafka", "minikafka.viz", "minikafka.lab"}
-        assert not re.search("# (noqa|fmt|type):?", code)
-        assert ("jupyter" in cell["metadata"]) == (section == "Playground")
+        assert set(imported) <= {"minikafka", "minikafka.viz", "minikafka.lab"}, (
+            "in chapters 00 to 09, import only from these three modules"
+        )
+        assert not re.search("# (noqa|fmt|type):?", code), "remove the comment for the linter"
+        assert ("jupyter" in cell["metadata"]) == (section == "Playground"), (
+            f"collapse the cells of the playground, and no others:\n{code}"
+        )
+
+
+def imports_of(script: Path) -> set[str]:
+    """The package's modules that a script imports from, also in its folded answers."""
+    text = script.read_text(encoding="utf-8")
+    return {*re.findall(r"(?m)^[# ]*(?:from|import) (minikafka[\w.]*)", text)}
+
+
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: path.stem)
+def test_a_notebook_imports_only_public_modules(script: Path) -> None:
+    """Readers keep their copies, so a notebook's imports must work in every later release."""
+    manual = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("docs/*.md"))
+    for module in sorted(imports_of(script)):
+        if PUBLIC.fullmatch(module):
+            continue
+        assert TAUGHT.fullmatch(module), (
+            f"{module} is internal. Import from minikafka, minikafka.lab or minikafka.viz, or from "
+            "minikafka.lab.build_kafka in Build Kafka. If the name is not there, export it there."
+        )
+        name = re.sub(r"(?<=\.messages)\..*|(?<=\.wire)\.types", "", module)
+        assert f"`{name}`" in manual, f"describe `{name}` in docs/nodes.md, or do not import it"
 
 
 @pytest.mark.parametrize("chapter", CHAPTERS[10:], ids=lambda it: it.number)
@@ -173,10 +224,11 @@ def test_a_further_chapter_opens_with_a_picture_and_prints_no_tuples(chapter: Ch
         for cell in cells(ROOT / "notebooks" / chapter.file)
         for output in cell.get("outputs", [])
     ]
-    assert "image/png" in first["data"]
+    assert "image/png" in first.get("data", {}), "let the first output be a view or a diagram"
     for output in others:
         if (data := output.get("data", {})).keys() <= {"text/plain"}:
-            assert not re.search(r"(?m)^[\[({]", "".join(data.get("text/plain") or output["text"]))
+            text = "".join(data.get("text/plain") or output["text"])
+            assert not re.search(r"(?m)^[\[({]", text), "print a sentence, or use `show_tables`"
 
 
 @pytest.mark.slow
@@ -215,7 +267,9 @@ def test_a_chapter_leads_to_the_next(chapter: Chapter) -> None:
         after.file if after else CONTENTS, Path(chapter.file).parent.name or "."
     )
     link = f"[{after.number} · {after.title}]({file})" if after else f"({file})"
-    assert link in source(last).splitlines()[-1]
+    assert link in source(last).splitlines()[-1], (
+        f"put the link {link} into the last line of chapter {chapter.number}, and {REBUILD}"
+    )
 
 
 @each_of_both
@@ -224,22 +278,39 @@ def test_a_chapter_says_what_it_needs_and_how_long_it_takes(chapter: Chapter) ->
     timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
     top = " ".join(" ".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)[:5])).split())
     found = re.search(r"\*\*You need:\*\*(.*?)\*\*Time:\*\* (\d+) minutes", top)
-    assert found and int(found[2]) == chapter.minutes == timings.length_of(chapter).minutes
-    longest = max(each.minutes for each in timings.sittings_of(chapter))
-    assert longest <= 60, "a sitting fits into an hour"
+    assert found, 'write "**You need:** … **Time:** 0 minutes." into one of the first five cells'
+    assert int(found[2]) == chapter.minutes == timings.length_of(chapter).minutes, REBUILD
+    sittings = [each.minutes for each in timings.sittings_of(chapter)]
+    assert max(sittings) <= 60, (
+        f"the sittings take {sittings} minutes, but each must fit into an hour. "
+        'Add or move a Markdown cell that begins with "## Break"'
+    )
     earlier = [each.file for each in IN_READING_ORDER[: IN_READING_ORDER.index(chapter)]]
-    assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= {Path(it).name for it in earlier}
+    assert set(re.findall(r"\((\w+\.ipynb)\)", found[1])) <= {Path(it).name for it in earlier}, (
+        'after "You need", link only to earlier chapters'
+    )
 
 
-def test_the_lesson_plans_add_up_their_chapters() -> None:
+def test_the_stated_minutes_are_those_of_the_chapters() -> None:
     timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
-    page = (NOTEBOOKS[0].parents[1] / "docs/teaching.md").read_text(encoding="utf-8")
-    plans = re.findall(r"\| (\d+) \| \[?\*([\w ]+)\*.*? \| (.*?)\.", page)
-    assert [name for _, name, _ in plans] == ["the course", "for programmers", "Build Kafka"]
-    for minutes, name, covers in plans:
-        numbers = re.findall(r"\d\d", covers) or [f"B{each}" for each in range(1, 9)]
-        chapters = [each for each in IN_READING_ORDER if each.number in numbers]
-        assert int(minutes) == sum(timings.length_of(each).minutes for each in chapters), name
+    files = [path.name for path in timings.outdated()]
+    assert not files, f"{REBUILD}, which corrects the minutes in these files"
+
+
+def test_each_lesson_plan_adds_up_its_chapters() -> None:
+    """This also fails if a row of docs/teaching.md loses the form that timings.py looks for."""
+    timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
+    minutes = {each.number: 1_000 for each in IN_READING_ORDER}
+    page = timings.with_sums(timings.PLANS.read_text("utf-8"), minutes, {"04": 400, "09": 900})
+    rows = [
+        "| 9000 | *the course*",
+        "| 6000 | *for programmers*",
+        f"| {len(LESSONS)}000 | [*Build Kafka*]",
+        "| 400 | [chapter 04]",
+        "| 900 | [chapter 09]",
+        "| 1435 | [half a day]",
+    ]
+    assert not [row for row in rows if row not in page], "if a plan has changed, update these rows"
 
 
 def test_each_link_to_the_glossary_finds_its_term() -> None:
@@ -249,7 +320,7 @@ def test_each_link_to_the_glossary_finds_its_term() -> None:
         source(cell) for path in ROOT.glob("notebooks/**/*.ipynb") for cell in cells(path)
     )
     linked = re.findall(r"glossary\.ipynb#([^)]+)", text) + re.findall(r"\(#([^)]+)", glossary)
-    assert linked and set(linked) <= terms
+    assert linked and set(linked) <= terms, "add the term to notebooks/src/glossary.py"
 
 
 @pytest.mark.slow
@@ -283,7 +354,8 @@ def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
     path = NOTEBOOKS[0].parent / chapter.file
     monkeypatch.chdir(path.parent)
     all_cells = cells(path)
-    heading = next(i for i, cell in enumerate(all_cells) if "## Exercises" in source(cell))
+    heading = next((i for i, cell in enumerate(all_cells) if "## Exercises" in source(cell)), None)
+    assert heading is not None, f'add a section "## Exercises". {RECIPE}'
     world: dict[str, Any] = {}
     exercises = []
     for i, cell in enumerate(all_cells[heading:], heading):  # "The exercises need only this cell"
@@ -296,26 +368,31 @@ def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
                 names = {n.id for n in ast.walk(ast.parse(f"({call}".replace("rule=", "")))
                          if isinstance(n, ast.Name)}  # fmt: skip
                 exercises.append((i, f"check({call}", {name: world[name] for name in names}))
-    assert [call.split('"')[1] for _, call, _ in exercises] == chapter.exercises != []
+    assert [call.split('"')[1] for _, call, _ in exercises] == chapter.exercises != [], (
+        f"the cells must check the ids of EXERCISES in exercises/chapter_{chapter.number}.py, in "
+        'that order, and before "## At work". See "Add an exercise" in CONTRIBUTING.md.'
+    )
     for i, call, given in exercises:
-        assert all(world[name] is given[name] for name in given), "a later cell reuses a name"
+        assert all(world[name] is given[name] for name in given), (
+            f"rename the answer in {call}, because a later cell uses that name"
+        )
         refused = eval(call, world)
-        assert not refused.is_accepted
+        assert not refused.is_accepted, f"begin with an answer that {call} refuses"
         assert repr(refused).startswith("not yet: ")
         is_rule = call.split('"')[1] in RULES
-        assert ("rule=" in call) == is_rule
+        assert ("rule=" in call) == is_rule, "pass rule= if, and only if, RULES has the exercise"
         assert len(refused.outputs()) == 1 + bool(is_rule or refused.draw)
         answer = ANSWER.search(text_of(all_cells[i + 1]))
-        assert answer, "the next cell begins with the folded answer"
+        assert answer, f"after {call}, add a cell with the answer: ```python within <details>"
         exec(answer[1], world)
         accepted = eval(call, world)
-        assert accepted.is_accepted, accepted
+        assert accepted.is_accepted, f"correct the folded answer of {call}, which gets: {accepted}"
 
 
 @each_chapter
 def test_a_chapter_spells_out_its_faults(chapter: Chapter) -> None:
     text = "\n".join(map(source, cells(NOTEBOOKS[0].parent / chapter.file)))
-    assert not re.search(r'"\d+[a-z][\d-]*"', text)
+    assert not re.search(r'"\d+[a-z][\d-]*"', text), 'write a fault as "5 s: kill broker-3"'
 
 
 @each_notebook
@@ -323,7 +400,7 @@ def test_a_notebook_has_the_cells_of_its_script(path: Path) -> None:
     jupytext = pytest.importorskip("jupytext", reason="needs jupytext to read the scripts")
     script = jupytext.read(next(ROOT.glob(f"notebooks/src/**/{path.stem}.py")))
     written = [(cell["cell_type"], cell["source"]) for cell in script["cells"]]
-    assert written == [(cell["cell_type"], source(cell)) for cell in cells(path)]
+    assert written == [(cell["cell_type"], source(cell)) for cell in cells(path)], REBUILD
 
 
 @pytest.mark.soak

@@ -2,8 +2,8 @@
 
     async def service(db, servers): ...           ordinary asyncio code
     search(shop, {"service": service})            invents faults
-    run(service, poison=True)                     plays one run, and draws what became of each order
-    run(service, acts).around_kill()              draws the bills and commits around the kill
+    run_service(service, poison=True)             plays one run, and draws what became of each order
+    run_service(service, acts).around_kill()      draws the bills and commits around the kill
 
 The database is SQLite, in memory. It is outside of the service's process, so it survives a kill.
 What the service has not committed by then is rolled back.
@@ -250,8 +250,16 @@ def _is_missed(sim: Simulator, act: Act) -> bool:
 
 
 @closing_programs()
-def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: Any) -> Report:
-    """Play `shop` once, with these acts and settings."""
+def run_service(
+    service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: Any
+) -> Report:
+    """Let a shop send 20 orders to a billing service, and report what became of each (chapter 15).
+
+    `service(db, servers)` is an async function that gets a SQLite connection and the brokers'
+    addresses. `acts` are faults, such as "4 s: kill program billing". The settings `poison`,
+    `outage`, `receipts` and `new_schema` each add a difficulty if they are true. With
+    `unique=False`, the database accepts a second bill for an order.
+    """
     reports: list[Report] = []
     trial = Trial.of(lambda sim: reports.append(shop(sim, service, **settings)), None, None, seed)
     trial = replace(trial, acts=parse_acts(acts))
@@ -262,3 +270,6 @@ def run(service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: 
     troubles = (*_troubles_of(sim, orders, settings.get("outage", False)),)
     warning = _warning_about(sim, trial.acts)
     return replace(reports[0], harm=harm, orders=orders, troubles=troubles, warning=warning)
+
+
+run = run_service  # readers' copies of the chapter import this name

@@ -9,23 +9,32 @@ match the notebooks, and each chapter's exercises are derived from its checks.
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from minikafka.lab.course import progress
 from minikafka.lab.course.exercises import EXERCISES
 from minikafka.lab.course.scratch import READING_ORDER
 
+MINUTES = Path(__file__).with_name("minutes.json")
+"""How long each chapter takes. tools/timings.py writes this file."""
+
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """One notebook. tools/timings.py estimates its `minutes`, and a test compares them."""
+    """One notebook of the course."""
 
     number: str
     file: str
     title: str
     question: str
-    minutes: int
+
+    @property
+    def minutes(self) -> int:
+        """The estimate that `make notebooks` has stored, or 0 before the first build."""
+        return int(json.loads(MINUTES.read_bytes()).get(self.number, 0))
 
     @property
     def exercises(self) -> list[str]:
@@ -45,133 +54,114 @@ CHAPTERS = [
         "00_the_whole_game.ipynb",
         "The whole game",
         "Why does Kafka exist, and how do I use it?",
-        40,
     ),
     Chapter(
         "01",
         "01_the_log.ipynb",
         "The log: topics, partitions, offsets, ordering",
         "Which records stay in order?",
-        60,
     ),
     Chapter(
         "02",
         "02_segments_and_indexes.ipynb",
         "Segments and indexes: what is on the disk",
         "Why is a log fast, and when is a record deleted?",
-        80,
     ),
     Chapter(
         "03",
         "03_the_wire.ipynb",
         "The wire: bytes become a conversation",
         "What do a client and a broker say to each other?",
-        50,
     ),
     Chapter(
         "04",
         "04_the_producer.ipynb",
         "The producer: how a request is made",
         "When is the record that I have sent really safe?",
-        75,
     ),
     Chapter(
         "05",
         "05_the_fetcher.ipynb",
         "The fetcher: how a record is read",
         "Where does a consumer start, and how does it wait?",
-        75,
     ),
     Chapter(
         "06",
         "06_replication.ipynb",
         "Replication: in-sync replicas, the high watermark, acks",
         "What does an acknowledgement promise?",
-        75,
     ),
     Chapter(
         "07",
         "07_who_leads.ipynb",
         "Who leads? Raft and KRaft",
         "Who decides, when any machine can fail?",
-        70,
     ),
     Chapter(
         "08",
         "08_failover.ipynb",
         "Failover: brokers die, records don’t",
         "Which records survive the death of a leader?",
-        75,
     ),
     Chapter(
         "09",
         "09_groups.ipynb",
         "Groups: who reads what",
         "How do consumers share the work, and lose none of it?",
-        95,
     ),
     Chapter(
         "10",
         "10_compaction.ipynb",
         "Compaction: a log that remembers keys",
         "How can a log keep only the latest value of each key?",
-        50,
     ),
     Chapter(
         "11",
         "11_the_laboratory.ipynb",
         "The laboratory: search, measure, and rerun old bugs",
         "How do I find a bug that needs bad luck?",
-        40,
     ),
     Chapter(
         "12",
         "12_exactly_once.ipynb",
         "Exactly once: programs and transactions",
         "Can a killed program neither lose nor repeat a record?",
-        60,
     ),
     Chapter(
         "13",
         "13_connect.ipynb",
         "Connect: any system to any system",
         "How does a row get from one database to another?",
-        35,
     ),
     Chapter(
         "14",
         "14_streams.ipynb",
         "Streams: tables, state and time",
         "How do I count and join records as they arrive?",
-        40,
     ),
     Chapter(
         "15",
         "15_a_service_that_survives.ipynb",
         "A service that survives",
         "What does my service need to survive a bad day?",
-        50,
     ),
     Chapter(
         "16",
         "16_on_call.ipynb",
         "On call",
         "The alarm rings. What is wrong, and what helps?",
-        60,
     ),
     Chapter(
         "20",
         "20_looking_after_a_broker.ipynb",
         "Looking after a broker",
         "How do I keep a running broker healthy?",
-        45,
     ),
     Chapter(
         "21",
         "21_who_may_do_what.ipynb",
         "Who may do what",
         "Who can read my records, and who may?",
-        40,
     ),
 ]
 
@@ -181,56 +171,48 @@ LESSONS = [
         "from_scratch/1_segments.ipynb",
         "Segments: a log that survives",
         "How does a file survive a power failure?",
-        55,
     ),
     Chapter(
         "B2",
         "from_scratch/2_broker.ipynb",
         "The broker: many requests, one thread",
         "How does one thread serve many clients?",
-        75,
     ),
     Chapter(
         "B3",
         "from_scratch/3_batching.ipynb",
         "Batching: a producer",
         "How does a producer retry without writing twice?",
-        55,
     ),
     Chapter(
         "B4",
         "from_scratch/4_fetcher.ipynb",
         "The fetcher: a consumer that waits",
         "How does a fetch wait for records?",
-        90,
     ),
     Chapter(
         "B5",
         "from_scratch/5_coordinator.ipynb",
         "The coordinator: sharing the work",
         "How do consumers agree on who reads what?",
-        105,
     ),
     Chapter(
         "B6",
         "from_scratch/6_partitions.ipynb",
         "Partitions: three copies",
         "How do three copies stay the same?",
-        145,
     ),
     Chapter(
         "B7",
         "from_scratch/7_raft.ipynb",
         "Raft: electing the controller",
         "How do machines elect one leader?",
-        130,
     ),
     Chapter(
         "B8",
         "from_scratch/8_failover.ipynb",
         "Failover: no order is lost",
         "Does your own Kafka lose an order?",
-        105,
     ),
 ]
 """The notebooks in which a reader builds the tiny Kafka (scratch/)."""

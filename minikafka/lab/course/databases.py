@@ -14,8 +14,9 @@ from typing import Any
 class Database:
     """A SQLite file in its own folder, which is deleted with this object.
 
-    >>> Database("CREATE TABLE t (n); INSERT INTO t VALUES (7)").rows("t")
-    [(7,)]
+        Database("CREATE TABLE t (n); INSERT INTO t VALUES (7)").rows("t")  # [(7,)]
+
+    Its `url` is the value for a connector's `connection.url`.
     """
 
     def __init__(self, statements: str = "") -> None:

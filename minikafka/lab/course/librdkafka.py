@@ -20,15 +20,22 @@ _RECORDED = (
 
 def has_librdkafka(otherwise: str = "It is skipped.") -> bool:
     """Whether confluent-kafka can be imported. If it cannot, this tells the reader."""
-    return _has("confluent-kafka", otherwise)
+    return has_package("confluent-kafka", otherwise)
 
 
 def has_trustme() -> bool:
     """The same for trustme, which makes certificates."""
-    return _has("trustme", "It is skipped.")
+    return has_package("trustme")
 
 
-def _has(package: str, otherwise: str) -> bool:
+def has_package(package: str, otherwise: str = "It is skipped.") -> bool:
+    """Whether a package that a cell needs can be imported. If not, this tells the reader.
+
+        if has_package("confluent-kafka"):
+            from confluent_kafka import Producer
+
+    `otherwise` ends the message, and says what the cell does without the package.
+    """
     try:
         import_module(package.replace("-", "_"))
     except ImportError:

@@ -23,6 +23,7 @@ from minikafka.engine.launch.ports import free_ports
 class RealCluster:
     """Three processes with temporary data, like those of `minikafka cluster`.
 
+    Clients connect to its `address`. The nodes are 1, 2 and 3.
     They end with `close`, or when this object or this Python process ends.
     """
 
@@ -70,12 +71,14 @@ class RealCluster:
         self.kill(node)
 
     def kill(self, *nodes: int) -> None:
+        """End these nodes at once, as a crash does. Their data stays."""
         for node in nodes:
             if node not in (1, 2, 3):
                 raise ValueError(f"the nodes are 1, 2 and 3, not {node!r}")
         _kill(self._processes, *nodes)
 
     def close(self) -> None:
+        """End all nodes, and delete their data."""
         self.kill(*self._processes)
         self._folder.cleanup()
 

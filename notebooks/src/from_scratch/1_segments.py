@@ -28,7 +28,7 @@ from contextlib import suppress
 
 import minikafka as mk
 from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import batch
+from minikafka.lab.build_kafka import batch
 from minikafka.record.batch import check_crc, read_header
 from minikafka.record.errors import CorruptBatch
 from minikafka.tiny.segments import Log, Segment

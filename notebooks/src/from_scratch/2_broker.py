@@ -25,7 +25,7 @@ from contextlib import suppress
 
 import minikafka as mk
 from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.lab.build_kafka import Run, batch
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import read_header, stamp
 from minikafka.record.records import records_in
@@ -423,10 +423,10 @@ Offsets(kafka=kafka)
 from contextlib import closing
 from tempfile import TemporaryDirectory
 
-from minikafka.lab.course.librdkafka import has_librdkafka
+from minikafka.lab import has_package
 
 broker = kafka.Broker(1, [""], kafka.Config(), parts=[kafka.Coordinator])
-if has_librdkafka():
+if has_package("confluent-kafka"):
     from confluent_kafka import Consumer, Producer
 
     files = mk.RealFiles((folder := TemporaryDirectory(ignore_cleanup_errors=True)).name)

@@ -23,7 +23,7 @@
 # %%
 import minikafka as mk
 from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.lab.build_kafka import Run, batch
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import BatchHeader, read_header
 from minikafka.tiny.batching import Batch, Producer

@@ -23,7 +23,7 @@
 # %%
 import minikafka as mk
 from minikafka.lab import ask, check, my_kafka, show_case, show_map
-from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.lab.build_kafka import Run, batch
 from minikafka.node import MS
 from minikafka.record.records import records_in
 from minikafka.tiny.broker import Broker

@@ -23,8 +23,7 @@
 
 # %%
 from minikafka.lab import ask, check, my_kafka, show_case, show_map
-from minikafka.lab.course.scratch.judging import Run, batch
-from minikafka.lab.course.scratch.stories.coordinator import start_pair
+from minikafka.lab.build_kafka import Run, batch, start_pair
 from minikafka.node import MS
 from minikafka.tiny.coordinator import COMPLETING, EMPTY, PREPARING, STABLE, Coordinator, Group
 from minikafka.viz import Groups, Offsets

@@ -22,12 +22,11 @@
 # of the leader, and then two of a follower.
 
 # %%
+from minikafka import Link
 from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import Run, batch
-from minikafka.lab.course.scratch.stories.partitions import lone_replica
+from minikafka.lab.build_kafka import Run, batch, lone_replica
 from minikafka.node import MS
 from minikafka.record.batch import batches
-from minikafka.simulator.hardware import Link
 from minikafka.tiny.partitions import Follower, Replica
 from minikafka.viz import Replication
 from minikafka.wire.errors import KafkaError

@@ -26,8 +26,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
-from minikafka.lab.course.scratch.judging import Run, batch
-from minikafka.lab.course.scratch.stories.raft import Voter, elect, lead, stand, start, vote
+from minikafka.lab.build_kafka import Run, Voter, batch, elect, lead, stand, start, vote
 from minikafka.tiny.partitions import KEY
 from minikafka.tiny.raft import ELECTION_TIMEOUT_MS, VOTE_FILE, Raft
 from minikafka.tiny.tasks import NOBODY

@@ -27,7 +27,7 @@ from dataclasses import asdict, replace
 import minikafka as mk
 from minikafka import viz
 from minikafka.lab import ask, check, export_kafka, my_kafka, search, show_case, show_logs, show_map
-from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.lab.build_kafka import Run, batch
 from minikafka.node import MS, NEVER
 from minikafka.tiny.broker import State
 from minikafka.tiny.failover import Failover
@@ -619,7 +619,7 @@ check("Failover.send_heartbeats", send_heartbeats)
 # starts, or continues after an `await`. A message takes 1 ms.
 
 # %%
-from minikafka.lab.course.scratch.way import follow_record
+from minikafka.lab.build_kafka import follow_record
 
 kafka = my_kafka()
 print(kafka)
@@ -669,7 +669,7 @@ viz.Failover(orders(kafka.PARTS), title="With failover")
 # each partition. Try `seeds=200` too. If it finds harm, `found.theatre()` shows it.
 
 # %%
-from minikafka.lab.course.scratch.stories.failover import shop
+from minikafka.lab.build_kafka import shop
 
 found = search(shop, {"kafka": kafka}, seeds=10, workers=1)
 found

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from copy import deepcopy
 from typing import Any
 
 from minikafka.engine.admin import Admin, NewTopic
@@ -98,6 +99,16 @@ SHOP = Snapshot(
     {"min.insync.replicas": "2"},
 )
 """Six brokers in three racks. One partition has two replicas in the same rack."""
+
+
+def shop_layout() -> Snapshot:
+    """The layout of a cluster with six brokers, three racks and one weak topic (chapter 20).
+
+        sorted(shop_layout().topics)  # ["clicks", "orders", "payments", "stock"]
+
+    Pass it to `rehearse`, which finds the weak topic.
+    """
+    return deepcopy(SHOP)  # the check compares an answer with the original
 
 
 def _weak_topic(answer: Any) -> Verdict:

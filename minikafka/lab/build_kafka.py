@@ -1,0 +1,39 @@
+"""What the notebooks of *Build Kafka* use to try out a learner's Kafka.
+
+    run = Run(my_kafka())           a simulator in which a message takes a millisecond
+    run.start()                     starts one broker
+    run.create()                    creates the topic `orders`
+    run.produce(batch(3)).outcome   "success"
+
+The checks prepare their runs with the same helpers, so a learner can repeat what a check has done.
+
+B5  start_pair      a group of two members, before their SyncGroup
+B6  lone_replica    a replica that only its caller changes
+B7  start, elect    start the voters, and wait until one of them leads
+    stand, Voter    let broker 1 be a candidate among voters whose answers you choose
+    vote, lead      ask a voter for its vote; make broker 1 a leader with some records
+B8  follow_record   print the calls on one record's way
+    shop            a story for `search`
+"""
+
+from minikafka.lab.course.scratch.judging import Run, batch
+from minikafka.lab.course.scratch.stories.coordinator import start_pair
+from minikafka.lab.course.scratch.stories.failover import shop
+from minikafka.lab.course.scratch.stories.partitions import lone_replica
+from minikafka.lab.course.scratch.stories.raft import Voter, elect, lead, stand, start, vote
+from minikafka.lab.course.scratch.way import follow_record
+
+__all__ = [
+    "Run",
+    "Voter",
+    "batch",
+    "elect",
+    "follow_record",
+    "lead",
+    "lone_replica",
+    "shop",
+    "stand",
+    "start",
+    "start_pair",
+    "vote",
+]
