@@ -53,7 +53,7 @@ Notebook = Any  # nbformat's NotebookNode: a dict with attribute access
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Returns the process's exit code: 1 when `--check` found a difference."""
+    """Returns the process's exit code: 1 if a translation or a checked notebook is outdated."""
     parser = argparse.ArgumentParser(description="Build and execute the notebooks.")
     parser.add_argument("names", nargs="*", help="name prefixes of the notebooks to build")
     parser.add_argument("--check", action="store_true", help="change nothing, report differences")
@@ -65,13 +65,17 @@ def main(arguments: list[str] | None = None) -> int:
     if not options.check:
         changed = _update_minutes()
         sources = [each for each in every if each in sources or each.script in changed]
-    try:
-        stale = [source for source in sources if not _build(source, check=options.check)]
-    except TranslationError as error:
-        sys.exit(str(error))
-    for source in stale:
-        print(f"{_target(source).relative_to(ROOT)} is out of date: run `make notebooks`")
-    return 1 if stale else 0
+    problems = []
+    for source in sources:
+        try:
+            if not _build(source, check=options.check):
+                problems.append(f"notebooks/{source.file} is out of date: run `make notebooks`")
+        except TranslationError as error:  # the other notebooks still need their new minutes
+            advice = f"Correct that file, and run `make notebooks ARGS={source.file}`."
+            problems.append(f"{error}\n{advice}")
+    for problem in problems:
+        print(problem)
+    return 1 if problems else 0
 
 
 def _update_minutes() -> list[Path]:
