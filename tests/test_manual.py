@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+import size
 
 from tests.cli.recipes import Reader
 
@@ -59,6 +60,8 @@ PART = re.compile(
     r"|(?<=\n\n)(?P<indented>(?: {4}[^\n]*\n|\n(?= {4}))+)",
     re.MULTILINE | re.DOTALL,
 )
+CODE = re.compile(r"```.*?```|`[^`]*`", re.DOTALL)
+"""A link inside code is only an example."""
 
 
 class Block(NamedTuple):
@@ -178,6 +181,16 @@ def test_a_schedule_runs(block, tmp_path):
         reader.follow("sh", "minikafka chaos --faults schedule.txt")
 
 
+@pytest.mark.slow
+def test_the_sizes_add_up_and_are_correct_within_ten_percent():
+    rows = re.findall(r"^\| (.+) \| ([\d,]+) \|$", PAGES["design"], re.MULTILINE)
+    *parts, total, _ = (int(lines.replace(",", "")) for _, lines in rows)
+    package = ROOT / "minikafka"
+    counted = [*size.parts(package, size.sizes(package)).values()]
+    assert parts == pytest.approx(counted, rel=0.1), "copy `make size` into docs/design.md"
+    assert sum(parts) == total
+
+
 def anchors_of(path):
     """The names that GitHub gives to a page's headings. It numbers those that repeat."""
     headings = [part["heading"] for part in PART.finditer(path.read_text(encoding="utf-8"))]
@@ -188,7 +201,7 @@ def anchors_of(path):
 def links():
     """Each link's source, its file and its anchor. Code names a page from the project's root."""
     for path in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("minikafka/**/*.md")]:
-        text = path.read_text(encoding="utf-8")
+        text = CODE.sub("", path.read_text(encoding="utf-8"))
         for target in re.findall(r'(?:\]\(|src="|srcset=")([^)":]+)[)"]', text):
             name, _, anchor = target.partition("#")
             yield path, path.parent / (name or path.name), anchor
