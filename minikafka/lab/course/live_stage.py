@@ -9,7 +9,6 @@ from typing import Any
 
 from minikafka.extras import needs
 from minikafka.lab.course.live import LiveChart
-from minikafka.viz.plots import Chart, css
 from minikafka.viz.widgets import boxes, cells
 from minikafka.viz.widgets.base import ONE_OF_TWO, Widget, publish, saved_forms, unopened
 from minikafka.viz.widgets.cells import is_jupyterlab
@@ -28,14 +27,20 @@ NO_PLOTLY = "To see this chart, install plotly where the Jupyter server runs, an
 def picture_of(chart: LiveChart) -> Any:
     drawn = chart.draw(**{name: each.value for name, each in chart.controls.items()})
     if isinstance(drawn, dict | list | tuple) or hasattr(drawn, "to_plotly_json"):
+        from minikafka.viz.plots import Chart  # a browser would download plotly for this import
+
         return Chart(drawn)
     if not isinstance(drawn, DOMWidget):
         raise TypeError(f"the function must return a view or a plotly figure, not {drawn!r}")
     return drawn
 
 
+def is_figure(picture: Any) -> bool:
+    return not isinstance(picture, DOMWidget)
+
+
 def saved_of(chart: LiveChart, picture: Any) -> dict[str, Any]:
-    if isinstance(picture, Chart):
+    if is_figure(picture):
         figure = json.loads(picture.to_json())
         return {"application/vnd.plotly.v1+json": figure, "text/plain": repr(chart)}
     forms = saved_forms(picture)
@@ -48,9 +53,11 @@ def display(chart: LiveChart) -> None:
     stage = Stage(chart)
     saved = saved_of(chart, stage.picture) if stage.has_still else {}
     live = stage._repr_mimebundle_() | {"text/plain": repr(chart)}
-    if not isinstance(stage.picture, Chart):
+    if not is_figure(stage.picture):
         publish(live | saved, {})
         return
+    from minikafka.viz.plots import css
+
     style = f'<style class="mk-chart mk-before-live">{css()}</style>{ONE_OF_TWO * is_jupyterlab()}'
     # JupyterLab never falls back to another form of the same output (viz/widgets/base.py).
     for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
@@ -76,7 +83,7 @@ class Stage(VBox):  # type: ignore[misc]
 
     @property
     def has_still(self) -> bool:
-        return isinstance(self.picture, Chart) or bool(boxes.pictures_in(self.picture))
+        return is_figure(self.picture) or bool(boxes.pictures_in(self.picture))
 
     def close(self) -> None:
         if self.comm is not None and self.children:
@@ -105,7 +112,7 @@ class Stage(VBox):  # type: ignore[misc]
 
     def _place(self, picture: Any, place: tuple[int, ...]) -> Any:
         """The widget that shows this part of the picture."""
-        if isinstance(picture, Chart):
+        if is_figure(picture):
             return self._plot(picture)
         if type(picture) in (Box, HBox, VBox):
             box = self._keep((place, type(picture)), type(picture))
