@@ -30,7 +30,7 @@ from typing import Any
 import jupytext
 from nbformat import NotebookNode
 
-from minikafka.lab.course.chapters import HEADINGS, IN_READING_ORDER, table_of
+from minikafka.lab.course.chapters import HEADINGS, IN_READING_ORDER, Chapter, table_of
 from minikafka.lab.course.predictions import question_of
 
 ENGLISH = "en"
@@ -89,29 +89,34 @@ class Edition:
         for cell in code:
             problems += _check_cards(cell.source, self.language)
             if cell.source.endswith("\ncontents()"):
-                problems += self._translate_contents(cell, tables)
-        if problems:
-            heading = f"{self.translation.name} does not match {self.script.name}:"
-            raise TranslationError("\n  ".join([heading, *problems]))
+                del cell["outputs"], cell["execution_count"]
+                cell.cell_type, cell.source = "markdown", table_of(*self.contents())
+        self._refuse(problems)
         return notebook
 
-    def _translate_contents(self, cell: NotebookNode, tables: dict[str, Any]) -> list[str]:
-        """Replace the call of `contents` by its table in this language. Returns the problems."""
+    def contents(self) -> tuple[list[Chapter], dict[str, str]]:
+        """The chapters and headings of the contents page in this language, for `table_of`.
+
+        Raises TranslationError.
+        """
+        if self.language == ENGLISH:
+            return IN_READING_ORDER, HEADINGS
+        tables = tomllib.loads(self.translation.read_text(encoding="utf-8"))
         chapters, parts = tables.get("chapters", {}), tables.get("parts", {})
         texts = [f"{each.title} {each.question}" for each in IN_READING_ORDER]
         problems = _compare("chapter", {checksum(text): text for text in texts}, chapters)
-        problems += _compare("part", {text: text for text in HEADINGS.values()}, parts)
-        if problems:
-            return problems
+        self._refuse(problems + _compare("part", {text: text for text in HEADINGS.values()}, parts))
         entries = []
         for chapter, text in zip(IN_READING_ORDER, texts, strict=True):
             title, question = chapters[checksum(text)]
             file = self.sibling(chapter.file).file
             entries.append(replace(chapter, title=title, question=question, file=file))
-        del cell["outputs"], cell["execution_count"]
-        cell.cell_type = "markdown"
-        cell.source = table_of(entries, {name: parts[text] for name, text in HEADINGS.items()})
-        return []
+        return entries, {name: parts[text] for name, text in HEADINGS.items()}
+
+    def _refuse(self, problems: list[str]) -> None:
+        if problems:
+            heading = f"{self.translation.name} does not match {self.script.name}:"
+            raise TranslationError("\n  ".join([heading, *problems]))
 
 
 def editions(folder: Path) -> list[Edition]:

@@ -18,14 +18,21 @@ jobs:
     if: github.event_name == 'workflow_dispatch' || github.event.repository.has_pages
     runs-on: ubuntu-24.04 # it has Python, make and npm
     timeout-minutes: 30
+    permissions:
+      contents: read
+      pages: read
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: make site
-      - name: Check that chapters can run in the browser, which a failed download would prevent
-        run: ls build/site/kernel-*/worker.js
-      - uses: actions/upload-pages-artifact@v4
+      - id: pages
+        uses: actions/configure-pages@v6
+      - run: make site ARGS="--address $ADDRESS --repository $GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+        env:
+          ADDRESS: ${{ steps.pages.outputs.base_url }}
+      - name: Check that the site has its kernel and its search, which a failed download would leave out
+        run: ls build/site/kernel-*/worker.js build/site/assets/search.js
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
 
@@ -40,4 +47,4 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -39,6 +39,8 @@ SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS + LESSONS)]
 SAMPLE = PAGES[:2]
 MANUAL = ["manual.html", "manual-configs.html", "manual-widgets.html", "manual-teaching.html"]
+SOURCE = ["source.html", "minikafka-source/tiny/raft.html"]
+ADDRESS, REPOSITORY = "https://example.org/minikafka/", "https://example.org/code"
 PLAYED = ".mk-widget[data-moment]:has(.mk-play)"
 STEPPED = ".mk-widget:not([data-moment]):has(.mk-step)"
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
@@ -55,7 +57,8 @@ def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 
 def built(folder: Path, only: list[str] | None) -> Path:
-    build = f"import website; exit(website.main(['--folder', {str(folder)!r}], {only}))"
+    arguments = ["--folder", str(folder), "--address", ADDRESS, "--repository", REPOSITORY]
+    build = f"import website; exit(website.main({arguments}, {only}))"
     done = subprocess.run(
         [sys.executable, "-c", build], cwd=ROOT / "tools", capture_output=True, text=True
     )
@@ -89,6 +92,7 @@ class Visit:
         self.page = self.context.new_page()
         self.home = home
         self.wrong: list[str] = []
+        self.requested: list[str] = []
         self.page.on("pageerror", lambda error: self.wrong.append(str(error)))
         self.page.on("console", lambda m: m.type == "error" and self.wrong.append(m.text))
         self.page.on("request", self._requested)
@@ -99,6 +103,7 @@ class Visit:
         self.page.wait_for_function("globalThis.minikafka?.widgets")
 
     def _requested(self, request: Any) -> None:
+        self.requested.append(request.url)
         if not request.url.startswith((self.home, "blob:", "data:")):
             self.wrong.append(f"asked for {request.url}")
 
@@ -107,8 +112,10 @@ class Visit:
         assert self.wrong == []
 
 
-@pytest.mark.sample(where=lambda name: name in (*SAMPLE, "events.html", "manual-widgets.html"))
-@pytest.mark.parametrize("name", [*PAGES, "index.ko.html", "api.html", "events.html", *MANUAL])
+@pytest.mark.sample(where=lambda name: name in (*SAMPLE, "events.html", MANUAL[2], *SOURCE))
+@pytest.mark.parametrize(
+    "name", [*PAGES, "index.ko.html", "api.html", "events.html", *MANUAL, *SOURCE]
+)
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
     """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
 
@@ -146,6 +153,10 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
         page.wait_for_function("([node, before]) => node.innerHTML !== before", arg=[node, before])
     for plot in page.locator(".plot").all():
         plot.locator(".main-svg").first.wait_for()
+    assert any("/plotly-" in each for each in visit.requested) == bool(
+        page.locator(".plot").count()
+    )
+    assert set(PAGES[2:]) <= {each.get_attribute("href") for each in page.locator("#menu a").all()}
     for device, width in (("desk", 1280), ("phone", 390)):
         page.set_viewport_size({"width": width, "height": 900})
         page.evaluate(TWO_FRAMES)
@@ -176,15 +187,14 @@ def assert_linked(folder: Path, name: str, targets: list[str]) -> None:
         path, _, fragment = target.partition("#")
         if not path.startswith(("http", "data:")):
             assert not path or (folder / path).is_file(), target
-            where = (folder / (path or name)).read_text(encoding="utf-8")
-            assert not fragment or f'id="{fragment}"' in where, target
+            where = (folder / (path or name)).read_bytes()
+            assert not fragment or f'id="{fragment}"'.encode() in where, target
     assert name != PAGES[0] or set(PAGES) <= set(targets)
 
 
 def test_the_site_has_the_whole_manual_and_all_that_it_links_to(folder: Path) -> None:
     names = {path.name for path in folder.glob("manual*.html")}
-    missing = {f"manual-{path.stem}.html" for path in ROOT.glob("docs/*.md")} - names
-    assert missing == {"manual-asyncio.html"}, "that file only points to its new name"
+    assert {f"manual-{path.stem}.html" for path in ROOT.glob("docs/*.md")} <= names
     for name in (*names, "api.html"):
         text = (folder / name).read_text(encoding="utf-8")
         targets = re.findall(r'<\w+ [^>]*\b(?:href|src|srcset)="([^"]+)"', text)
@@ -204,6 +214,81 @@ def test_the_reference_has_every_public_name_and_event(folder: Path) -> None:
     assert "<code>base_offset</code>" in events
     assert '<button id="run"' not in api + events and "Ellipsis" not in api
     assert "Recorded in" not in events.partition('<h2 id="closed">')[2].partition("<h2")[0]
+
+
+def test_the_first_screen_says_what_this_is_and_where_to_start(
+    browser: Any, server: str, folder: Path
+) -> None:
+    visit = Visit(browser, server, "index.html")
+    page = visit.page
+    page.set_viewport_size({"width": 1280, "height": 720})
+    start = page.get_by_role("link", name="Start the course")
+    picture = page.locator(".front img")
+    for part in page.get_by_text("Learn how Apache Kafka works"), picture, start:
+        assert part.evaluate("node => node.getBoundingClientRect().bottom") < 720
+    assert "<animate" in page.request.get(picture.evaluate("img => img.currentSrc")).text()
+    assert not page.locator("#run").count()
+    assert page.locator(".front").get_by_text("Repository").get_attribute("href") == REPOSITORY
+    preview = page.locator("[property='og:image']").get_attribute("content")
+    assert (folder / preview.removeprefix(ADDRESS)).read_bytes().startswith(b"\x89PNG")
+    wheel = page.get_by_role("link", name="download its package").get_attribute("href")
+    assert f'pip install "./{wheel}[lab]"' in page.inner_text("main")
+    start.click()
+    page.wait_for_url(f"**/{PAGES[1]}")
+    visit.leave()
+
+
+@pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download MiniSearch")
+def test_the_menu_leads_to_a_section_to_the_notebook_and_to_the_source(
+    browser: Any, server: str
+) -> None:
+    visit = Visit(browser, server, PAGES[1])
+    page, menu = visit.page, visit.page.locator("#menu")
+    with page.expect_download() as download:
+        menu.get_by_text("Download the notebook").click()
+    assert download.value.suggested_filename == CHAPTERS[0].file
+    page.set_viewport_size({"width": 390, "height": 800})
+    assert not menu.is_visible()
+    page.get_by_role("button", name="Contents").click()
+    menu.get_by_text("Summary").click()
+    assert not menu.is_visible() and page.inner_text(":target") == "Summary"
+    page.get_by_role("button", name="Contents").click()
+    menu.get_by_text("tiny/broker.py").click()
+    page.get_by_role("button", name="Contents").click()
+    menu.get_by_text("Broker", exact=True).click()
+    assert page.inner_text(":target").startswith("class Broker")
+    page.get_by_role("button", name="Search").click()
+    page.get_by_role("searchbox").fill("kafka")
+    page.locator(".search li").first.wait_for()
+    assert_accessible(page)
+    visit.leave()
+
+
+@pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download MiniSearch")
+def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
+    visit = Visit(browser, folder.as_uri(), "minikafka-rules/raft.html")
+    page = visit.page
+    assert not [each for each in visit.requested if "search" in each.rpartition("/")[2]]
+    page.get_by_role("button", name="Search").click()
+    box, results = page.get_by_role("searchbox"), page.locator(".search li a")
+    box.fill("kafka")
+    results.first.wait_for()
+    for query, first in {
+        "high watermark": "Glossary › high watermark",
+        "idempotnce": "Glossary › idempotence",
+        "why not just call": "00 · The whole game › Why not just call the billing service?",
+        "linger_ms": "Configs › Producer",
+    }.items():
+        box.fill(query)
+        assert results.first.inner_text() == first
+    box.fill("<img src=x> zzzzzz")
+    assert page.inner_text(".search [role=status]") == "Sections found: 0"
+    box.fill("linger.ms")
+    box.press("Enter")
+    page.wait_for_url("**/manual-configs.html#producer*")
+    line = page.locator("li", has_text="linger.ms = 5").element_handle()
+    page.wait_for_function("node => node.getBoundingClientRect().bottom < innerHeight", arg=line)
+    visit.leave()
 
 
 def test_a_prediction_made_from_a_folder_is_compared_and_remembered(
@@ -277,6 +362,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert page.locator("pre.error").all_inner_texts() == []
     assert page.locator("#status").inner_text().startswith("Ready.")
     assert logs.inner_text() == native
+    assert not [each for each in visit.requested if "plotly" in each]
     at_work = page.locator("[data-status=skipped]")
     assert at_work.count() == 1 and "1 b'cake'" in at_work.locator(".outputs").inner_text()
 
@@ -340,11 +426,11 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     with page.workers[0].expect_event("close", timeout=300_000):
         page.get_by_role("button", name="Stop", exact=True).click()
     visit.go(PAGES[1])
-    page.route("**/worker.js", lambda route: route.fulfill(content_type="text/javascript", body=""))
-    page.get_by_role("button", name="Run this chapter here").click()
-    assert editor.input_value() == "while True: pass"
+    assert editor.input_value() == "while True: pass"  # before Python is started
+    assert "This is your edit" in cell.inner_text() and "Your turn" not in cell.inner_text()
     cell.get_by_role("button", name="Restore the original").click()
     assert "log_end, position, lag = ..." in editor.input_value()
+    assert "This is your edit" not in cell.inner_text() and "Your turn" in cell.inner_text()
     visit.go("index.html")
     assert page.locator(".mk-progress").get_attribute("data-accepted") == "00.1 06.1"
     page.once("dialog", lambda dialog: dialog.accept())
@@ -385,7 +471,8 @@ def test_a_function_from_one_lesson_is_used_in_the_next(browser: Any, server: st
 def test_a_plot_has_the_theme_of_the_page(browser: Any, tmp_path: Path) -> None:
     import plotly.graph_objects as go
     from nbformat import v4
-    from pages.page import Place, start
+    from pages.frame import Place
+    from pages.page import start
 
     from minikafka.viz.theme import DARK, LIGHT, plotly_template
 

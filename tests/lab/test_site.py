@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import importlib
+import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -12,10 +14,15 @@ import pytest
 pytest.importorskip("nbformat", reason="needs the lab extra")
 
 from kernel.markup import code, markdown
-from nbformat import v4
-from pages.page import Place, Site, start
+from nbformat import read, v4, validate
+from pages import search
+from pages.frame import Link, Place
+from pages.outline import Section, outline
+from pages.page import Site, start
+from pages.sources import CHAPTERS_OF, add_sources, sources_of
 
 from minikafka.lab import show_rule
+from minikafka.lab.course.chapters import CHAPTERS, LESSONS
 
 
 # --- Markdown ------------------------------------------------------------------------
@@ -45,7 +52,7 @@ def test_code_is_escaped_and_an_unknown_language_is_left_alone() -> None:
 def page(tmp_path: Path, *cells: Any, **metadata: Any) -> str:
     notebook = v4.new_notebook(cells=list(cells), metadata=metadata)
     site = start(tmp_path / "site", tmp_path)
-    site.add(Place("a.html", "A & B", before=("index.html", "Contents")), notebook)
+    site.add(Place("a.html", "A & B", before=Link("index.html", "Contents")), notebook)
     return (tmp_path / "site/a.html").read_text(encoding="utf-8")
 
 
@@ -59,8 +66,8 @@ def shown(**data: Any) -> Any:
 
 def test_a_page_says_where_it_is_and_loads_nothing_that_it_does_not_show(tmp_path: Path) -> None:
     text = page(tmp_path, v4.new_markdown_cell("# Hello"))
-    assert "<title>A &amp; B</title>" in text and 'rel="prev" href="index.html"' in text
-    assert "plotly" not in text and "widget-" not in text
+    assert "<title>A &amp; B · minikafka</title>" in text and 'rel="prev" href="index.html"' in text
+    assert "widget-" not in text
     assert text.count("<script") == 1
 
 
@@ -80,8 +87,46 @@ def test_a_rule_links_to_its_line_in_a_page(tmp_path: Path) -> None:
     link = f"[file](../minikafka/rules/segments.py#L{rule.line})"
     text = page(tmp_path, ran(shown(text__markdown=link)))
     assert f'href="minikafka-rules/segments.html#L{rule.line}"' in text
+    add_sources(Site(tmp_path / "site", tmp_path))
     source = (tmp_path / "site/minikafka-rules/segments.html").read_text(encoding="utf-8")
     assert ">rolls<" in source.partition(f'id="L{rule.line}"')[2].splitlines()[0]
+
+
+def test_a_page_lists_its_sections_and_describes_itself(tmp_path: Path) -> None:
+    texts = '# Title\n\nSay "a" < b.', "## Break\n\n### Detail", "## Break"
+    text = page(tmp_path, *map(v4.new_markdown_cell, texts))
+    assert re.findall(r'<li><a href="a.html#(.*?)"', text) == ["Break", "Break-1"]
+    assert '<h2 id="Break-1">' in text
+    assert '"og:description" content="Say &quot;a&quot; &lt; b."' in text
+
+
+def test_the_notebook_to_download_has_the_cells_and_no_outputs(tmp_path: Path) -> None:
+    cell = ran(shown(text__plain="2"), source="1 + 1")
+    cell.metadata["jupyter"] = {"source_hidden": True}
+    text = page(tmp_path, v4.new_markdown_cell("# 카프카"), cell, widgets={})
+    assert '<a href="notebooks/a.ipynb" download>' in text
+    notebook = read(tmp_path / "site/notebooks/a.ipynb", as_version=4)
+    validate(notebook)
+    assert [each.source for each in notebook.cells] == ["# 카프카", "1 + 1"]
+    assert notebook.cells[1].outputs == [] and notebook.cells[1].metadata == cell.metadata
+
+
+def test_the_search_has_the_text_and_the_code_but_no_answers() -> None:
+    answer = "<details><summary>Answer</summary>\n\n### Secret\n\n42\n</details>"
+    text = html(f"## One\n\nTwo\n`lines`\n\n{answer}\n\n```python\na = 1\nb = 2\n```")
+    sections = outline(f'{text}<div class="outputs"><div></div><p>42</p></div><p>a<br>b</p>')
+    assert sections == [Section(2, "One", "One", ["Two lines", "a = 1", "b = 2", "a\nb"])]
+    script = search.documents([(Place(f"{name}.html", name), sections) for name in ("a", "index")])
+    [document] = json.loads(script.partition(" = ")[2].rstrip(";\n"))
+    assert document["address"] == "a.html#One"
+
+
+def test_the_chapters_of_the_eight_pieces_link_to_their_files() -> None:
+    for chapter in CHAPTERS[:10] + LESSONS:
+        advice = f"add {chapter.number} to CHAPTERS_OF in tools/pages/sources.py"
+        assert any(link.title.startswith("tiny/") for link in sources_of(chapter.number)), advice
+    for lesson in LESSONS:
+        assert lesson.number in CHAPTERS_OF[Path(lesson.file).stem.partition("_")[2]]
 
 
 def test_a_link_to_nowhere_stops_the_building(tmp_path: Path) -> None:
@@ -150,12 +195,16 @@ def test_without_npm_the_pages_are_built_without_the_kernel(
 ) -> None:
     monkeypatch.delitem(sys.modules, "notebooks", raising=False)  # also a package of the tests
     website = importlib.import_module("website")
-    monkeypatch.setattr(website, "run", lambda edition: v4.new_notebook())
+    monkeypatch.setattr(website, "run", lambda edition: edition.read())
+    pages = ["index.html", "00_the_whole_game.html"]
     monkeypatch.setattr("kernel.build.CACHE", tmp_path / "cache")
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert website.main(["--folder", str(tmp_path / "site")], only=["index.html"]) == 0
-    assert "npm is not installed" in capsys.readouterr().err
-    assert 'id="run"' not in (tmp_path / "site/index.html").read_text(encoding="utf-8")
+    assert website.main(["--folder", str(tmp_path / "site")], only=pages) == 0
+    assert capsys.readouterr().err.count("npm is not installed") == 2
+    front = (tmp_path / "site/index.html").read_text(encoding="utf-8")
+    assert 'id="search"' not in front and "runs in your browser" not in front
+    assert ">Repository<" not in front and '"og:image" content="assets/preview-' in front
+    assert 'id="run"' not in (tmp_path / "site/00_the_whole_game.html").read_text(encoding="utf-8")
     assert not list((tmp_path / "cache").iterdir())
 
 

@@ -13,7 +13,7 @@ import pytest
 
 pytest.importorskip("jupytext", reason="needs jupytext to read the scripts")
 
-from pages.page import WORDS
+from pages.frame import WORDS
 
 ROOT = Path(__file__).parent.parent.parent
 TRANSLATIONS = sorted(ROOT.glob("notebooks/src/*.toml"))

@@ -19,6 +19,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from zipfile import ZIP_DEFLATED, ZipFile
@@ -74,34 +75,45 @@ def _requirements() -> str:
 
 
 def _cached_downloads() -> Path:
-    recipe = _requirements().encode() + Path(__file__).read_bytes()
-    cached = CACHE / f"kernel-{hashlib.sha256(recipe).hexdigest()[:8]}"
+    def download(scratch: Path, folder: Path) -> None:
+        for file in npm_files(PYODIDE, PYODIDE_SHA512, PYODIDE_FILES).iterdir():
+            # Some file servers do not know that .mjs is JavaScript.
+            shutil.copy(file, folder / file.name.replace(".mjs", ".js"))
+        _download_packages(scratch, folder)
+
+    return _cached("kernel", _requirements() + Path(__file__).read_text("utf-8"), download)
+
+
+def npm_files(package: str, sha512: str, names: Sequence[str]) -> Path:
+    """A folder with these files of an npm package. Raises DownloadError."""
+
+    def download(scratch: Path, folder: Path) -> None:
+        npm = shutil.which("npm") or "npm"  # on Windows, `subprocess` does not find npm.cmd
+        _run("npm", [npm, "pack", "--loglevel=error", "--fetch-retries=1", package], scratch)
+        (packed,) = scratch.glob("*.tgz")
+        if hashlib.sha512(packed.read_bytes()).digest() != base64.b64decode(sha512):
+            raise DownloadError(f"{package} does not have the pinned hash")
+        with tarfile.open(packed) as archive:
+            for name in names:
+                file = archive.extractfile(f"package/{name}")
+                assert file is not None
+                (folder / Path(name).name).write_bytes(file.read())
+
+    return _cached(package, f"{sha512} {names}", download)
+
+
+def _cached(name: str, recipe: str, download: Callable[[Path, Path], None]) -> Path:
+    """A folder in the cache. `download` fills it, unless the same recipe has done so before."""
+    cached = CACHE / f"{name}-{hashlib.sha256(recipe.encode()).hexdigest()[:8]}"
     if not cached.exists():
         CACHE.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=CACHE) as scratch:
-            folder = Path(scratch, "kernel")
+            folder = Path(scratch, name)
             folder.mkdir()
-            _download_pyodide(Path(scratch), folder)
-            _download_packages(Path(scratch), folder)
+            download(Path(scratch), folder)
             if not cached.exists():  # a concurrent build may have finished first
                 folder.rename(cached)
     return cached
-
-
-def _download_pyodide(scratch: Path, folder: Path) -> None:
-    npm = (
-        shutil.which("npm") or "npm"
-    )  # on Windows, it is npm.cmd, which `subprocess` does not find
-    _run("npm", [npm, "pack", "--loglevel=error", "--fetch-retries=1", PYODIDE], scratch)
-    (package,) = scratch.glob("*.tgz")
-    if hashlib.sha512(package.read_bytes()).digest() != base64.b64decode(PYODIDE_SHA512):
-        raise DownloadError(f"{PYODIDE} does not have the pinned hash")
-    with tarfile.open(package) as archive:
-        for name in PYODIDE_FILES:
-            file = archive.extractfile(f"package/{name}")
-            assert file is not None
-            # Some file servers do not know that .mjs is JavaScript.
-            (folder / name.replace(".mjs", ".js")).write_bytes(file.read())
 
 
 def _download_packages(scratch: Path, folder: Path) -> None:

@@ -9,6 +9,7 @@ Markdown-it and Pygments are already installed, because `rich` depends on them.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable
 from html import escape
 
@@ -22,6 +23,13 @@ from pygments.util import ClassNotFound
 
 def jupyter_anchor(heading: str) -> str:
     return heading.replace(" ", "-")
+
+
+def numbered(anchor: str, seen: Counter[str]) -> str:
+    """An anchor that is unique on its page, because one that repeats gets a number."""
+    earlier = seen[anchor]
+    seen[anchor] += 1
+    return f"{anchor}-{earlier}" if earlier else anchor
 
 
 def markdown(

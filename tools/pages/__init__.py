@@ -1,6 +1,11 @@
 """The course as web pages, which `make site` builds from executed notebooks.
 
     page.py      a notebook as a page, and the files that all pages share
+    frame.py     what surrounds the text of every page, with frame.css
+    front.py     the front page
+    outline.py   the sections of a page
+    search.py    the text that search.js searches
+    sources.py   tiny/ and rules/ as pages
     manual.py    the manual, and the files that it links to
     reference.py the API reference and the list of trace events, from the package's code
     site.js      starts the widgets and plots of a page

@@ -111,6 +111,7 @@ class Cell {
   // The stored outputs belong to the original code, so an edited cell shows none.
   async showStored() {
     if (!this.isLive && !this.isEdited) return;
+    if (this.root.dataset.status !== "skipped") this.status = this.isEdited ? "edited" : "";
     this.isLive = this.isEdited;
     await this.replaceOutputs(() => {
       if (!this.isEdited) this.outputs.innerHTML = this.storedOutputs;
@@ -139,11 +140,8 @@ async function drawOutput(output, parent, kernel) {
     addedStyles.add(output.css);
     const node = add("div", "widget");
     await (node.view = mount(output.module, output.state, node, kernel.models[output.model]));
-  } else if (output.plot) {
-    const node = add("div", "plot");
-    if (!globalThis.Plotly) await new Promise(done => document.head.append(create("script", { src: PLOTLY, onload: done, onerror: done })));
-    await drawPlot(node, output.plot);
-  } else if (output.svg) add("figure", "output", { innerHTML: output.svg });
+  } else if (output.plot) await drawPlot(add("div", "plot"), output.plot);
+  else if (output.svg) add("figure", "output", { innerHTML: output.svg });
   else if (output.html) add("div", "output", { innerHTML: output.html });
   else if (output.markdown) add("div", "prose", { innerHTML: output.markdown });
   else add("pre", output.error ? "output error" : "output", { tabIndex: 0, textContent: output.error ?? output.text });
@@ -156,6 +154,16 @@ class Chapter {
     this.startLabel = WORDS.run;
     this.button = document.querySelector("button#run");
     this.button.onclick = () => this.kernel ? this.stop("stopped") : this.start();
+  }
+
+  // Show the code that the reader has edited on an earlier visit, before Python is started.
+  showEdits() {
+    const edits = load("edits") ?? {};
+    for (const cell of this.cells.filter(each => each.root.dataset.key in edits)) {
+      if (!cell.input) this.makeEditable(cell);
+      cell.input.closest("details")?.setAttribute("open", "");
+      cell.showStored();
+    }
   }
 
   show(state, detail = "") {
@@ -182,6 +190,12 @@ class Chapter {
       if (!this.kernel) this.start();
       if (this.kernel && !runsAtStart) this.enqueue(cell);
     });
+    cell.root.addEventListener("restored", () => this.restored(cell));
+  }
+
+  // While Python runs, the output of the last run stays.
+  restored(cell) {
+    if (!this.kernel) cell.showStored();
   }
 
   // The worker gets one cell at a time, so it can serve widgets between cells.

@@ -15,9 +15,10 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kernel.markup import markdown
+from kernel.markup import markdown, numbered
 
-from pages.page import Place, Site
+from pages.frame import Place
+from pages.page import Site
 
 ONLY_ON_THE_SITE = "See also the [API reference](api.html) and the [trace events](events.html)."
 
@@ -69,7 +70,7 @@ class Manual:
             return self.site.asset(file.name, file.read_bytes())
         # The upload to GitHub Pages leaves out hidden folders, such as .github.
         page = f"files/{file.relative_to(self.root).as_posix().lstrip('.')}.html"
-        self.site.add_source(file, Path(page))
+        self.site.add_source(file, page)
         return page
 
 
@@ -79,7 +80,4 @@ def page_of(file: Path) -> str:
 
 def anchor(seen: Counter[str], heading: str) -> str:
     """GitHub's name for a heading. It numbers those that repeat."""
-    name = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-    earlier = seen[name]
-    seen[name] += 1
-    return f"{name}-{earlier}" if earlier else name
+    return numbered(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-"), seen)

@@ -6,8 +6,8 @@
     03_the_wire.html              prose, code, outputs; each widget's state as JSON
     assets/course-3f2a.css, .js   what every page needs
     assets/widget-91c4.js         a widget's module, once for all pages that show one
-    assets/plotly-77d0.js         loaded only by pages that show a plotly figure
-    minikafka-rules/raft.html     a file of rules, which the chapters link to
+    assets/plotly-77d0.js         loaded when a page draws its first plotly figure
+    notebooks/03_the_wire.ipynb   the notebook without its outputs, to download
 
 File names contain a content hash, so that a browser can cache them forever. Modules are strings in
 ordinary scripts: a page that was opened from a folder cannot import files.
@@ -15,92 +15,41 @@ ordinary scripts: a page that was opened from a folder cannot import files.
 
 from __future__ import annotations
 
+import ast
 import hashlib
 import json
 import re
 import shutil
-import tomllib
+from collections import Counter
 from dataclasses import dataclass, field
-from functools import cached_property
 from html import escape
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from kernel.markup import code, markdown, plain
+from kernel.markup import code, jupyter_anchor, markdown, numbered, plain
+from plotly.offline import get_plotlyjs
 
 from minikafka.lab.course.opening import is_opening, without_animation
-from minikafka.lab.course.source import COPIES, FILES, PACKAGE, SOURCES, link_to_pages, linked_files
+from minikafka.lab.course.source import PACKAGE, SOURCES, link_to_pages, linked_files
 from minikafka.viz import theme
 from minikafka.viz.page import MOUNT, in_script, own_state
+from pages.frame import WORDS, Content, Frame, Place
+from pages.outline import Section, outline
 
 HERE = Path(__file__).parent
 VIEW = "application/vnd.jupyter.widget-view+json"
 STATE = "application/vnd.jupyter.widget-state+json"
 PLOTLY = "application/vnd.plotly.v1+json"
-
-WORDS = tomllib.loads((HERE / "words.toml").read_text(encoding="utf-8"))
+SCRIPTS = "editor.js", "controls.js", "live.js", "slides.js", "search.js", "site.js"
+STYLES = "site.css", "frame.css", "slides.css"
 
 Notebook = Any  # nbformat's NotebookNode
 Cell = Any
 
-_PAGE = """<!doctype html>
-<html lang="{language}">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta name="color-scheme" content="light dark">
-<link rel="icon" href="data:,">
-<title>{title}</title>
-{styles}
-</head>
-<body class="mk" data-settings="{settings}">
-<a class="skip" href="#text">{words[skip]}</a>
-<nav aria-label="Course"><a href="{home}">minikafka</a><span>{title}</span>
-<small id="status" role="status">{status}</small>{manual}{editions}
-<button id="projector">{words[projector]}</button>{run}</nav>
-<main id="text">
-{cells}
-</main>
-<nav class="turn" aria-label="Chapters">{turn}</nav>
-<footer><p><a href="manual.html">{words[manual]}</a> · <a href="api.html">{words[api]}</a> ·
-<a href="events.html">{words[events]}</a></p><button id="clear">{words[clear]}</button></footer>
-{scripts}
-</body>
-</html>
-"""
-_SOURCE = """<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<link rel="icon" href="data:,">
-<title>{title}</title>
-<link rel="stylesheet" href="{up}{style}">
-</head>
-<body class="mk">
-<nav aria-label="Course"><a href="{up}index.html">minikafka</a><span>{title}</span></nav>
-<main><pre class="code" tabindex="0"><code>{lines}</code></pre></main>
-</body>
-</html>
-"""
 _AS_SCRIPT = "(globalThis.modules ??= {{}})[document.currentScript.getAttribute('src')] = {};\n"
 _EXERCISE = re.compile(r"\bcheck\(\s*\"")
 _MARK = ".site-of-minikafka"
-
-
-@dataclass(frozen=True, slots=True)
-class Place:
-    """Where a page is in the course: its file, its title, and its neighbours as (file, title)."""
-
-    file: str
-    title: str
-    before: tuple[str, str] | None = None
-    after: tuple[str, str] | None = None
-    language: str = "en"
-    home: str = "index.html"
-    editions: tuple[tuple[str, str], ...] = ()
-    """The same page in other languages, as (language, file)."""
 
 
 class Site:
@@ -108,92 +57,58 @@ class Site:
 
     def __init__(self, folder: Path, notebooks: Path) -> None:
         self.folder, self._notebooks = folder, notebooks
-        self.worker = ""
-        """The path of the browser kernel's script. Without it, pages cannot run their cells."""
+        self.outlines: list[tuple[Place, list[Section]]] = []
+        """The pages that have been written so far, except for source files."""
         (folder / "assets").mkdir(parents=True, exist_ok=True)
         tokens = {theme.LIGHT[name]: theme.DARK[name] for name in theme.LIGHT}
-        script = "\n".join(
-            (HERE / name).read_text(encoding="utf-8")
-            for name in ("editor.js", "controls.js", "live.js", "slides.js", "site.js")
+        script = "\n".join((HERE / name).read_text(encoding="utf-8") for name in SCRIPTS)
+        style = "".join((HERE / name).read_text(encoding="utf-8") for name in STYLES)
+        self.frame = Frame(
+            style=self.asset("course.css", theme.css() + style),
+            script=self.asset(
+                "course.js", f"{MOUNT}\nconst DARK = {json.dumps(tokens)};\n{script}"
+            ),
+            plotly=self.asset("plotly.js", get_plotlyjs()),
         )
-        self._script = self.asset(
-            "course.js", f"{MOUNT}\nconst DARK = {json.dumps(tokens)};\n{script}"
-        )
-        style = "".join(
-            (HERE / name).read_text(encoding="utf-8") for name in ("site.css", "slides.css")
-        )
-        self._style = self.asset("course.css", theme.css() + style)
-        for file in FILES:
-            self.add_source(file, Path(COPIES, file.name))
-
-    def add_source(self, file: Path, page: Path) -> None:
-        """Write a source file as a page, with an anchor for each line."""
-        coloured = code(file.read_text(encoding="utf-8"), file.suffix.removeprefix("."))
-        lines = enumerate(coloured.split("\n"), 1)
-        text = _SOURCE.format(
-            title=file.relative_to(PACKAGE.parent).as_posix(),
-            up="../" * len(page.parent.parts),
-            style=self._style,
-            lines="\n".join(f'<span id="L{number}">{line}</span>' for number, line in lines),
-        )
-        (self.folder / page).parent.mkdir(parents=True, exist_ok=True)
-        (self.folder / page).with_suffix(".html").write_text(text, encoding="utf-8")
 
     def add(self, place: Place, notebook: Notebook) -> None:
         """Write a notebook as a page."""
-        page = _Page(self, notebook, place)
-        cells = "\n".join(page.cell(cell) for cell in notebook.cells)
-        has_code = any(cell.cell_type == "code" for cell in notebook.cells)
-        self._write(place, cells, page.styles, page.scripts, has_code=has_code)
+        self.write(place, self.content_of(place, notebook))
 
     def add_prose(self, place: Place, html: str) -> None:
         """Write a page of the manual or of the reference."""
-        self._write(place, f'<div class="prose manual">{html}</div>', [], [], has_code=False)
+        self.write(place, Content(f'<div class="prose manual">{html}</div>'))
 
-    def _write(
-        self, place: Place, cells: str, styles: list[str], scripts: list[str], *, has_code: bool
-    ) -> None:
-        words = WORDS[place.language]
-        settings = {"words": words}
-        can_run = self.worker and has_code
-        if can_run:  # a reader may draw a plot on any page
-            settings |= {"worker": self.worker, "plotly": self.plotly}
-        is_chapter = has_code and place.file != place.home
-        styles = [self._style, *styles]
-        scripts = [*scripts, self._script]
-        text = _PAGE.format(
-            title=escape(place.title),
-            styles="\n".join(f'<link rel="stylesheet" href="{name}">' for name in styles),
-            scripts="\n".join(f'<script src="{name}"></script>' for name in scripts),
-            cells=cells,
-            language=place.language,
-            home=place.home,
-            words=words,
-            manual="" if is_chapter else f'<a href="manual.html">{words["manual"]}</a>',
-            settings=escape(json.dumps(settings, ensure_ascii=False)),
-            status=words["without_kernel"] if has_code and not can_run else "",
-            run=f'<button id="run">{words["run"]}</button>' if can_run else "",
-            editions="".join(
-                f'<a lang="{language}" href="{file}">{WORDS[language]["language"]}</a>'
-                for language, file in place.editions
-            ),
-            turn="".join(
-                f'<a rel="{rel}" href="{there[0]}"><small>{label}</small>{escape(there[1])}</a>'
-                for rel, label, there in (
-                    ("prev", words["previous"], place.before),
-                    ("next", words["next"], place.after),
-                )
-                if there
-            ),
+    def add_source(self, file: Path, page: str) -> None:
+        """Write a source file as a page, with an anchor for each line."""
+        text, title = file.read_text(encoding="utf-8"), file.relative_to(PACKAGE.parent).as_posix()
+        coloured = code(text, file.suffix.removeprefix("."))
+        lines = "\n".join(
+            f'<span id="L{number}">{line}</span>'
+            for number, line in enumerate(coloured.split("\n"), 1)
         )
-        (self.folder / place.file).write_text(text, encoding="utf-8")
+        listing = f'<pre class="code" tabindex="0"><code>{lines}</code></pre>'
+        html = f'<div class="prose source"><h1>{title}</h1>{listing}</div>'
+        sections = _definitions(text) if file.suffix == ".py" else []
+        self._save(page, self.frame.around(Place(page, title), Content(html), sections))
 
-    @cached_property
-    def plotly(self) -> str:
-        """The path of plotly.js, which is written on first use."""
-        from plotly.offline import get_plotlyjs
+    def content_of(self, place: Place, notebook: Notebook) -> Content:
+        """A notebook as HTML. This also writes the copy that readers download."""
+        page = _Page(self, notebook, place)
+        html = "\n".join(page.cell(cell) for cell in notebook.cells)
+        download = f"notebooks/{place.file.removesuffix('.html')}.ipynb"
+        self._save(download, _without_outputs(notebook))
+        has_code = any(cell.cell_type == "code" for cell in notebook.cells)
+        return Content(html, page.styles, page.scripts, download, has_cells_to_run=has_code)
 
-        return self.asset("plotly.js", get_plotlyjs())
+    def write(self, place: Place, content: Content) -> None:
+        sections = outline(content.html)
+        self.outlines.append((place, sections))
+        self._save(place.file, self.frame.around(place, content, sections))
+
+    def _save(self, file: str, text: str) -> None:
+        (self.folder / file).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / file).write_text(text, encoding="utf-8")
 
     def asset(self, name: str, content: str | bytes) -> str:
         """Write a file, unless it already exists. Returns its path relative to the pages."""
@@ -210,7 +125,7 @@ class Site:
         Raises FileNotFoundError if that file does not exist.
         """
         for path in linked_files(target):
-            self.add_source(PACKAGE / path, Path(SOURCES, path))
+            self.add_source(PACKAGE / path, f"{SOURCES}/{path.removesuffix('.py')}.html")
         if (page := link_to_pages(target)) != target:
             return page.replace(".ipynb", ".html")
         parts = urlsplit(target)
@@ -232,11 +147,13 @@ class _Page:
     styles: list[str] = field(default_factory=list)
     scripts: list[str] = field(default_factory=list)
     sources: list[str] = field(default_factory=list)
+    anchors: Counter[str] = field(default_factory=Counter)
 
     def cell(self, cell: Cell) -> str:
         """A cell as HTML. An opening's widget (lab/course/opening.py) comes before its code."""
         if cell.cell_type == "markdown":
-            return f'<div class="prose">{markdown(without_animation(cell), self.site.link)}</div>'
+            html = markdown(without_animation(cell), self.site.link, self.anchor)
+            return f'<div class="prose">{html}</div>'
         # The browser stores a reader's edit under this key, which survives changes to other cells.
         identity = f"{self.place.file} {self.sources.count(cell.source)} {cell.source}"
         key = hashlib.sha256(identity.encode()).hexdigest()[:12]
@@ -250,11 +167,14 @@ class _Page:
         kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"
         return f'<div class="{kind}" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
 
+    def anchor(self, heading: str) -> str:
+        return numbered(jupyter_anchor(heading), self.anchors)
+
     def outputs(self, cell: Cell) -> str:
         words = WORDS[self.place.language]
         outputs = "".join(map(self.output, cell.outputs))
         if _EXERCISE.search(cell.source):
-            hint = words["exercise" if self.site.worker else "exercise_without_kernel"]
+            hint = words["exercise" if self.site.frame.worker else "exercise_without_kernel"]
             outputs = f'<p class="to-do">{hint}</p>{outputs}'
         return f'<div class="outputs">{outputs}</div>'
 
@@ -310,7 +230,6 @@ class _Page:
         )
 
     def _plot(self, figure: dict[str, Any]) -> str:
-        self._need(self.scripts, self.site.plotly)
         return (
             f'<div class="plot"></div><script type="application/json">{in_script(figure)}</script>'
         )
@@ -319,6 +238,29 @@ class _Page:
     def _need(what: list[str], name: str) -> None:
         if name not in what:
             what.append(name)
+
+
+def _definitions(source: str) -> list[Section]:
+    """The classes, functions and methods of a Python file, as the sections of its page."""
+    found = []
+    for node in ast.parse(source).body:
+        members = node.body if isinstance(node, ast.ClassDef) else []
+        for each in (node, *members):
+            if isinstance(each, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+                title = each.name if each is node else f"· {each.name}"
+                found.append(Section(2, f"L{each.lineno}", title))
+    return found
+
+
+def _without_outputs(notebook: Notebook) -> str:
+    """The text of a notebook file. Jupyter would not show the widgets of a downloaded one."""
+    copy = json.loads(json.dumps(notebook))
+    copy["metadata"].pop("widgets", None)
+    for cell in copy["cells"]:
+        cell["source"] = without_animation(cell)
+        if cell["cell_type"] == "code":
+            cell |= {"outputs": [], "execution_count": None}
+    return json.dumps(copy, indent=1, ensure_ascii=False)
 
 
 def start(folder: Path, notebooks: Path) -> Site:

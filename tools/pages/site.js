@@ -1,6 +1,6 @@
-// Start a page's widgets and plots. mount.js, DARK, editor.js, controls.js, live.js and slides.js come before this file.
+// Start a page's widgets and plots. mount.js, DARK and the other scripts of this folder come before this file.
 
-const { words: WORDS, worker: WORKER, plotly: PLOTLY } = JSON.parse(document.body.dataset.settings);
+const { words: WORDS, worker: WORKER, plotly: PLOTLY, search: SEARCH } = JSON.parse(document.body.dataset.settings);
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
 // A browser may block storage. The page still works, but saves nothing.
@@ -21,6 +21,16 @@ function create(tag, properties, ...children) {
   return node;
 }
 
+// Load a script once. After a failure, the next call tries again.
+const scripts = {};
+function loadScript(src) {
+  return scripts[src] ??= new Promise((onload, onerror) => document.head.append(create("script", { src, onload, onerror })))
+    .catch(() => {
+      delete scripts[src];
+      throw new Error(`${src} could not be loaded`);
+    });
+}
+
 // Draw the outputs that were stored in the page. Each is followed by a script element with its data.
 function drawStored(root) {
   for (const node of root.querySelectorAll(".plot")) drawPlot(node, node.nextElementSibling.textContent);
@@ -29,10 +39,11 @@ function drawStored(root) {
 }
 
 // Figures use the light theme's colours. DARK maps them to dark ones.
-function drawPlot(node, json = node.json) {
+async function drawPlot(node, json = node.json) {
   node.json = json;
-  const figure = JSON.parse(!darkScheme.matches ? json
-    : json.replace(/#[0-9A-Fa-f]{6}/g, colour => DARK[colour.toUpperCase()] ?? colour));
+  await loadScript(PLOTLY);
+  const figure = JSON.parse(!darkScheme.matches ? node.json
+    : node.json.replace(/#[0-9A-Fa-f]{6}/g, colour => DARK[colour.toUpperCase()] ?? colour));
   return Plotly.react(node, figure.data, figure.layout, { responsive: true, displaylogo: false });
 }
 
@@ -52,11 +63,16 @@ function clearProgress() {
 darkScheme.addEventListener("change", () => document.querySelectorAll(".plot").forEach(node => drawPlot(node)));
 document.getElementById("projector").onclick = ({ target }) => setProjector(target.ariaPressed !== "true");
 document.getElementById("clear").onclick = clearProgress;
+if (SEARCH) new Search(document.getElementById("search"));
+// On a narrow screen, the menu would cover the section that was chosen.
+document.getElementById("menu").onclick = ({ target, currentTarget }) => {
+  if (target.matches("a")) currentTarget.togglePopover(false);
+};
 
 const isDeck = Boolean(document.querySelector(".notes"));
 if (isDeck) new Deck();
 else setProjector(Boolean(load("projector")));
-if (WORKER) new (isDeck ? Tasks : Chapter)(); // first, because it copies the outputs before they are drawn
+if (WORKER) new (isDeck ? Tasks : Chapter)().showEdits(); // first, because it copies the outputs before they are drawn
 drawStored(document).then(widgets => {
   autoplay(document.querySelector(".opening"));
   globalThis.minikafka = { widgets };

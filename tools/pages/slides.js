@@ -198,12 +198,10 @@ class Tasks extends Chapter {
     this.first = this.cells.filter(cell => !cell.storedOutputs);
     this.cells = [...tasks, ...this.first];
     this.button.textContent = this.startLabel = WORDS.start_python;
-    for (const cell of tasks) {
-      this.makeEditable(cell);
-      cell.showStored();
-      cell.root.addEventListener("restored", () => cell.showStored());
-    }
+    for (const cell of tasks) this.makeEditable(cell);
   }
+
+  restored(cell) { cell.showStored(); }
 
   // The definitions run again before each task, because an earlier attempt may have reused their names.
   enqueue(cell) {

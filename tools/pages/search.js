@@ -1,0 +1,110 @@
+// The search dialog. The library and the text of the site (search.py) are loaded when it first opens.
+
+const MOST_RESULTS = 20;
+const EXCERPT_LETTERS = 180;
+
+class Search {
+  constructor(button) {
+    this.input = create("input", { type: "search", ariaLabel: WORDS.search, placeholder: WORDS.search_in });
+    this.count = create("p", { role: "status" });
+    this.list = create("ol");
+    const close = create("button", { onclick: () => this.dialog.close() }, WORDS.close);
+    this.dialog = create("dialog", { className: "search", ariaLabel: WORDS.search },
+      create("div", { className: "actions" }, this.input, close), this.count, this.list);
+    document.body.append(this.dialog);
+
+    button.onclick = () => this.open();
+    this.input.oninput = () => this.show();
+    this.input.onkeydown = event => {
+      if (event.key === "Enter" && !event.isComposing) this.list.querySelector("a")?.click();
+      if (event.key === "Escape") this.dialog.close();
+    };
+  }
+
+  async open() {
+    this.dialog.showModal();
+    if (this.index) return;
+    this.count.textContent = WORDS.search_loading;
+    try {
+      await loadScript(SEARCH);
+    } catch {
+      this.count.textContent = WORDS.search_failed;
+      return;
+    }
+    const languages = ["en", document.documentElement.lang];
+    this.sections = globalThis.sections.filter(each => languages.includes(each.language));
+    this.index = new MiniSearch({ fields: ["title", "text"] });
+    this.index.addAll(this.sections.map(({ title, blocks }, id) => ({ id, title, text: blocks.join("\n") })));
+    this.show();
+  }
+
+  // The library splits `linger.ms` into two words, so sections that have the query as it was typed get more weight.
+  find(query) {
+    const boostDocument = id => {
+      const { title, blocks, weight } = this.sections[id];
+      if (plain(title) === plain(query)) return 200 * weight;
+      if (blocks.some(block => defines(block, query))) return 100 * weight;
+      return [title, ...blocks].some(text => plain(text).includes(plain(query))) ? 5 * weight : weight;
+    };
+    const options = { prefix: true, combineWith: "AND", boost: { title: 3 }, boostDocument };
+    const found = this.index.search(query, options);
+    return found.length ? found : this.index.search(query, { ...options, fuzzy: 0.2 });
+  }
+
+  show() {
+    if (!this.index) return;
+    const query = this.input.value.trim();
+    const found = this.find(query);
+    this.count.textContent = query && `${WORDS.search_found} ${found.length}`;
+    this.list.replaceChildren(...found.slice(0, MOST_RESULTS).map(each => this.result(each, query)));
+  }
+
+  result({ id, terms }, query) {
+    const { address, page, title, blocks } = this.sections[id];
+    const definitions = blocks.filter(block => defines(block, query));
+    const { block, from, to } = firstMatch([...definitions, title, ...blocks], [query, ...terms]);
+    const isInTitle = block === title;
+    const link = create("a", { href: isInTitle ? address : address + this.textFragment(page, block), onclick: () => this.dialog.close() },
+      title === page ? page : `${page} › ${title}`);
+    const excerpt = isInTitle ? excerptOf(blocks[0], 0, 0) : excerptOf(block, from, to);
+    return create("li", {}, link, create("p", {}, ...excerpt));
+  }
+
+  // With this after an anchor, a browser scrolls to the block. It takes the first match, so the words must be unique.
+  textFragment(page, block) {
+    const words = block.split("\n")[0].split(" ", 8).join(" ");
+    const texts = this.sections.filter(each => each.page === page).flatMap(each => [each.title, ...each.blocks]);
+    const isUnique = texts.filter(text => plain(text).includes(plain(words))).length === 1;
+    return isUnique ? `:~:text=${encodeURIComponent(words).replaceAll("-", "%2D")}` : "";
+  }
+}
+
+// Kafka's `linger.ms` is `linger_ms` in Python.
+function plain(text) {
+  return text.toLowerCase().replaceAll("_", ".");
+}
+
+// A config's line begins with its name and its default.
+function defines(block, query) {
+  return plain(block).startsWith(`${plain(query)} = `);
+}
+
+function firstMatch(blocks, terms) {
+  for (const term of terms) {
+    for (const block of blocks) {
+      const from = plain(block).indexOf(plain(term));
+      if (from >= 0) return { block, from, to: from + term.length };
+    }
+  }
+  return { block: blocks[0] };
+}
+
+function excerptOf(block, from, to) {
+  const start = Math.max(0, from - EXCERPT_LETTERS / 3);
+  const end = Math.max(to, start + EXCERPT_LETTERS);
+  return [
+    (start ? "…" : "") + block.slice(start, from),
+    create("mark", {}, block.slice(from, to)),
+    block.slice(to, end) + (end < block.length ? "…" : ""),
+  ];
+}
