@@ -24,11 +24,10 @@ def test_the_fidelity_map_is_fresh() -> None:
     assert done.returncode == 0, "run make fidelity"
 
 
-@pytest.mark.parametrize(("page", "file"), [("README", "raft"), ("ARCHITECTURE", "broker")])
-def test_the_front_pages_quote_tiny_word_for_word(page: str, file: str) -> None:
-    text = (ROOT / f"{page}.md").read_text(encoding="utf-8")
+def test_the_architecture_quotes_tiny_word_for_word() -> None:
+    text = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
     [quoted] = re.findall(r"```py\n(.*?)```", text, re.DOTALL)
-    source = (ROOT / "minikafka" / "tiny" / f"{file}.py").read_text(encoding="utf-8")
+    source = (ROOT / "minikafka" / "tiny" / "broker.py").read_text(encoding="utf-8")
     assert any(textwrap.indent(quoted, " " * depth) in source for depth in (4, 8))
 
 

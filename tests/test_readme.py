@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 import size
 from drawings import readme
+from pages.front import PICTURES
+from pages.sources import CHAPTERS_OF
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.ruleset import NAMES
@@ -71,7 +73,7 @@ def test_each_figure_is_shown_on_a_page() -> None:
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *PACKAGE.rglob("*.md")]
     text = "".join(page.read_text(encoding="utf-8") for page in pages)
     shown = re.findall(r'(?:src|srcset)="[./]*figures/([^"]+)"', text)
-    assert set(shown) == {path.name for path in ROOT.glob("figures/[!.]*")}
+    assert {*shown, *PICTURES.values()} == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
 def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
@@ -136,25 +138,52 @@ def test_the_numbers_of_rules() -> None:
     count, in_tiny = len(NAMES), len(rules_called_by("tiny"))
     assert rules_called_by("engine") == set(NAMES)
     assert f"{count} pure functions" in README
-    assert f"calls {in_tiny} of the rules" in README
-    assert f"calls all {count} rules" in README
-    tours = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in tours
+    for text in README, (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"):
+        assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in text
 
 
 def test_the_number_of_chapters() -> None:
-    assert f"of {len(IN_READING_ORDER)} chapters" in README
+    words = f"of {len(IN_READING_ORDER)} chapters"
+    assert words in README, f'README.md must say "{words}"'
+
+
+def test_each_of_the_eight_pieces_has_its_chapter_its_view_and_its_size() -> None:
+    row = r"\| \[(\d\d)\]\((\S+)\) \| `(\w+)` \| \[(\w+)\.py\]\((\S+)\) \| (\d+) \|$"
+    pieces = re.findall(row, README, re.MULTILINE)
+    assert len(pieces) == 8
+    total = 0
+    for number, chapter, view, name, file, stated in pieces:
+        assert chapter.startswith(f"notebooks/{number}_") and number in CHAPTERS_OF[name]
+        assert f"{view}(" in (ROOT / chapter).read_text(encoding="utf-8")
+        assert file == f"minikafka/tiny/{name}.py"
+        counted = size.code_line_count((ROOT / file).read_text(encoding="utf-8"))
+        assert_about(stated, counted)
+        total += counted
+    assert_about(re.findall(r"These files have (\S+) lines", README)[0], total)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("folder", ["rules", "tiny", "engine"])
-def test_the_sizes_are_right_within_five_percent(folder: str) -> None:
-    [stated] = re.findall(rf"^\| \[`{folder}/`\].* ([\d,]+) \|$", README, re.MULTILINE)
-    counted = size.sizes(PACKAGE / folder).total()
-    assert int(stated.replace(",", "")) == pytest.approx(counted, rel=0.05)
+def test_the_size_of_the_whole_package() -> None:
+    [(python, web)] = re.findall(r"has (\S+) lines of Python and (\S+) of JavaScript", README)
+    assert_about(python, size.sizes(PACKAGE).total())
+    paths = [*PACKAGE.rglob("*.js"), *PACKAGE.rglob("*.css")]
+    assert_about(web, sum(size.web_line_count(path.read_text("utf-8")) for path in paths))
+
+
+def assert_about(stated: str, counted: int) -> None:
+    advice = f"README.md says {stated} lines, but there are {counted}. Write that, rounded."
+    assert int(stated.replace(",", "")) == pytest.approx(counted, rel=0.05), advice
 
 
 def test_every_page_of_the_manual_is_linked() -> None:
     pages = [f"docs/{path.name}" for path in ROOT.glob("docs/*.md")]
-    assert [page for page in pages if f"]({page})" not in README] == ["docs/asyncio.md"]
-    assert "](test-your-service.md)" in (ROOT / "docs/asyncio.md").read_text(encoding="utf-8")
+    assert [page for page in pages if f"]({page})" not in README] == []
+
+
+def test_a_picture_for_a_colour_scheme_has_no_second_condition() -> None:
+    """When a reader chooses a theme, GitHub replaces the whole condition."""
+    for page in ROOT / "README.md", *ROOT.glob("docs/*.md"):
+        for media in re.findall(
+            r'<source media="([^"]*color-scheme[^"]*)"', page.read_text("utf-8")
+        ):
+            assert " and " not in media, page.name

@@ -142,7 +142,8 @@ def test_the_readme_chooses_its_picture(
     drawing = FIGURE.with_name(address.rpartition("/")[2]).read_text(encoding="utf-8")
     assert width == 860
     assert ("<animate" in drawing) == (motion != "reduce")
-    assert (DARK["surface"] in drawing) == (scheme == "dark")
+    # GitHub cannot combine both conditions, so the still picture is always light.
+    assert (DARK["surface"] in drawing) == (scheme == "dark" and motion != "reduce")
 
 
 def test_with_less_motion_it_stands(browser: Any) -> None:

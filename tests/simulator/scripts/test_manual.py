@@ -76,11 +76,10 @@ def test_the_manual_has_each_strike():
     assert {each.name for turn in TURNS.values() for each in turn} == {it.name for it in STRIKES}
 
 
-def test_the_readme_quotes_the_first_test():
+def test_the_readme_quotes_the_result_of_the_first_test():
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    [code] = re.findall(r"```python\n(def billing.*?)```", readme, re.DOTALL)
     [shown] = re.findall(r"```text\n(AssertionError.*?)```", readme, re.DOTALL)
-    assert code in PAGE and shown in PAGE
+    assert shown in PAGE
 
 
 def test_the_fastapi_app_repeats_an_order(output_of):
