@@ -61,7 +61,7 @@ install() {
 
 rm -f "$ready"
 echo "installing minikafka with its lab and test packages ($versions versions) into $venv" \
-     "(about a minute)"
+     "(a few minutes)"
 case $versions in
     locked)
         # The lock file is complete. --no-deps keeps out the packages that pyproject.toml excludes.

@@ -369,16 +369,18 @@ def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
                          if isinstance(n, ast.Name)}  # fmt: skip
                 exercises.append((i, f"check({call}", {name: world[name] for name in names}))
     assert [call.split('"')[1] for _, call, _ in exercises] == chapter.exercises != [], (
-        f"the cells must check the ids of EXERCISES in exercises/chapter_{chapter.number}.py, in "
-        'that order, and before "## At work". See "Add an exercise" in CONTRIBUTING.md.'
+        f"run `make notebooks ARGS={chapter.number}`. If this still fails, the cells before "
+        f'"## At work" must check {chapter.exercises}, in that order. The ids come from '
+        f"EXERCISES in exercises/chapter_{chapter.number}.py. "
+        'See "Add an exercise" in CONTRIBUTING.md.'
     )
     for i, call, given in exercises:
         assert all(world[name] is given[name] for name in given), (
             f"rename the answer in {call}, because a later cell uses that name"
         )
         refused = eval(call, world)
-        assert not refused.is_accepted, f"begin with an answer that {call} refuses"
-        assert repr(refused).startswith("not yet: ")
+        assert not refused.is_accepted, f"{call} accepts the untouched cell: correct one of them"
+        assert re.match(r"not yet: \s*\S", repr(refused)), f"{call} needs a hint in not_yet(…)"
         is_rule = call.split('"')[1] in RULES
         assert ("rule=" in call) == is_rule, "pass rule= if, and only if, RULES has the exercise"
         assert len(refused.outputs()) == 1 + bool(is_rule or refused.draw)

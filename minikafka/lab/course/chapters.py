@@ -40,12 +40,18 @@ class Chapter:
     def exercises(self) -> list[str]:
         if self.number in READING_ORDER:
             return list(READING_ORDER[self.number])
-        own = [name for name in EXERCISES if name[:2] == self.number and name not in MOVED]
-        return own + [name for name, number in MOVED.items() if number == self.number]
+        names = [name for name in EXERCISES if name[:2] == self.number and name not in MOVED]
+        for name, before in MOVED.items():
+            if before in names:
+                names.insert(names.index(before) + 1, name)
+        return names
 
 
-MOVED = {"00.2": "05", "00.3": "02"}
-"""Exercises that are in a later chapter. Progress files know them by these names."""
+MOVED = {"00.2": "05.3", "00.3": "02.3"}
+"""Exercises that are in a later chapter, each with the one that it follows there.
+
+They keep their ids, because progress files know them by those.
+"""
 
 
 CHAPTERS = [
