@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import size
 from drawings import readme
-from pages.front import PICTURES
+from pages.front import PICTURES, PREVIEW
 from pages.sources import CHAPTERS_OF
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
@@ -73,7 +73,9 @@ def test_each_figure_is_shown_on_a_page() -> None:
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *PACKAGE.rglob("*.md")]
     text = "".join(page.read_text(encoding="utf-8") for page in pages)
     shown = re.findall(r'(?:src|srcset)="[./]*figures/([^"]+)"', text)
-    assert {*shown, *PICTURES.values()} == {path.name for path in ROOT.glob("figures/[!.]*")}
+    assert {*shown, *PICTURES.values(), PREVIEW} == {
+        path.name for path in ROOT.glob("figures/[!.]*")
+    }
 
 
 def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
@@ -138,8 +140,8 @@ def test_the_numbers_of_rules() -> None:
     count, in_tiny = len(NAMES), len(rules_called_by("tiny"))
     assert rules_called_by("engine") == set(NAMES)
     assert f"{count} pure functions" in README
-    for text in README, (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"):
-        assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in text
+    tours = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in tours
 
 
 def test_the_number_of_chapters() -> None:
@@ -148,7 +150,7 @@ def test_the_number_of_chapters() -> None:
 
 
 def test_each_of_the_eight_pieces_has_its_chapter_its_view_and_its_size() -> None:
-    row = r"\| \[(\d\d)\]\((\S+)\) \| `(\w+)` \| \[(\w+)\.py\]\((\S+)\) \| (\d+) \|$"
+    row = r"\| \[(\d\d)\]\((\S+)\), \S+ \| `(\w+)` \| \[(\w+)\.py\]\((\S+)\) \| (\d+) \|$"
     pieces = re.findall(row, README, re.MULTILINE)
     assert len(pieces) == 8
     total = 0

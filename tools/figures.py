@@ -3,7 +3,7 @@
 The README's pictures, the theatre, the log strip and the space-time diagram show simulated runs.
 The charts show stored measurements (drawings/, bench/trade_chart.py). The visual language shows
 every symbol once, for LANGUAGE.md. The files do not depend on the clock or on fonts, so a test can
-draw them again and compare the bytes.
+draw them again and compare the bytes. Only preview.png, for links to the website, needs Chromium.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from minikafka.simulator.acts import Act
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import play
+from minikafka.viz.chromium import chromium, executable, png_of_svg
 from minikafka.viz.engine import run, still
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
@@ -270,6 +271,9 @@ def main() -> None:
     for name, drawn in figures().items():
         (folder / name).write_text(drawn, encoding="utf-8")
         print(folder / name)
+    if executable():  # a shared link cannot show SVG
+        with chromium() as browser:
+            (folder / "preview.png").write_bytes(png_of_svg(browser, svg(readme.preview(), LIGHT)))
 
 
 if __name__ == "__main__":

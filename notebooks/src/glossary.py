@@ -13,7 +13,8 @@
 # %% [markdown]
 # # Glossary
 #
-# Each term has its Korean word. A language model translated them, and no person has checked them.
+# These are the terms of Kafka and of this course. Each has its Korean word. A language model
+# translated them, and no person has checked them.
 #
 # ### acknowledgement
 #

@@ -23,6 +23,7 @@ import pytest
 
 pytest.importorskip("nbclient", reason="needs nbclient to execute notebooks")
 
+from markdown_it.common.utils import escapeHtml as escape
 from website import places
 
 import minikafka as mk
@@ -188,7 +189,7 @@ def assert_linked(folder: Path, name: str, targets: list[str]) -> None:
         if not path.startswith(("http", "data:")):
             assert not path or (folder / path).is_file(), target
             where = (folder / (path or name)).read_bytes()
-            assert not fragment or f'id="{fragment}"'.encode() in where, target
+            assert not fragment or f'id="{escape(fragment)}"'.encode() in where, target
     assert name != PAGES[0] or set(PAGES) <= set(targets)
 
 
@@ -269,7 +270,7 @@ def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
     visit = Visit(browser, folder.as_uri(), "minikafka-rules/raft.html")
     page = visit.page
     assert not [each for each in visit.requested if "search" in each.rpartition("/")[2]]
-    page.get_by_role("button", name="Search").click()
+    page.keyboard.press("/")
     box, results = page.get_by_role("searchbox"), page.locator(".search li a")
     box.fill("kafka")
     results.first.wait_for()
@@ -278,13 +279,17 @@ def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
         "idempotnce": "Glossary › idempotence",
         "why not just call": "00 · The whole game › Why not just call the billing service?",
         "linger_ms": "Configs › Producer",
+        "What is a topic?": "Glossary › topic",
+        "rebalancing": "Glossary › rebalance",
+        "install": "Learn Kafka by running it › Install it",
     }.items():
         box.fill(query)
         assert results.first.inner_text() == first
     box.fill("<img src=x> zzzzzz")
     assert page.inner_text(".search [role=status]") == "Sections found: 0"
     box.fill("linger.ms")
-    box.press("Enter")
+    box.press("ArrowDown")
+    page.keyboard.press("Enter")
     page.wait_for_url("**/manual-configs.html#producer*")
     line = page.locator("li", has_text="linger.ms = 5").element_handle()
     page.wait_for_function("node => node.getBoundingClientRect().bottom < innerHeight", arg=line)
@@ -428,7 +433,11 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     visit.go(PAGES[1])
     assert editor.input_value() == "while True: pass"  # before Python is started
     assert "This is your edit" in cell.inner_text() and "Your turn" not in cell.inner_text()
+    note = "node => getComputedStyle(node, '::before').content"
+    later = page.locator(".cell", has_text="real_brokers(").locator(".outputs")
+    assert "without your edit" in later.evaluate(note) and logs.evaluate(note) == "none"
     cell.get_by_role("button", name="Restore the original").click()
+    assert later.evaluate(note) == "none"
     assert "log_end, position, lag = ..." in editor.input_value()
     assert "This is your edit" not in cell.inner_text() and "Your turn" in cell.inner_text()
     visit.go("index.html")

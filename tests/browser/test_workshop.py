@@ -87,9 +87,9 @@ def test_a_remote_control_turns_the_slide_in_both_windows(browser, server):
         page.keyboard.press("n")
     speaker = opened.value
     shown.get_by_role("button", name="step").click()
-    speaker.get_by_text("2 · Kafka keeps a log").wait_for()
+    speaker.locator("article").get_by_text("2 · Kafka keeps a log").wait_for()
     page.keyboard.press("PageDown")
-    speaker.get_by_text("3 · Task 1").wait_for()
+    speaker.locator("article").get_by_text("3 · Task 1").wait_for()
     assert "Show the controls once" in speaker.locator("article").inner_text()
     assert speaker.locator(".slide.shown > header h2").inner_text() == "Task 2: read"
     assert "6:00 – 14:00" in speaker.locator("aside").inner_text()
@@ -98,7 +98,7 @@ def test_a_remote_control_turns_the_slide_in_both_windows(browser, server):
     shown.locator("textarea, .code").last.click()
     page.keyboard.press("PageDown")
     assert page.url.endswith("#4")
-    speaker.get_by_text("4 · Task 2").wait_for()
+    speaker.locator("article").get_by_text("4 · Task 2").wait_for()
     speaker.keyboard.press("PageUp")
     page.wait_for_url("**#3")
     visit.leave()
@@ -248,4 +248,13 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     page.reload()
     assert participant.slide.locator("textarea").input_value() == solved("send")
     assert "Your turn" not in participant.look()
+    visit.leave()
+
+
+def test_the_menu_leads_to_a_slide(browser, server):
+    visit = open_deck(browser, server, "workshop.html")
+    visit.page.get_by_role("button", name="Contents").click()
+    visit.page.get_by_role("link", name="4 · Task 2: read").click()
+    visit.page.locator(".slide.shown > header").get_by_text("Task 2: read").wait_for()
+    assert not visit.page.locator("#menu").is_visible()
     visit.leave()

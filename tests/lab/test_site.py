@@ -116,7 +116,9 @@ def test_the_search_has_the_text_and_the_code_but_no_answers() -> None:
     text = html(f"## One\n\nTwo\n`lines`\n\n{answer}\n\n```python\na = 1\nb = 2\n```")
     sections = outline(f'{text}<div class="outputs"><div></div><p>42</p></div><p>a<br>b</p>')
     assert sections == [Section(2, "One", "One", ["Two lines", "a = 1", "b = 2", "a\nb"])]
-    script = search.documents([(Place(f"{name}.html", name), sections) for name in ("a", "index")])
+    script = search.documents(
+        [(Place(f"{name}.html", name), sections) for name in ("a", "handout")]
+    )
     [document] = json.loads(script.partition(" = ")[2].rstrip(";\n"))
     assert document["address"] == "a.html#One"
 

@@ -72,6 +72,18 @@ def failover(acks: str, heading: str) -> list[Picture]:
     return frames
 
 
+def preview() -> Picture:
+    """The picture for a shared link to the website: the name, beside the end of the first run."""
+    view = view_of(example("Failover(sim)"))
+    drawn = still(view.files, width=VIEW_WIDTH, **view._shown | {"settings": "", "note": ""})
+    shapes = [*map(beside_the_code, drawn.shapes)]
+    picture = Picture(CODE_WIDTH + GAP + VIEW_WIDTH, TOP + drawn.height + TOP, "minikafka", shapes)
+    picture.text(16, 170, "minikafka", size=58, bold=1)
+    for number, line in enumerate(["Run a Kafka, break it,", "and build your own, in Python."]):
+        picture.text(16, 226 + 34 * number, line, "ink-2", 23)
+    return picture
+
+
 def positions(view: FirstView) -> list[tuple[float, int]]:
     """Positions in the view's film, each with the number of frames for which it stays."""
     found: list[tuple[float, int]] = []

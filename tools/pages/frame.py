@@ -125,7 +125,9 @@ class Frame:
             home=place.home,
             status=words["without_kernel"] if content.has_cells_to_run and not can_run else "",
             links=self._bar_links(place, content),
-            search=f'<button id="search">{words["search"]}</button>' if self.search else "",
+            search=f'<button id="search" title="/">{words["search"]}</button>'
+            if self.search
+            else "",
             run=f'<button id="run">{words["run"]}</button>' if can_run else "",
             menu=self._menu(place, content, sections),
             text=content.html,

@@ -6,8 +6,6 @@ notebook has already installed minikafka.
 
 from __future__ import annotations
 
-import base64
-import json
 import subprocess
 import sys
 from html import escape
@@ -25,6 +23,7 @@ _TOP = """<div class="front">
 <figure><picture>{sources}<img alt="{words[front_picture]}" src="{picture}"></picture>
 <figcaption>{words[front_caption]}</figcaption></figure>
 </div>"""
+PREVIEW = "preview.png"
 PICTURES = {
     "(prefers-reduced-motion: reduce) and (prefers-color-scheme: dark)": "failover-still-dark.svg",
     "(prefers-reduced-motion: reduce)": "failover-still.svg",
@@ -50,11 +49,8 @@ class FrontPage:
         self.site.write(place, content)
 
     def preview(self) -> str:
-        """The path of a picture for shared links. Those need a PNG, which a stored notebook has."""
-        stored = json.loads((self.root / "notebooks/index.ipynb").read_text(encoding="utf-8"))
-        outputs = (output for cell in stored["cells"] for output in cell.get("outputs", ()))
-        picture = next(each["data"]["image/png"] for each in outputs if "image/png" in each["data"])
-        return self.site.asset("preview.png", base64.b64decode("".join(picture)))
+        """The path of the picture for shared links."""
+        return self._figure(PREVIEW)
 
     def _top(self, place: Place) -> str:
         words = WORDS[place.language]

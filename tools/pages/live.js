@@ -159,6 +159,7 @@ class Chapter {
   // Show the code that the reader has edited on an earlier visit, before Python is started.
   showEdits() {
     const edits = load("edits") ?? {};
+    document.body.style.setProperty("--without-edit", JSON.stringify(WORDS.without_edit)); // site.css shows it
     for (const cell of this.cells.filter(each => each.root.dataset.key in edits)) {
       if (!cell.input) this.makeEditable(cell);
       cell.input.closest("details")?.setAttribute("open", "");

@@ -89,8 +89,9 @@ class Site:
         )
         listing = f'<pre class="code" tabindex="0"><code>{lines}</code></pre>'
         html = f'<div class="prose source"><h1>{title}</h1>{listing}</div>'
+        place = Place(page, title, description=f"The file {title} of minikafka, a Kafka in Python.")
         sections = _definitions(text) if file.suffix == ".py" else []
-        self._save(page, self.frame.around(Place(page, title), Content(html), sections))
+        self._save(page, self.frame.around(place, Content(html), sections))
 
     def content_of(self, place: Place, notebook: Notebook) -> Content:
         """A notebook as HTML. This also writes the copy that readers download."""

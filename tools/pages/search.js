@@ -2,6 +2,7 @@
 
 const MOST_RESULTS = 20;
 const EXCERPT_LETTERS = 180;
+const COMMON_WORDS = new Set("a an are can do does how i in is it my of the to what when why".split(" "));
 
 class Search {
   constructor(button) {
@@ -15,10 +16,24 @@ class Search {
 
     button.onclick = () => this.open();
     this.input.oninput = () => this.show();
-    this.input.onkeydown = event => {
-      if (event.key === "Enter" && !event.isComposing) this.list.querySelector("a")?.click();
-      if (event.key === "Escape") this.dialog.close();
-    };
+    this.dialog.onkeydown = event => this.onKey(event);
+    document.addEventListener("keydown", event => {
+      if (event.key !== "/" || event.target.matches("input, textarea") || !button.offsetParent) return;
+      event.preventDefault();
+      this.open();
+    });
+  }
+
+  onKey(event) {
+    if (event.isComposing) return;
+    const stops = [this.input, ...this.list.querySelectorAll("a")];
+    const place = stops.indexOf(event.target);
+    if (event.key === "Escape") this.dialog.close();
+    else if (event.key === "Enter" && place === 0) stops[1]?.click();
+    else if (event.key === "ArrowDown") stops[place + 1]?.focus();
+    else if (event.key === "ArrowUp") stops[place - 1]?.focus();
+    else return;
+    event.preventDefault();
   }
 
   async open() {
@@ -33,20 +48,21 @@ class Search {
     }
     const languages = ["en", document.documentElement.lang];
     this.sections = globalThis.sections.filter(each => languages.includes(each.language));
-    this.index = new MiniSearch({ fields: ["title", "text"] });
-    this.index.addAll(this.sections.map(({ title, blocks }, id) => ({ id, title, text: blocks.join("\n") })));
+    for (const each of this.sections) each.phrases = phraseOf([each.title, ...each.blocks].join(" "));
+    this.index = new MiniSearch({ fields: ["page", "title", "text"], processTerm: stemOf });
+    this.index.addAll(this.sections.map(({ page, title, blocks }, id) => ({ id, page, title, text: blocks.join("\n") })));
     this.show();
   }
 
-  // The library splits `linger.ms` into two words, so sections that have the query as it was typed get more weight.
+  // The library looks for single words, so a section gets more weight if it has them in the order of the query.
   find(query) {
-    const boostDocument = id => {
-      const { title, blocks, weight } = this.sections[id];
-      if (plain(title) === plain(query)) return 200 * weight;
-      if (blocks.some(block => defines(block, query))) return 100 * weight;
-      return [title, ...blocks].some(text => plain(text).includes(plain(query))) ? 5 * weight : weight;
-    };
-    const options = { prefix: true, combineWith: "AND", boost: { title: 3 }, boostDocument };
+    const phrase = phraseOf(query);
+    const boosts = this.sections.map(({ title, blocks, phrases, weight }) => {
+      if (phraseOf(title) === phrase) return 200 * weight;
+      if (blocks.some(block => defines(block, query))) return 200 * weight;
+      return phrases.includes(phrase) ? 5 * weight : weight;
+    });
+    const options = { prefix: true, combineWith: "AND", boost: { page: 3, title: 3 }, boostDocument: id => boosts[id] };
     const found = this.index.search(query, options);
     return found.length ? found : this.index.search(query, { ...options, fuzzy: 0.2 });
   }
@@ -79,6 +95,16 @@ class Search {
   }
 }
 
+// "Rebalance", "rebalances" and "rebalancing" have the same stem. A common word has none.
+function stemOf(word) {
+  const lower = word.toLowerCase();
+  return COMMON_WORDS.has(lower) ? null : lower.replace(/(?<=\w{3})(ing|ed|es|e|(?<!s)s)$/, "");
+}
+
+function phraseOf(text) {
+  return MiniSearch.getDefault("tokenize")(text).map(stemOf).filter(Boolean).join(" ");
+}
+
 // Kafka's `linger.ms` is `linger_ms` in Python.
 function plain(text) {
   return text.toLowerCase().replaceAll("_", ".");
@@ -93,7 +119,9 @@ function firstMatch(blocks, terms) {
   for (const term of terms) {
     for (const block of blocks) {
       const from = plain(block).indexOf(plain(term));
-      if (from >= 0) return { block, from, to: from + term.length };
+      if (from < 0) continue;
+      const ending = block.slice(from + term.length).match(/^[a-z]*/)[0];
+      return { block, from, to: from + term.length + ending.length };
     }
   }
   return { block: blocks[0] };

@@ -8,6 +8,7 @@ It is an ordinary script, so it also works in a page that was opened from a fold
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable
 
 from kernel.build import npm_files
@@ -20,8 +21,13 @@ MINISEARCH = "minisearch@7.2.0"
 MINISEARCH_SHA512 = (
     "dqT2XBYUOZOiC5t2HRnwADjhNS2cecp9u+TJRiJ1Qp/f5qjkeT5APcGPjHw+bz89Ms8Jp+cG4AlE+QZ/QnDglg=="
 )
-WEIGHTS = {"index": 0, "workshop": 0, "handout": 0, "api": 0.3, "events": 0.3}
-"""Pages that repeat the chapters are left out, and the reference comes after the explanations."""
+WEIGHTS = {
+    r"workshop|handout": 0,  # they repeat the chapters
+    r"api|events|manual-(changelog|fidelity|contributing)": 0.3,
+    r"manual|\d_": 1,  # and Build Kafka
+    r"": 3,
+}
+"""The first pattern that matches the start of a page's file gives its weight in the results."""
 
 
 def library() -> str:
@@ -44,7 +50,7 @@ def documents(pages: Iterable[tuple[Place, list[Section]]]) -> str:
             "blocks": section.blocks,
         }
         for place, sections in pages
-        if (weight := WEIGHTS.get(place.file.partition(".")[0], 1))
+        if (weight := next(WEIGHTS[start] for start in WEIGHTS if re.match(start, place.file)))
         for section in sections
         if section.blocks
     ]

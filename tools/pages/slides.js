@@ -24,6 +24,8 @@ class Deck {
       }
     }
     this.stage.replaceChildren(...this.slides, this.createBar());
+    document.querySelector("#menu .sections ul").replaceChildren(...this.slides.map((slide, i) =>
+      create("li", {}, create("a", { href: `#${i + 1}` }, `${i + 1} · ${slide.querySelector("h1, h2").textContent}`))));
     document.body.classList.add("deck");
     if (new URLSearchParams(location.search).has("notes")) this.speaker = new Speaker(this);
 

@@ -17,15 +17,21 @@ CHAPTERS_OF = {
     "segments": ["02", "10", "B1"],
     "broker": ["00", "01", "03", "B2"],
     "batching": ["04", "B3"],
-    "fetcher": ["05", "B4"],
+    "fetcher": ["05", "15", "B4"],
     "coordinator": ["09", "B5"],
     "partitions": ["06", "B6"],
     "raft": ["07", "B7"],
-    "failover": ["08", "B8"],
+    "failover": ["08", "20", "B8"],
     "transactions": ["12"],
     "access": ["21"],
 }
 """The chapters that explain the files with each name. The names are in reading order."""
+OTHER_FILES = {
+    "11": PACKAGE / "lab/experiments/searching.py",
+    "13": PACKAGE / "connect/worker.py",
+    "14": PACKAGE / "streams/dsl.py",
+}
+"""The main file of each chapter whose subject the tiny Kafka does not have."""
 
 INTRODUCTION = """# The source
 
@@ -39,11 +45,15 @@ def sources_of(chapter: str) -> tuple[Link, ...]:
     """The pages of the files that the chapter with this number explains."""
     names = [name for name, chapters in CHAPTERS_OF.items() if chapter in chapters]
     files = [PACKAGE / folder / f"{name}.py" for folder in ("tiny", "rules") for name in names]
+    if chapter in OTHER_FILES:
+        files.append(OTHER_FILES[chapter])
     return tuple(_link(file) for file in files if file.exists())
 
 
 def add_sources(site: Site) -> None:
     """Write a page for each file, and source.html, which lists them."""
+    for file in OTHER_FILES.values():
+        site.add_source(file, _link(file).file)
     order = ["__init__", *CHAPTERS_OF, "__main__"]
     lines = [INTRODUCTION]
     for folder, files in ("tiny", (PACKAGE / "tiny").glob("*.py")), ("rules", FILES):
@@ -57,5 +67,6 @@ def add_sources(site: Site) -> None:
 
 
 def _link(file: Path) -> Link:
-    folder = COPIES if file.parent.name == "rules" else f"{SOURCES}/{file.parent.name}"
-    return Link(f"{folder}/{file.stem}.html", file.relative_to(PACKAGE).as_posix())
+    path = file.relative_to(PACKAGE)
+    folder = COPIES if file in FILES else f"{SOURCES}/{path.parent.as_posix()}"
+    return Link(f"{folder}/{file.stem}.html", path.as_posix())
