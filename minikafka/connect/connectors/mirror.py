@@ -9,11 +9,12 @@ markers and compacted records leave gaps in the source, and a crash repeats reco
 `Progress` notes where each run of consecutive offsets was stored. The runs are part of the source
 offset, so the two are stored together, and agree after any crash.
 
-The last 64 runs of each partition are kept. A group that is further behind may read records again.
+Up to 64 runs of each partition are kept, and fewer of them the older they are. A group whose offset
+is in a dropped run reads some records again.
 
 Differs: MirrorMaker 2 notes about one offset in a hundred, in a topic of the source cluster. Our
-mirror translates offsets exactly within the last 64 runs of consecutive records, and writes nothing
-to the source.
+mirror keeps up to 64 runs of consecutive records for each partition, translates the offsets in
+those exactly, and writes nothing to the source.
 Differs: the mirror copies only committed records. MirrorMaker 2 also copies aborted ones by
 default.
 Not done: MirrorMaker 2's heartbeat and checkpoint topics, ACLs, later changes of a topic's configs,
