@@ -45,7 +45,8 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
         pages = {page: at for page, at in places().items() if only is None or at.file in only}
         site = start(folder, NOTEBOOKS)
         front = FrontPage(site, ROOT)
-        site.frame.preview = f"{options.address.rstrip('/')}/{front.preview()}".removeprefix("/")
+        site.frame.preview = front.preview()
+        site.frame.address = options.address and f"{options.address.rstrip('/')}/"
         site.frame.repository = options.repository
         site.frame.chapters = {language: _chapters(language) for language in WORDS}
         _download(site, has_kernel=not options.no_kernel)

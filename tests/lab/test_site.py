@@ -111,6 +111,17 @@ def test_the_notebook_to_download_has_the_cells_and_no_outputs(tmp_path: Path) -
     assert notebook.cells[1].outputs == [] and notebook.cells[1].metadata == cell.metadata
 
 
+def test_a_downloaded_notebook_links_to_the_published_site(tmp_path: Path) -> None:
+    site = start(tmp_path / "site", tmp_path)
+    site.frame.address = "https://example.org/course/"
+    cell = v4.new_markdown_cell("[a](../glossary.ipynb#log) [b](#Here) [c](https://example.com)")
+    site.add(Place("a.html", "A"), v4.new_notebook(cells=[cell]))
+    [cell] = read(tmp_path / "site/notebooks/a.ipynb", as_version=4).cells
+    assert cell.source == (
+        "[a](https://example.org/course/glossary.html#log) [b](#Here) [c](https://example.com)"
+    )
+
+
 def test_the_search_has_the_text_and_the_code_but_no_answers() -> None:
     answer = "<details><summary>Answer</summary>\n\n### Secret\n\n42\n</details>"
     text = html(f"## One\n\nTwo\n`lines`\n\n{answer}\n\n```python\na = 1\nb = 2\n```")

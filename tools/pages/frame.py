@@ -96,6 +96,8 @@ class Frame:
     search: str = ""
     preview: str = ""
     """The picture for a shared link."""
+    address: str = ""
+    """Where the site is published, with a final slash."""
     repository: str = ""
     chapters: dict[str, dict[str, list[Link]]] = field(default_factory=dict)
     """For each language, the chapters of each path through the course."""
@@ -117,7 +119,7 @@ class Frame:
             base=f'\n<base href="{up}">' if up else "",
             title=escape(place.title),
             description=escape(_description(place, sections)),
-            preview=escape(self.preview),
+            preview=escape(self.address + self.preview),
             styles="\n".join(f'<link rel="stylesheet" href="{name}">' for name in styles),
             settings=escape(json.dumps(settings, ensure_ascii=False)),
             words=words,

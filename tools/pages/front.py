@@ -32,12 +32,14 @@ PICTURES = {
 
 
 class FrontPage:
-    """Raises CalledProcessError if the wheel of the project in `root` cannot be built."""
+    """Raises OSError if the wheel of the project in `root` cannot be built."""
 
     def __init__(self, site: Site, root: Path) -> None:
         self.site, self.root = site, root
         build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d"]
-        subprocess.run([*build, site.folder.resolve()], cwd=root, check=True, capture_output=True)
+        done = subprocess.run([*build, site.folder.resolve()], cwd=root, capture_output=True)
+        if done.returncode:
+            raise OSError(f"the wheel could not be built:\n{done.stderr.decode(errors='replace')}")
         (self.wheel,) = site.folder.glob("*.whl")
 
     def add(self, place: Place, notebook: Notebook) -> None:

@@ -20,7 +20,10 @@ from kernel.markup import markdown, numbered
 from pages.frame import Place
 from pages.page import Site
 
-ONLY_ON_THE_SITE = "See also the [API reference](api.html) and the [trace events](events.html)."
+ONLY_ON_THE_SITE = (
+    "These pages explain how to use minikafka in your programs, tests and lessons. "
+    "See also the [API reference](api.html) and the [trace events](events.html)."
+)
 
 
 class Manual:
@@ -36,7 +39,7 @@ class Manual:
         readme = self.root / "README.md"
         section = readme.read_text(encoding="utf-8").partition("## The manual\n\n")[2]
         table = section.partition("\n\n")[0]
-        self._add("manual.html", readme, f"# The manual\n\n{table}\n\n{ONLY_ON_THE_SITE}")
+        self._add("manual.html", readme, f"# The manual\n\n{ONLY_ON_THE_SITE}\n\n{table}")
         for file in self.linked:  # it grows with each page
             self._add(page_of(file), file, file.read_text(encoding="utf-8"))
 

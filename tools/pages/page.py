@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from html import escape
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import urljoin, urlsplit
 
 from kernel.markup import code, jupyter_anchor, markdown, numbered, plain
 from plotly.offline import get_plotlyjs
@@ -98,7 +98,7 @@ class Site:
         page = _Page(self, notebook, place)
         html = "\n".join(page.cell(cell) for cell in notebook.cells)
         download = f"notebooks/{place.file.removesuffix('.html')}.ipynb"
-        self._save(download, _without_outputs(notebook))
+        self._save(download, _to_download(notebook, page.links if self.frame.address else {}))
         has_code = any(cell.cell_type == "code" for cell in notebook.cells)
         return Content(html, page.styles, page.scripts, download, has_cells_to_run=has_code)
 
@@ -149,11 +149,13 @@ class _Page:
     scripts: list[str] = field(default_factory=list)
     sources: list[str] = field(default_factory=list)
     anchors: Counter[str] = field(default_factory=Counter)
+    links: dict[str, str] = field(default_factory=dict)
+    """The address on the published site for each link in the text."""
 
     def cell(self, cell: Cell) -> str:
         """A cell as HTML. An opening's widget (lab/course/opening.py) comes before its code."""
         if cell.cell_type == "markdown":
-            html = markdown(without_animation(cell), self.site.link, self.anchor)
+            html = markdown(without_animation(cell), self.link, self.anchor)
             return f'<div class="prose">{html}</div>'
         # The browser stores a reader's edit under this key, which survives changes to other cells.
         identity = f"{self.place.file} {self.sources.count(cell.source)} {cell.source}"
@@ -167,6 +169,12 @@ class _Page:
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
         kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"
         return f'<div class="{kind}" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
+
+    def link(self, target: str) -> str:
+        path = self.site.link(target)
+        if not target.startswith("#"):
+            self.links[target] = urljoin(self.site.frame.address, path)
+        return path
 
     def anchor(self, heading: str) -> str:
         return numbered(jupyter_anchor(heading), self.anchors)
@@ -253,14 +261,20 @@ def _definitions(source: str) -> list[Section]:
     return found
 
 
-def _without_outputs(notebook: Notebook) -> str:
-    """The text of a notebook file. Jupyter would not show the widgets of a downloaded one."""
+def _to_download(notebook: Notebook, links: dict[str, str]) -> str:
+    """The text of a notebook file, with other targets for these links.
+
+    It has no outputs, because Jupyter would not show the widgets of a downloaded notebook.
+    """
     copy = json.loads(json.dumps(notebook))
     copy["metadata"].pop("widgets", None)
     for cell in copy["cells"]:
         cell["source"] = without_animation(cell)
         if cell["cell_type"] == "code":
             cell |= {"outputs": [], "execution_count": None}
+            continue
+        for target, address in links.items():
+            cell["source"] = cell["source"].replace(f"]({target})", f"]({address})")
     return json.dumps(copy, indent=1, ensure_ascii=False)
 
 

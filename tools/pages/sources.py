@@ -54,11 +54,11 @@ def add_sources(site: Site) -> None:
     """Write a page for each file, and source.html, which lists them."""
     for file in OTHER_FILES.values():
         site.add_source(file, _link(file).file)
-    order = ["__init__", *CHAPTERS_OF, "__main__"]
+    order = {name: place for place, name in enumerate(["__init__", *CHAPTERS_OF])}
     lines = [INTRODUCTION]
     for folder, files in ("tiny", (PACKAGE / "tiny").glob("*.py")), ("rules", FILES):
         lines += [f"## {folder}/", "| file | contents | lines of code |", "|---|---|--:|"]
-        for file in sorted(files, key=lambda file: order.index(file.stem)):
+        for file in sorted(files, key=lambda file: (order.get(file.stem, len(order)), file)):
             text, page = file.read_text(encoding="utf-8"), _link(file).file
             site.add_source(file, page)
             summary = (ast.get_docstring(ast.parse(text)) or "").partition("\n")[0]
