@@ -279,6 +279,7 @@ def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
         "idempotnce": "Glossary › idempotence",
         "why not just call": "00 · The whole game › Why not just call the billing service?",
         "linger_ms": "Configs › Producer",
+        "acks": "Configs › Producer",  # and not a cell with `acks = …`
         "What is a topic?": "Glossary › topic",
         "rebalancing": "Glossary › rebalance",
         "install": "Learn Kafka by running it › Install it",

@@ -110,9 +110,9 @@ function plain(text) {
   return text.toLowerCase().replaceAll("_", ".");
 }
 
-// A config's line begins with its name and its default.
+// A config's block has its name and its default, and then a second line. An assignment in Python has only one line.
 function defines(block, query) {
-  return plain(block).startsWith(`${plain(query)} = `);
+  return block.includes("\n") && plain(block).startsWith(`${plain(query)} = `);
 }
 
 function firstMatch(blocks, terms) {
