@@ -8,6 +8,7 @@ RELEASES = {
     "0.1.0": "7383be26f6924f75a29e2478e4a726f10879d723",  # the last of four with this version
     "0.2.0": "8f444936355d7a05d950891a7cdc219e078b12e3",
     "0.3.0": "2aea80e8e50957ec1b94980beeb84b75f333f1a1",
+    "0.4.0": "8935ba64719f613a03d82579d2e6d546a39ee0e8",
 }
 """The commit of each version, the oldest first. The repository has no tags."""
 
