@@ -181,7 +181,7 @@ class AdminNode(ClientNode):
     def _connection_for(self, now: int, task: _Task) -> Connection | None:
         """The connection for a task, or None if it is not ready or the task has failed."""
         if task.broker == ANY_BROKER:
-            return self.any_ready(now)
+            return self.any_ready(now, task.attempts)
         metadata = self.metadata
         if not metadata.knows_brokers:
             metadata.request_update()
@@ -225,7 +225,7 @@ class AdminNode(ClientNode):
             connection = self.ready(now, task.coordinator)
             if connection is not None or self.metadata.updates == task.known_updates:
                 return connection
-        any_broker = self.any_ready(now)
+        any_broker = self.any_ready(now, task.attempts)
         if any_broker is not None:
             task.is_in_flight = True
             then = partial(self._found_coordinator, task, key.id)

@@ -260,10 +260,11 @@ class Connections:
             return None
         return connection if connection.versions is not None else None
 
-    def any_ready(self, now: int, addresses: Sequence[str]) -> Connection | None:
+    def any_ready(self, now: int, addresses: Sequence[str], rotation: int = 0) -> Connection | None:
         """Return the least busy connection to any of these addresses, or start connecting.
 
         Silent connections are skipped, including those that are silent while connecting.
+        `rotation` chooses among those that are equally busy.
         """
         candidates = [self.connection(address) for address in addresses]
         candidates = [connection for connection in candidates if not connection.is_silent(now)]
@@ -273,7 +274,9 @@ class Connections:
             if not unthrottled:
                 self.wake_at(min(connection.throttled_until for connection in up))
                 return None
-            return min(unthrottled, key=lambda connection: len(connection.in_flight))
+            fewest = min(len(connection.in_flight) for connection in unthrottled)
+            least_busy = [each for each in unthrottled if len(each.in_flight) == fewest]
+            return least_busy[rotation % len(least_busy)]
         if any(connection.channel is not None for connection in candidates):
             return None
         backed_off = [connection for connection in candidates if connection.not_before <= now]

@@ -99,7 +99,7 @@ class Coordinator:
         if self._not_before > now:
             node.wake_at(self._not_before)
             return
-        connection = node.any_ready(now)
+        connection = node.any_ready(now, self._attempts)
         if connection is None:
             return
         body = FindCoordinatorRequest(key_type=self.key_type)

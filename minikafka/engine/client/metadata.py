@@ -24,6 +24,12 @@ The Java clients have no such limit. With fetch.max.wait.ms = 0, or with retry.b
 missing topic, they send the next request as soon as a response arrives, which wastes CPU.
 """
 
+SAME_BROKER_RETRIES = 3
+"""Later retries go to other brokers. A healthy one may need these few to create a topic."""
+
+_STUCK_US = 15_000 * MS
+"""A healthy broker repeats its response during a failover, which can take an election and 9 s."""
+
 
 class Backoff:
     """How long to wait before attempt `attempts` + 1 (Kafka's ExponentialBackoff, KIP-580).
@@ -79,6 +85,10 @@ class Metadata:
           otherwise         ──►  after metadata.max.age.ms
 
     Updates continue with increasing backoff as long as a requested topic does not exist.
+
+    The broker's own metadata may be stale. If a topic is still missing after a few retries, the
+    client uses its other idle connections in turn. If its retries have brought no change for 15 s,
+    it is *stuck*, and also asks brokers that are busy or not connected yet.
     """
 
     def __init__(
@@ -118,6 +128,12 @@ class Metadata:
         self._attempts = 0
         self._not_before = 0
         self._expires_at = NEVER
+        self.rotation = 0
+        """How often the client has moved on to another broker."""
+        self.is_stuck = False
+        self._is_retry = False  # whether a failure has caused the latest request
+        self._unchanged_count = 0  # the retries in a row that have brought no change
+        self._unchanged_since = NEVER
 
     def want(self, topic: str) -> TopicInfo | None:
         """Include a topic in all future updates. Returns its cached metadata."""
@@ -217,6 +233,7 @@ class Metadata:
 
     def asked(self, connection: object) -> None:
         self.in_flight_on = connection
+        self._is_retry = self._needed and not self._urgent
         self._needed = self._urgent = False
 
     def failed(self, now: int, random: Random) -> None:
@@ -252,6 +269,7 @@ class Metadata:
         self._due_since = NEVER
         self._expires_at = min(now + self._max_age_us, NEVER)
         self.updates += 1
+        before = self._layout()
         if answer.brokers:
             self.brokers = {b.node_id: f"{b.host}:{b.port}" for b in answer.brokers}
             self._seen_addresses.update(self.brokers.values())
@@ -265,10 +283,26 @@ class Metadata:
         for key in [key for key in self._missing if self._has(*key)]:
             del self._missing[key]
         lacking = bool(self._missing) or any(self._lacks(topic) for topic in self.wanted)
+        self._note_progress(now, has_changed=self._layout() != before)
+        if self.is_stuck or (lacking and self._unchanged_count >= SAME_BROKER_RETRIES):
+            self.rotation += 1
         self._back_off(now, random)
         self._attempts = self._attempts + 1 if lacking or self._may_be_stale else 0
         self._needed = self._urgent or lacking
         self._may_be_stale = False
+
+    def _layout(self) -> object:
+        return self.brokers, {name: info.partitions for name, info in self.topics.items()}
+
+    def _note_progress(self, now: int, *, has_changed: bool) -> None:
+        if self._is_retry and not has_changed:
+            self._unchanged_count += 1
+            self._unchanged_since = min(self._unchanged_since, now)
+        else:
+            self._unchanged_count = 0
+            self._unchanged_since = NEVER
+        has_retried = self._unchanged_count >= SAME_BROKER_RETRIES
+        self.is_stuck = has_retried and now - self._unchanged_since >= _STUCK_US
 
     def _has(self, topic: str, partition: int) -> bool:
         return self._known(topic, partition) is not None

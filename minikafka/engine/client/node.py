@@ -22,6 +22,12 @@ only after request.timeout.ms. The cluster notices sooner:
       9 s    the controller fences it, and broker 2 becomes leader
       10 s   the metadata no longer lists broker 1: retry its requests ──► broker 2
 
+**A broker with stale metadata.** A broker that is cut off from the controller still answers its
+clients. A client whose retries do not help therefore asks the other brokers in turn (metadata.py).
+
+Differs: a client asks the same idle broker for metadata until its retries do not help, and then the
+others in turn. The Java client chooses among its idle connections at random.
+
 Differs: a client looks for a new leader when a broker has been silent for 4 s. The Java client
 waits for up to 30 s, and librdkafka for up to 60 s.
 
@@ -38,7 +44,7 @@ from typing import Any, Generic, TypeVar
 
 from minikafka.engine.client.config import REBOOTSTRAP, ClientConfig
 from minikafka.engine.client.connections import Connection, Connections
-from minikafka.engine.client.metadata import Backoff, Metadata
+from minikafka.engine.client.metadata import SAME_BROKER_RETRIES, Backoff, Metadata
 from minikafka.engine.client.trouble import Trouble
 from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import Node
@@ -172,12 +178,19 @@ class ClientNode(Node):
         connection = self.connections.by_address.get((address or "", lane))
         return connection is not None and connection.channel is not None
 
-    def any_ready(self, now: int) -> Connection | None:
+    def any_ready(self, now: int, retries: int = 0) -> Connection | None:
         """A connection to the least busy broker, for requests that any broker can handle."""
         metadata, connections = self.metadata, self.connections
         if connections.cannot_reach(now, list(metadata.brokers.values())):
             metadata.maybe_rebootstrap()
-        return connections.any_ready(now, list(metadata.brokers.values()))
+        rotation = metadata.rotation + max(0, retries - SAME_BROKER_RETRIES)
+        return connections.any_ready(now, list(metadata.brokers.values()), rotation)
+
+    def _next_in_turn(self, now: int) -> Connection | None:
+        """The connection to the next broker, even if it is busy. Connects if there is none."""
+        addresses = sorted(self.metadata.brokers.values())
+        connection = self.connections.ready(now, addresses[self.metadata.rotation % len(addresses)])
+        return None if connection is None or connection.is_silent(now) else connection
 
     # --- metadata ------------------------------------------------------------------------
     def _maybe_ask_metadata(self, now: int) -> None:
@@ -185,6 +198,8 @@ class ClientNode(Node):
         connection = self.any_ready(now)
         if connection is None:
             return
+        if self.metadata.is_stuck:
+            connection = self._next_in_turn(now) or connection
         names = self.topics_to_ask(now)
         topics = None if names is None else [MetadataRequestTopic(name=name) for name in names]
         body = MetadataRequest(

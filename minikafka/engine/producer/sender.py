@@ -608,7 +608,7 @@ class SenderNode(ClientNode):
         if now < self._id_not_before:
             self.wake_at(self._id_not_before)
             return False
-        connection = self.any_ready(now)
+        connection = self.any_ready(now, self._id_attempts)
         if connection is not None:
             self._ask_id(now, connection)
         return False
