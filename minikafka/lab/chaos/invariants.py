@@ -14,7 +14,8 @@
       VotersInLog              a node forgets a voter change whose record it has truncated
       SingleOwner              a coordinator gives a partition to one member at a time (KIP-848)
       CurrentOffsets           a new coordinator tells offsets only when it knows of every commit
-      LossIsReported           a broker that has lost committed records does not claim to be intact
+      LossIsReported           a broker that has lost committed records of an in-sync or eligible
+                               replica does not claim to be intact
       LoadedGroupsAreEqual     loading a coordinator's log gives the groups that it has in memory
 
 Most of them inspect several brokers at once, which no broker can do. The last one is checked only
@@ -182,6 +183,8 @@ class Invariants:
         if previous is None or node_id not in self.unflushed or member.previous_epoch < 0:
             return
         for topic, index, image in member.image.partitions_of(node_id):
+            if node_id not in image.complete_replicas:  # no election relies on this replica
+                continue
             old, new = (each.replicas.find(topic.topic_id, index) for each in (previous, member))
             if old in self._views and old.log.ends is not None and len(image.replicas) > 1:
                 count, before = new.log.log_end_offset if new else 0, self._views[old]

@@ -45,6 +45,11 @@ def test_a_cluster_survives(seed):
 
 
 @pytest.mark.slow
+def test_a_replica_that_is_neither_in_sync_nor_eligible_need_not_report_a_loss():
+    assert of_seed(2298).outcome() is None
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(path.stem for path in STORIES.glob("*.txt")))
 def test_a_shrunk_story_passes(name):
     assert of_file(name).outcome() is None
