@@ -12,7 +12,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.runtime.loop import Loop
-from minikafka.node import NEVER, Channel, Closed, Message, Node, Response
+from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.ruleset import OUR_RULES
 from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
@@ -392,6 +392,15 @@ class ProcessHost(SimulatedHost):
     def turn(self) -> None:
         super().turn()
         self._on_turn()
+
+    def finish_sending(self, requests: list[Request]) -> None:
+        """Let the current turn's messages and these requests leave, although the process ends."""
+        sim = self._sim
+        self._departing = 0, 0
+        self.busy_until = max(self.busy_until, sim.now)
+        for request in requests:
+            sent = NO_CAUSE if sim.trace is None else sim.trace.add(self.name, "sent", request)
+            sim.send(self, request, sent)
 
 
 class SimulatedBroker(SimulatedHost):

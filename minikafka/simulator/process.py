@@ -157,7 +157,8 @@ class Process:
     def kill_at_step(self, number: int | None) -> None:
         """Kill the process at this step from now on, counted from 1. None cancels that.
 
-        If an `await` has just begun, the requests that the program has made are not sent.
+        If an `await` has just begun, the requests that the program has made are not sent. Those
+        that a library has already written to its socket with acks=0 still arrive.
         """
         self._run.steps_left, self._run.stops_at_step = plain(number) or 0, False
 
@@ -267,6 +268,7 @@ class _Run:
         self._app = App(self, servers, self.name, random)
         self._sleep_watch = SleepWatch(process.program)
         self._hosts: list[Any] = []
+        self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
         self._strands = [_Strand(_Wait(self, never, sim.now), None)]
         self._is_checking = False  # whether a check is in the heap or in progress
         self._calls = self._calls_at = 0
@@ -337,8 +339,18 @@ class _Run:
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
         self._main_task = task
         world.loop.deaths, world.loop.signal_handlers = self._process.deaths, self.signal_handlers
-        self.host(node)
+        self._asyncio_hosts.append(self.host(node))
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
+
+    def refusals(self) -> dict[str, float]:
+        """The round trip in seconds to each dead server. No refusal passes a link that is cut."""
+        network = self._sim.network
+        found = {}
+        for address, server in self._sim.servers.items():
+            ways = (self.name, server.place), (server.place, self.name)
+            if not server.alive and not any(way in network.held for way in ways):
+                found[address] = sum(network.latency_us(*way) for way in ways) / 1e6
+        return found
 
     # --- steps ---
     def survives_step(self, coroutine: Any) -> bool:
@@ -474,6 +486,11 @@ class _Run:
     def change(self, state: str, event: str, method: str, **fields: str) -> None:
         """Enter a state, and call this method of each client's host."""
         self.state = state
+        if method == "kill":
+            for host in self._asyncio_hosts:
+                requests = host.node.last_requests(is_killed=state == "killed")
+                if state != "killed" or host.node.uses_acks_0:
+                    host.finish_sending(requests)
         self._sim.record(self.name, event, fields)
         for host in self._hosts:
             if host.alive:

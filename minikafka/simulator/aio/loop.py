@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from errno import ECONNREFUSED
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count
@@ -106,6 +107,7 @@ class Pipe(asyncio.Transport):
         super().__init__({"peername": (host, int(port))})
         self.address, self._loop, self._protocol = address, loop, protocol
         self._is_closing = False
+        self.refused_after_s = loop.refusals().get(address)  # None unless the broker is dead
 
     def write(self, data: Any) -> None:
         if not self._is_closing:
@@ -154,6 +156,8 @@ class Loop(asyncio.AbstractEventLoop):
     def __init__(self, now: int, random: Random) -> None:
         self.now, self.random, self.numbers = now, random, count()
         self.addresses: Collection[str] = ()
+        self.refusals: Callable[[], dict[str, float]] = dict
+        """Set during a turn. It returns the seconds that each dead broker's refusal takes."""
         self.aliases: dict[str, list[str]] = {}
         """A script's own names for the cluster, each with the addresses of its brokers."""
         self.sleep: Callable[[float], None] | None = None  # a script's `time.sleep`
@@ -244,6 +248,7 @@ class Loop(asyncio.AbstractEventLoop):
     def end_tasks(self) -> None:
         """End all tasks at once. Their `finally` blocks begin, but cannot wait."""
         self._is_closed, self.is_struck = True, False
+        written = self.outgoing.copy()
         for coroutine in [*self._coroutines]:
             # `close` would leave an inner coroutine that waits again to the garbage collector.
             with suppress(BaseException):
@@ -254,7 +259,7 @@ class Loop(asyncio.AbstractEventLoop):
                 pipe.get_protocol().connection_lost(None)
         self._ready.clear()
         self._timers.clear()
-        self.outgoing.clear()
+        self.outgoing = written  # without what the `finally` blocks have added
 
     # --- asyncio's interface ---
     def time(self) -> float:
@@ -308,7 +313,15 @@ class Loop(asyncio.AbstractEventLoop):
         if options.get("ssl"):
             self.start_tls()
         protocol = protocol_factory()
-        return self.connect(protocol, host, port), protocol
+        pipe = self.connect(protocol, host, port)
+        # aiokafka's attempt includes its first request, so it gets the refusal from the network.
+        is_aiokafka = type(protocol).__module__.startswith("aiokafka.")
+        if pipe.refused_after_s is not None and not is_aiokafka:
+            await asyncio.sleep(pipe.refused_after_s)
+            raise ConnectionRefusedError(ECONNREFUSED, f"Connect call failed {(host, port)}")
+        self._pipes.add(pipe)
+        protocol.connection_made(pipe)
+        return pipe, protocol
 
     def connect(self, protocol: Any, host: str, port: int) -> Pipe:
         address = f"{host}:{port}"
@@ -319,10 +332,7 @@ class Loop(asyncio.AbstractEventLoop):
             if self.aliases:
                 advice = f"if that is Kafka, give mk.script address={address!r}"
             self.refuse(f"connect to {address}", f"{advice}, and {FAKE}")
-        pipe = Pipe(self, address, protocol)
-        self._pipes.add(pipe)
-        protocol.connection_made(pipe)
-        return pipe
+        return Pipe(self, address, protocol)
 
     def _use_network(self, *arguments: Any, **options: Any) -> NoReturn:
         self.refuse("use the real network", FAKE)

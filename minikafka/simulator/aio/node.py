@@ -1,6 +1,10 @@
 """The node of an asyncio program. It runs the loop, and turns its bytes into messages.
 
 It also emits a producer's and a consumer's events, from which pictures and searches are made.
+
+What a program has written to a socket arrives, even if it then exits or fails. A kill may come just
+before a library writes, so it discards the latest requests. Those with acks=0 still arrive, because
+the program has already been told that they were sent.
 """
 
 from __future__ import annotations
@@ -15,7 +19,7 @@ from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import Record, records_in
 from minikafka.simulator.aio.loop import Loop, Pipe
 from minikafka.simulator.aio.world import World, content_of
-from minikafka.wire.connection import ServerConnection, encode_response
+from minikafka.wire.connection import ServerConnection, encode_response, has_response
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
@@ -33,6 +37,7 @@ class AsyncioNode(Node):
         self._produced: dict[tuple[Channel, int], Request] = {}  # those without a response
         self._batches: dict[bytes, dict[str, Any]] = {}  # the fields of the unacknowledged ones
         self._positions: dict[tuple[str, int], int] = {}
+        self.uses_acks_0 = False
 
     def receive(self, now: int, message: Message) -> None:
         if (pipe := self._pipes.get(message.channel)) is None:
@@ -55,11 +60,13 @@ class AsyncioNode(Node):
         if (wake := loop.next_at()) <= now:
             with run.stepping(), self._world.entered():
                 loop.on_step, loop.may_run = run.survives_step, lambda: run.state == "running"
+                loop.refusals = run.refusals
                 try:
                     wake = loop.run_ready(loop.may_run)
                 finally:
                     loop.on_step, loop.may_run, run.has_threads = None, bool, loop.has_threads
-        if loop.is_struck:  # what the program has just written never leaves
+                    loop.refusals = dict
+        if loop.is_struck:
             self.calls.append(run.kill)
             return NEVER
         if loop.now == now and run.state != "killed":
@@ -71,13 +78,7 @@ class AsyncioNode(Node):
     def _send(self) -> None:
         outgoing, self._loop.outgoing = self._loop.outgoing, []
         for pipe, data in outgoing:
-            if pipe not in self._frames:
-                channel, served = (
-                    Channel(self.name, pipe.address),
-                    self._servers[pipe.address].node.served,
-                )
-                self._frames[pipe], self._pipes[channel] = ServerConnection(channel, served), pipe
-            frames = self._frames[pipe]
+            frames = self._frames_of(pipe)
             if data is None:
                 del self._frames[pipe], self._pipes[frames.channel]
                 self.outbox.append(Closed(frames.channel, "closed"))
@@ -91,8 +92,30 @@ class AsyncioNode(Node):
                 self._loop.call_soon(pipe.close, ConnectionResetError(str(error)))
                 self.outbox.append(Closed(frames.channel, str(error)))
 
+    def last_requests(self, *, is_killed: bool) -> list[Request]:
+        """The process ends. Returns the requests that still have to leave its sockets."""
+        requests = []
+        for pipe, data in self._loop.outgoing:
+            frames = self._frames_of(pipe)
+            frames.feed(data or b"")
+            with suppress(MalformedFrame):
+                while request := frames.next_request():
+                    if not (is_killed and has_response(request)):
+                        self._note_request(request)
+                        requests.append(request)
+        self._loop.outgoing.clear()
+        return requests
+
+    def _frames_of(self, pipe: Pipe) -> ServerConnection:
+        if pipe not in self._frames:
+            channel = Channel(self.name, pipe.address)
+            self._frames[pipe] = ServerConnection(channel, self._servers[pipe.address].node.served)
+            self._pipes[channel] = pipe
+        return self._frames[pipe]
+
     def _note_request(self, request: Request) -> None:
         if isinstance(request.body, ProduceRequest):
+            self.uses_acks_0 |= not has_response(request)
             self._produced[request.channel, request.correlation_id] = request
             for (topic, index), entry in partitions_of(request.body).items():
                 with suppress(CorruptBatch):

@@ -19,6 +19,7 @@ import socket
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from errno import ECONNREFUSED, EINPROGRESS
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
@@ -53,13 +54,22 @@ class Socket(asyncio.Protocol):
         self._threads, self.family = _threads(), family
         self._number = next(self._threads.loop.numbers)
         self._peer: Any = None
+        self._status = 0  # the result of `connect_ex`
         self._received, self._has_ended = bytearray(), False
 
     def connect_ex(self, address: tuple[str, int]) -> int:
-        """A refusal arrives later, as the end of the connection."""
-        self._address = address
-        self._peer = self._peer or self._threads.loop.connect(self, *address[:2])
-        return 0
+        """A connection succeeds at once, but a dead broker's refusal takes a round trip."""
+        if self._peer is None:
+            self._address = address
+            self._peer = self._threads.loop.connect(self, *address[:2])
+            if self._peer.refused_after_s is not None:
+                self._status = EINPROGRESS
+                self._threads.loop.call_later(self._peer.refused_after_s, self._on_refusal)
+        return self._status
+
+    def _on_refusal(self) -> None:
+        self._status = ECONNREFUSED
+        self.connection_lost(None)
 
     def data_received(self, data: bytes) -> None:
         self._received += data
@@ -70,6 +80,8 @@ class Socket(asyncio.Protocol):
         self._threads.wake()
 
     def ready_events(self) -> int:
+        if self._status == EINPROGRESS:
+            return 0
         is_readable = self._received or self._has_ended
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if is_readable else 0)
 
@@ -181,7 +193,7 @@ class Clients:
         if producer := modules.get("kafka.producer.kafka"):  # it numbers the client ids
             yield producer, "PRODUCER_CLIENT_ID_SEQUENCE", producer.AtomicInteger()
         if net := modules.get("kafka.net.backend.abstract"):
-            # Its asyncio backend would pass our late refusal of a connection on to the script.
+            # Its asyncio backend would pass a refusal that follows `connect` on to the script.
             yield net, "_BACKENDS", net._BACKENDS | {"asyncio": net._BACKENDS["selector"]}
 
     def _noting(self, real: Any) -> Any:

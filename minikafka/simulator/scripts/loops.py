@@ -18,7 +18,7 @@ from minikafka.simulator.scripts.threads import Strand, current_strand, in_scrip
 
 SHARED = (
     *("now", "random", "numbers", "fatal", "is_struck", "on_step", "may_run", "signal_handlers"),
-    *("_coroutines", "connect", "deaths"),
+    *("_coroutines", "_pipes", "connect", "deaths"),
 )
 
 

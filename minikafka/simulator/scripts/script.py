@@ -43,8 +43,8 @@ def script(
 
     A script differs from a real process in these points:
 
-    - `socket.create_connection` to Kafka's address always succeeds, but carries no data. Other
-      checks of that port are refused.
+    - `socket.create_connection` to Kafka's address succeeds while any broker runs, but carries no
+      data. Other checks of that port are refused.
     - A wait inside the operating system ends after 3 s, in an error with its line: `input`, a pipe,
       a queue of `multiprocessing`, `selectors`, or a real lock. On Windows and outside the main
       thread, only a message names the line. You also get only a message for many shorter waits, or

@@ -13,6 +13,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
+from errno import ECONNREFUSED
 from functools import partial
 from multiprocessing.pool import ThreadPool
 from multiprocessing.process import BaseProcess
@@ -31,10 +32,15 @@ _is_in_handler = ContextVar("is_in_handler", default=False)
 
 
 def _connect(me: Strand, address: Any, *_: object, **__: object) -> socket.socket:
-    """Many scripts wait until Kafka's port is open. It always seems to be."""
+    """Many scripts wait until Kafka's port is open. It is, unless all brokers are dead."""
     loop = me.threads.loop
-    if f"{address[0]}:{address[1]}" not in loop.aliases:
+    brokers = loop.aliases.get(f"{address[0]}:{address[1]}")
+    if brokers is None:
         loop.refuse(*REFUSED["socket.connect"])
+    refusals = loop.refusals()
+    if all(broker in refusals for broker in brokers):
+        me.threads.sleep(refusals[brokers[0]])
+        raise ConnectionRefusedError(ECONNREFUSED, "Connection refused")
     return socket.socket()
 
 
