@@ -75,6 +75,7 @@ NOTHING_TO_READ = (
     "nothing is assigned; call assign([('my-topic', 0)]) first, or set group.id and call "
     "subscribe('my-topic')"
 )
+_NOT_SUBSCRIBED = "nothing is assigned; call subscribe('my-topic') first, to join the group"
 
 T = TypeVar("T")
 Offsets = Mapping[tuple[str, int], int | OffsetAndMetadata]
@@ -532,7 +533,7 @@ class Consumer(Lookups):
                 with self._entered() as now:
                     call = group.on_poll(now) if group is not None else None
                     if not node.partitions and (group is None or not group.is_subscribed):
-                        raise ValueError(NOTHING_TO_READ)
+                        raise ValueError(NOTHING_TO_READ if group is None else _NOT_SUBSCRIBED)
                     if not node.has_polled:
                         node.has_polled = True
                         node.add_report("first_poll")

@@ -224,7 +224,7 @@ def test_configs_are_given_as_python_has_them(sim: Simulator) -> None:
         (
             lambda sim, b: _member(sim).poll(),
             ValueError,
-            r"group.id and call subscribe\('my-topic'",
+            r"assigned; call subscribe\('my-topic'",
         ),
     ],
 )
