@@ -29,7 +29,7 @@ from minikafka.engine.client.waiting import Awaited, waits
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.producer.producer import INTERRUPTED_CLOSE_MS, Producer
-from minikafka.node import World
+from minikafka.node import Host, Node, World
 from minikafka.numeric import plain
 from minikafka.ruleset import RuleError
 
@@ -174,10 +174,15 @@ class App:
     ) -> C:
         configs = as_keywords(word, given, keywords)
         self._counts[word] = number = self._counts.get(word, 0) + 1
-        configs.setdefault("client_id", f"{self.name}-{word}-{number}")
         # A client of another cluster does not get this one's password.
         servers = configs.pop("bootstrap_servers", self._servers)
-        client = kind(servers, world=self._runner, **as_override(configs))
+        world: World = self._runner
+        if "client_id" not in configs:
+            name = f"{self.name}-{word}-{number}"
+            defaults = as_keywords(word, None, given_configs(servers, {}))
+            configs["client_id"] = defaults.get("client_id") or name
+            world = _Naming(self._runner, name)
+        client = kind(servers, world=world, **as_override(configs))
         client._app = self
         self._clients = [each for each in self._clients if not each._closed] + [client]
         return client
@@ -229,6 +234,21 @@ class App:
         for child in self._children:
             child._abandon()
         del self._runner
+
+
+class _Naming:
+    """A runner that names a client's node, because a program's clients may share a `client.id`."""
+
+    def __init__(self, runner: Runner, name: str) -> None:
+        self._runner = runner
+        self._name = name
+
+    def host(self, node: Node, **options: Any) -> Host:
+        node.name = self._name
+        return self._runner.host(node, **options)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._runner, name)
 
 
 class Child:

@@ -33,7 +33,7 @@ from contextlib import contextmanager
 from heapq import heapify, heappop
 from importlib import import_module
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
@@ -78,6 +78,8 @@ if TYPE_CHECKING:
     from minikafka.simulator.process import Process
     from minikafka.simulator.snapshot import Snapshot
 
+
+_Host = TypeVar("_Host", bound=SimulatedHost)
 
 _SCHEDULED_CALL = object()
 """Takes the place of the message in a heap entry for a scheduled call."""
@@ -174,6 +176,7 @@ class Simulator(Transport):
         """Timers that have fired, including the program's own (`call_later`)."""
         self.hardware = hardware or Hardware()
         self._names: dict[str, int] = {}
+        self._members: dict[tuple[str, str], SimulatedHost] = {}  # by group and name
         self.processes: dict[str, Process] = {}
         self.running: object = None
         """Set while the code of a process runs, which must not block."""
@@ -233,7 +236,7 @@ class Simulator(Transport):
         if self.recording.current is not None:
             self.recording.stop("its program added a custom node")
         self._require_free(listen)
-        host = SimulatedHost(self, lambda: node, listen, disk)
+        host = self._start_node(node, lambda: SimulatedHost(self, lambda: node, listen, disk))
         if listen is not None:
             self._hosts[listen] = host
         return host
@@ -446,6 +449,8 @@ class Simulator(Transport):
         `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
         consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
         too, and so does a dict with Kafka's names: sim.consumer({"group.id": "billing"}).
+
+        If open consumers of one group share the id "a", their machines are named a, a#2, a#3, …
         """
         from minikafka.engine.consumer.consumer import Consumer
 
@@ -513,7 +518,20 @@ class Simulator(Transport):
 
     def host_in_process(self, node: Node, process: str, on_turn: Callable[[], None]) -> ProcessHost:
         """Run a client for a `Process`."""
-        return ProcessHost(self, node, process, on_turn)
+        return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
+
+    def _start_node(self, node: Node, start: Callable[[], _Host]) -> _Host:
+        """Number the open consumers of a group that share a name, so that a trace shows each."""
+        config = getattr(node, "config", None)
+        if not isinstance(config, ConsumerConfig) or not config.group_id:
+            return start()
+        name = node.name
+        number = 1
+        while (other := self._members.get((config.group_id, node.name))) and other.alive:
+            number += 1
+            node.name = f"{name}#{number}"
+        self._members[config.group_id, node.name] = host = start()
+        return host
 
     def _require_free(self, address: str | None) -> None:
         if address in self._hosts:

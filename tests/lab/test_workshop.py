@@ -101,7 +101,6 @@ MISTAKES = [
     ("key", {"key=customer": "key=customer + order"}, "they need the same key"),
     ("key", {"key=customer": "key=customer, partition=len(order) % 2"}, "in two partitions"),
     ("group", {"[a, b]": "[a]"}, "two members that both poll"),
-    ("group", {'client_id="B"': 'client_id="A"'}, "its own `client_id`"),
     ("group", {"partitions=2": "partitions=3"}, "keep `partitions=2`"),
     ("group", {'"B", **reading': '"B", group_id="billing"'}, "needs `**reading`"),
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
@@ -128,6 +127,11 @@ def test_a_check_names_the_mistake(task, edits, said):
     verdict = verdict_of(edited(solved(task), edits))
     assert not verdict.is_accepted
     assert said in verdict.why
+
+
+@pytest.mark.slow
+def test_two_members_may_share_a_client_id():
+    assert verdict_of(edited(solved("group"), {'client_id="B"': 'client_id="A"'})).is_accepted
 
 
 @pytest.mark.slow

@@ -3,7 +3,8 @@
 import pytest
 
 import minikafka as mk
-from minikafka.viz import LogStrip, SpaceTime
+from minikafka.node import Request
+from minikafka.viz import Fetching, Groups, LogStrip, SpaceTime
 
 each_client = pytest.mark.parametrize("kind", ["producer", "consumer", "admin"])
 
@@ -72,3 +73,63 @@ def test_an_instrument_takes_a_simulator(sim, instrument):
         instrument(mk.Simulator(trace=False))
     with pytest.raises(TypeError, match=r"sim\.trace, not 'orders'"):
         instrument("orders")
+
+
+def machines_of(sim):
+    return [event.node for event in sim.trace.events if event.kind == "started"][1:]
+
+
+@pytest.mark.parametrize("spelling", ["client.id", "client_id"])
+def test_a_programs_clients_get_its_configured_id_and_keep_their_own_names(sim, spelling):
+    async def program(app):
+        app.configure({spelling: "till"})
+        clients = [app.producer(), app.producer(), app.consumer(), app.admin()]
+        clients += [app.admin(client_id="own"), app.admin(bootstrap_servers=sim.address())]
+        return [client.config.client_id for client in clients]
+
+    process = sim.process(program, "a")
+    sim.run(100)
+    assert process.result == [*["till"] * 4, "own", "a-admin-3"]
+    assert machines_of(sim)[:4] == ["a-producer-1", "a-producer-2", "a-consumer-1", "a-admin-1"]
+
+
+def test_only_open_members_of_one_group_are_numbered(sim):
+    members = [sim.consumer(client_id="a", group_id="g") for _ in range(3)]
+    members[0].close()
+    for group in "g", "other":
+        sim.consumer(client_id="a", group_id=group)
+    assert machines_of(sim) == ["a", "a#2", "a#3", "a", "a"]
+
+
+def test_members_in_a_program_keep_their_numbers_after_a_restart(sim):
+    async def program(app):
+        for _ in range(2):
+            app.consumer(client_id="a", group_id="g")
+
+    process = sim.process(program, "p")
+    sim.run(10)
+    process.restart()
+    sim.run(10)
+    assert machines_of(sim) == ["p-a", "p-a#2"] * 2
+
+
+def test_members_with_one_id_are_two_in_the_views_and_have_one_id_at_the_broker():
+    sim = mk.Simulator(seed=7)
+    sim.broker(num_partitions=2, offsets_topic_num_partitions=1)
+    sim.producer().send("orders", b"tea").result()
+    members = [sim.consumer(client_id="a", group_id="g") for _ in range(2)]
+    for member in members:
+        member.subscribe("orders")
+    for member in members * 10:
+        member.poll(500)
+    assert "a and a#2 joined" in Groups(sim).text()
+    for name in "a", "a#2":
+        assert f"{name} reads orders" in Fetching(sim, client=name).svg()
+    requests = [event.what for event in sim.trace.events if isinstance(event.what, Request)]
+    assert {request.client_id for request in requests} == {"producer-1", "a"}
+
+
+@pytest.mark.parametrize(("configs", "call"), [({}, "assign"), ({"group_id": "g"}, "subscribe")])
+def test_a_consumer_without_partitions_gets_the_advice_for_its_configs(sim, configs, call):
+    with pytest.raises(ValueError, match=f"nothing is assigned; call {call}"):
+        sim.consumer(**configs).poll()

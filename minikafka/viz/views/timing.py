@@ -117,6 +117,12 @@ def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> di
     return starts
 
 
+def id_of(node: str, settings: dict[str, Any]) -> str:
+    """A client's id, with its number if an earlier member of its group has the same id."""
+    client_id: str = settings.get("client_id") or node
+    return node if node.startswith(f"{client_id}#") else client_id
+
+
 class Choice:
     """The clients that `client=` means. Raises ValueError if the run has no such client.
 
@@ -127,7 +133,7 @@ class Choice:
         ids = {node: node for node in nodes}
         for call in run.trace.calls:
             if call.kind == "configure" and setting in call.what:
-                ids[call.node] = call.what.get("client_id") or call.node
+                ids[call.node] = id_of(call.node, call.what)
         short = short_names(account_of(run.trace))
         self.names = {node: short.get(node, node) for node in ids}
         self.nodes = {node for node in ids if client in (None, node, ids[node], self.names[node])}

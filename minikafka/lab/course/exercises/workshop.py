@@ -88,8 +88,8 @@ def _group(sim: Simulator) -> Verdict:
         )
     if len(members) < 2 and len(_events(sim, "member_joined")) > 1:
         return not_yet(
-            f"Only the name {members[0]} has read orders. Give each member its own `client_id`, "
-            "let them poll in turns, and keep `partitions=2`."
+            f"Only {members[0]} has read orders. "
+            "Let the members poll in turns, and keep `partitions=2`."
         )
     if len(members) < 2:
         return not_yet(f"{members[0]} does all the work. The goal is two members that both poll.")

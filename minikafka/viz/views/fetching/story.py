@@ -17,6 +17,7 @@ from minikafka.viz.views.timing import (
     Choice,
     Outage,
     Strip,
+    id_of,
     outages,
     strip_of,
     unpadded_texts,
@@ -165,7 +166,7 @@ class Story:
         names = [f"{topic}-{index}" for topic, index in self.keys]
         if len(names) > 3:
             names = [f"{names[0]} and {len(names) - 1} more"]
-        client = given.get("client_id") or self.first.consumer
+        client = id_of(self.first.consumer, given)
         return escaped(f"{client} reads {', '.join(names)}: {settings_text(shown)}")
 
     def notes(self) -> Iterator[str]:
