@@ -1,4 +1,4 @@
-# make lab         set up, then open the course's contents page in JupyterLab
+# make lab         install what the course needs, and open its contents page in JupyterLab
 # make test        linters, types, the fast tests, one real client, four notebooks (also: make check)
 # make test-all    that, and the slow tests: real clients, browsers and Apache Kafka where they are
 #                  present, and every notebook; of a large matrix, only a sample
@@ -17,9 +17,11 @@
 # make bench       this broker beside Apache Kafka on this machine
 # make sim         one simulated scenario: make sim SCENARIO=name SEED=7
 #
-# make lock        write requirements.lock again, with today's newest versions
+# make lock        write requirements.lock and its part for the course, requirements-lab.lock, with
+#                  today's newest versions; ARGS=--no-upgrade keeps the versions that still fit
 # make newest      which package's newest version breaks which tests
-# make test-lowest test-all with the lowest versions that pyproject.toml allows
+# make test-lowest the course with the lowest versions that the lab extra allows, and then test-all
+#                  with the lowest that all extras allow together
 # make test-3.15   test-all with another Python (tested up to 3.15)
 # make test-wine   chapters, broker, cluster and fixture with Windows's Python under Wine
 #
@@ -31,6 +33,9 @@ VENV := .venv
 BIN := $(VENV)/bin
 VERSIONS := $(if $(NEWEST),newest)
 SEED ?= 7
+
+# uv compiles no bytecode, so Python must be allowed to store it at the first import.
+unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: setup ready lock lab check test test-all soak newest test-lowest notebooks site figures fidelity size \
 	configs format bench sim apache-kafka test-wine
@@ -44,16 +49,22 @@ ready:
 	@tools/setup.sh $(VENV) $(VERSIONS)
 	@$(BIN)/python -m compileall -q minikafka
 
-# One file for every Python and every system, with the hash of each package.
+# Each file serves every Python and every system, and has the hash of each package.
+LOCK := $(BIN)/uv pip compile pyproject.toml --group build --universal --python-version 3.11 \
+	--generate-hashes --no-annotate --custom-compile-command "make lock" --quiet
+
 lock: setup
-	$(BIN)/uv pip compile pyproject.toml --all-extras --group build --universal --python-version 3.11 \
-		--upgrade --generate-hashes --no-annotate --custom-compile-command "make lock" --quiet \
-		--output-file requirements.lock
+	$(LOCK) --all-extras --upgrade --output-file requirements.lock $(ARGS)
+	$(LOCK) --extra lab --constraint requirements.lock --output-file requirements-lab.lock
 
 newest: setup
 	$(BIN)/python tools/newest.py $(ARGS)
 
+# The other tests need newer clients than the course does.
+COURSE_TESTS := notebooks tests/lab tests/viz
+
 test-lowest: setup
+	$(MAKE) test-all VENV=build/lowest-lab VERSIONS=lowest-lab TESTS="$(COURSE_TESTS)"
 	$(MAKE) test-all VENV=build/lowest VERSIONS=lowest
 
 test-3.%:
@@ -62,7 +73,8 @@ test-3.%:
 test-wine: ready
 	tools/wine.sh $(or $(WINE_DIR),build/wine) $(ARGS)
 
-lab: ready
+lab:
+	@tools/setup.sh $(VENV) $(or $(VERSIONS),lab)
 	@$(BIN)/minikafka lab $(ARGS)
 
 # Linter and type checker are tests too (tests/test_project.py), so one summary says it all.
@@ -78,7 +90,7 @@ check: test
 
 # The third worker uses the time in which the others wait for their servers.
 test-all: ready
-	$(PYTEST) -n 3 -m 'not soak' $(ARGS)
+	$(PYTEST) -n 3 -m 'not soak' $(TESTS) $(ARGS)
 
 soak: ready
 	@$(BIN)/python tools/soak.py $(ARGS)

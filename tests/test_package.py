@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tomllib
 import zipfile
-from importlib.metadata import metadata, packages_distributions, requires
+from importlib.metadata import metadata, packages_distributions
 from itertools import chain
 from pathlib import Path
 
@@ -23,6 +23,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parent.parent
 CHAPTERS = sorted((ROOT / "notebooks" / "src").glob("[0-9]*.py"))
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+EXTRAS = PROJECT["optional-dependencies"]
 PYTHONS = [each.rpartition(" ")[2] for each in PROJECT["classifiers"] if ":: Python :: 3." in each]
 
 
@@ -108,35 +109,47 @@ def test_pytest_finds_the_plug_in(installed: Path, tmp_path: Path) -> None:
     assert f"{installed / 'minikafka/testing/__init__.py'} minikafka-topic-1" in done.stdout
 
 
-LEFT_OUT = {"rfc3987-syntax"}
-"""Our own set-up does without it: it takes seconds to import, and nothing here needs it."""
+def declared_by(*extras: str) -> set[str]:
+    """The packages that pyproject.toml itself names for the core and for these extras."""
+    lines = chain(PROJECT["dependencies"], *map(EXTRAS.get, extras))
+    found = {"minikafka"}
+    for each in map(Requirement, lines):
+        if each.name == "minikafka":
+            found |= declared_by(*each.extras)
+        else:
+            assert ">=" in str(each.specifier), f"{each.name} has no lower bound"
+            found.add(canonicalize_name(each.name))
+    return found
 
 
-def distributions(extra: str) -> set[str]:
-    """The index names of the packages that `pip install ".[extra]"` installs."""
-    found: set[tuple[str, str]] = set()
-    new = {("minikafka", ""), ("minikafka", extra)}
-    while new:
-        found |= new
-        new = {
-            (canonicalize_name(needed.name), also)
-            for name, wanted in new
-            if name not in LEFT_OUT
-            for needed in map(Requirement, requires(name) or [])
-            if needed.marker is None or needed.marker.evaluate({"extra": wanted})
-            for also in ["", *needed.extras]
-        } - found
-    return {name for name, _ in found}
-
-
-def test_the_lab_extra_has_what_the_notebooks_import() -> None:
-    here = packages_distributions()
-    files = [*CHAPTERS, ROOT / "minikafka/viz/plots.py"]  # the chapters use plotly through `Chart`
+@pytest.mark.parametrize(
+    ("folders", "extras"),
+    [
+        (["notebooks", "minikafka/lab", "minikafka/simulator", "minikafka/viz/*"], ["lab"]),
+        (["minikafka", "tests", "tools"], EXTRAS),
+    ],
+)
+def test_every_imported_package_is_declared(folders: list[str], extras: list[str]) -> None:
+    """A package that only comes with another one may be too old for us."""
+    files = [path for folder in folders for path in ROOT.glob(f"{folder}/**/*.py")]
     code = "\n".join(path.read_text(encoding="utf-8") for path in files)
-    modules = set(re.findall(r"^\s*(?:import|from) (\w+)", code, re.MULTILINE))
-    assert {"minikafka", "plotly", "ipywidgets"} <= modules
+    modules = set(re.findall(r"(?m)^ *(?:import|from(?= \S+ import)) (\w+)", code))
+    here = packages_distributions()
     needed = {canonicalize_name(name) for module in modules for name in here.get(module, [])}
-    assert needed <= distributions("lab")
+    assert {"ipython", "plotly", "traitlets"} <= needed <= declared_by(*extras)
+
+
+def test_the_labs_lock_file_is_the_part_that_the_course_needs() -> None:
+    """Run `make lock` after changing pyproject.toml."""
+
+    def pins_in(name: str) -> set[tuple[str, str, str]]:
+        lock = (ROOT / name).read_text(encoding="utf-8")
+        return set(re.findall(r"(?m)^([\w.-]+)==(\S+).*((?:\n +--hash.*)+)", lock))
+
+    pins = pins_in("requirements-lab.lock")
+    assert pins < pins_in("requirements.lock")
+    names = {"minikafka", *(name for name, _, _ in pins)}
+    assert declared_by("lab") <= names and not names & {"mypy", "playwright"}
 
 
 def test_the_lock_file_has_what_pyproject_asks_for() -> None:
