@@ -74,12 +74,17 @@ def _open(folder: Path, arguments: tuple[str, ...]) -> None:
     os.environ["JUPYTER_CONFIG_PATH"] = os.pathsep.join(filter(None, paths))
     from jupyterlab.labapp import LabApp
 
+    from minikafka.cli.lab_terminals import own_path
+
+    # Kernels inherit this, so `!minikafka` works in a cell too.
+    os.environ["PATH"] = os.pathsep.join([own_path(), *os.get_exec_path()])
     # JupyterLab needs a flag to run as root, which is often the only user in a container.
     as_root = ["--allow-root"] if hasattr(os, "geteuid") and os.geteuid() == 0 else []
     LabApp.launch_instance(
         [
             f"--ServerApp.root_dir={folder}",
             f"--LabApp.default_url=/lab/tree/{CONTENTS}",
+            "--TerminalsExtensionApp.terminal_manager_class=minikafka.cli.lab_terminals.Terminals",
             *as_root,
             *arguments,
         ]

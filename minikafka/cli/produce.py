@@ -242,11 +242,14 @@ def check_topic(server: Server, topic: str) -> list[TopicPartition]:
         except KafkaError as error:
             if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 raise
-            broker = ("broker", str(min(admin.describe_cluster().brokers)))
             try:
+                broker = ("broker", str(min(admin.describe_cluster().brokers)))
                 (configs,) = admin.describe_configs([broker]).values()
             except KafkaError as refusal:
-                if refusal.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                if refusal.code in (
+                    ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+                    ErrorCode.UNSUPPORTED_VERSION,  # the tiny Kafka describes no configs
+                ):
                     return []  # the producer will find out
                 raise
             if configs["auto.create.topics.enable"].value == "false":

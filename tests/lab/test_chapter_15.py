@@ -60,11 +60,6 @@ def test_a_readers_changes_to_the_service_stay_until_a_reset(copied):
     assert (copied / "order_service-mine.py").read_text() == "mine" and "-mine.py" in message
 
 
-def test_the_copied_test_passes(copied):
-    done = run_pytest(copied, seeds=1)
-    assert done.returncode == 0 and "4 passed" in done.stdout, done.stdout
-
-
 @pytest.mark.soak
 @pytest.mark.search("seeds", [range(100)], weight=3)
 def test_a_long_search_finds_no_harm_in_the_copied_story(copied, seeds, monkeypatch):

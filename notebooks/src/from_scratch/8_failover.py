@@ -685,14 +685,19 @@ export_kafka("my_kafka")
 
 # %% [markdown]
 # In a terminal, go to this notebook's folder. The first command tests your functions, and ends with
-# a score. The second starts three brokers, and prints their process ids. In another terminal, write
-# with the command-line client kcat, kill a broker, and read everything back.
+# a score. The second starts three brokers, and prints their process ids.
 #
 # ```sh
 # python -m pytest my_kafka
 # python -m my_kafka
-# kcat -P -b 127.0.0.1:9092,127.0.0.1:9093 -t orders
-# kcat -C -b 127.0.0.1:9092,127.0.0.1:9093 -t orders
+# ```
+#
+# In another terminal, write a record. Then kill a broker's process, and read the record back. Other
+# clients work too, such as kcat.
+#
+# ```sh
+# echo tea | minikafka produce orders -b 127.0.0.1:9092,127.0.0.1:9093
+# minikafka consume orders --until-end -b 127.0.0.1:9092,127.0.0.1:9093
 # ```
 #
 # ## What the engine and Apache Kafka add
