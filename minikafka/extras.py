@@ -1,4 +1,4 @@
-"""The error for an optional package that is not installed.
+"""The error for an optional package that is not installed, or is too old.
 
     with needs("a chart", "lab"):
         import plotly
@@ -11,12 +11,14 @@ folder.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from types import ModuleType
 
 
 class MissingExtra(ModuleNotFoundError):
-    """An optional package is not installed. The message names the command that installs it."""
+    """An optional package is missing or too old. The message names the command that installs it."""
 
 
 @contextmanager
@@ -28,3 +30,18 @@ def needs(what: str, extra: str) -> Iterator[None]:
         package = str(error.name).partition(".")[0].replace("_", "-")
         hint = f'run pip install ".[{extra}]" in the clone of minikafka'
         raise MissingExtra(f"{what} needs {package}: {hint}", name=error.name) from None
+
+
+def require_versions(what: str, lowest: dict[ModuleType, str]) -> None:
+    """Refuse packages that were installed without our extra, and are too old to work."""
+    old = [each for each in lowest if _numbers(each.__version__) < _numbers(lowest[each])]
+    if old:
+        found = " and ".join(f"{each.__name__} {each.__version__}" for each in old)
+        wanted = " ".join(f'"{each.__name__}>={lowest[each]}"' for each in old)
+        raise MissingExtra(
+            f"{what} does not work with {found}: run pip install {wanted}, and restart Python"
+        )
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(each) for each in re.findall(r"\d+", version)]

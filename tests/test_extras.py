@@ -160,3 +160,21 @@ for name in "", ".viz", ".lab", ".streams", ".connect", ".testing", ".tiny", ".r
 """
     done = run("-c", program)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize(("package", "version"), [("ipywidgets", "7.7.1"), ("traitlets", "5.7.1")])
+def test_with_an_old_package_a_simulator_prints_its_line_and_a_view_says_why(package, version):
+    program = f"""{PRELUDE}
+import pydoc
+import {package}
+
+{package}.__version__ = "{version}"
+shop(sim := mk.Simulator())
+assert sim._repr_mimebundle_() == {{"text/plain": repr(sim)}}
+pydoc.render_doc(viz)
+print("all but the view works")
+viz.Offsets
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert done.stdout == "all but the view works\n", done.stderr
+    assert f'with {package} {version}: run pip install "{package}>=' in done.stderr

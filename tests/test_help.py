@@ -144,6 +144,24 @@ def test_an_example_runs_and_has_the_results_in_its_comments(name, address, tmp_
             assert result == ast.literal_eval(comment)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "address"), [("local_broker", "broker.address"), ("lab.real_brokers", "address")]
+)
+@pytest.mark.parametrize("ending", ["stack.close()", ""])
+def test_the_help_shows_how_to_keep_a_broker_for_several_cells(name, address, ending):
+    _, text = DOCSTRINGS[f"minikafka.{name}"]
+    cells = [
+        "import minikafka as mk; from minikafka.lab import real_brokers",
+        example_in(text[text.index("several cells") :]),
+        f"with mk.Producer({address}) as shop: print(shop.send('orders', b'tea').result().offset)",
+        ending,
+    ]
+    command = [sys.executable, "-c", "\n".join(cells)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert (done.stdout, done.stderr, done.returncode) == ("0\n", "", 0)
+
+
 SIM = mk.Simulator()
 CONFIGURED = {
     "mk.Producer": [ProducerConfig],

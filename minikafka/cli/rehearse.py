@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from importlib.util import find_spec
 from math import inf
 from pathlib import Path
 
@@ -44,8 +43,8 @@ def rehearse(
     from minikafka.simulator.snapshot import Snapshot
 
     names = [name.strip() for name in topics.split(",") if name.strip()]
-    if case is not None and find_spec("anywidget") is None:
-        raise click.ClickException('the theatre needs more packages: pip install ".[lab]"')
+    if case is not None:
+        import minikafka.viz.widgets  # noqa: F401 (it says what to install, before the long work)
     if snapshot is None:
         server.override(configs)
         reach(server)

@@ -286,7 +286,7 @@ def run_broker(
 
     `configs` are the settings of a server.properties file, in snake case:
     `run_broker(num_partitions=3)`. The files are deleted at the end, unless `log_dirs` is given.
-    `help(mk.local_broker)` lists the settings.
+    `help(mk.local_broker)` lists the settings, and shows how to keep a broker for several cells.
 
     With `users`, which maps names to passwords, clients have to log in with PLAIN or SCRAM. With
     `tls`, connections are encrypted. `client_configs` returns what a client needs.

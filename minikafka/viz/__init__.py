@@ -29,8 +29,10 @@ This package imports quickly. The widgets need the `lab` extra and are imported 
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from minikafka.extras import MissingExtra
 from minikafka.viz.picture import picture
 
 if TYPE_CHECKING:
@@ -110,8 +112,6 @@ _WIDGETS = {
 
 def __getattr__(name: str) -> Any:
     """Import a widget on first use, because its dependencies are slow to load."""
-    from importlib import import_module
-
     if name == "Chart":
         return import_module("minikafka.viz.plots").Chart
     if name in _WIDGETS:
@@ -122,6 +122,13 @@ def __getattr__(name: str) -> Any:
 
 def __dir__() -> list[str]:
     """`help` fetches every listed name, so the widgets are listed only if they can be imported."""
-    from importlib.util import find_spec
+    return sorted({*globals(), *(__all__ if _has_widgets() else ())})
 
-    return sorted({*globals(), *(__all__ if find_spec("anywidget") else ())})
+
+def _has_widgets() -> bool:
+    """Whether the packages that the widgets need are installed, and new enough."""
+    try:
+        import_module("minikafka.viz.widgets")
+    except MissingExtra:
+        return False
+    return True

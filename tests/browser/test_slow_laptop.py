@@ -182,7 +182,7 @@ def test_a_missing_extension_is_named(opened: Open, extension: str) -> None:
     notebook.page.reload()
     notebook.wait_for_kernel()
     for cell in run_all(notebook):
-        wait_for_advice(cell, "install plotly" if is_plotly else "Install anywidget")
+        wait_for_advice(cell, "install plotly" if is_plotly else "version of anywidget")
         assert "javascript error" not in cell.inner_text()
         if not is_plotly:
             cell.locator(".mk-saved").first.wait_for()

@@ -120,6 +120,15 @@ def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) ->
     in snake case. A directory that `log_dirs` names is used instead, and is kept. `rules` replaces
     functions of `minikafka.rules` by name. If one of them causes a RuleError, the broker logs it
     and stops, and the end of the `with` block raises it.
+
+    A `with` block ends with its cell. To keep a broker for several cells of a notebook:
+
+        from contextlib import ExitStack
+
+        stack = ExitStack()
+        broker = stack.enter_context(mk.local_broker())
+
+    Call `stack.close()` in a later cell to stop it.
     """
     from tempfile import TemporaryDirectory  # takes 5 ms, and other brokers do not need it
 

@@ -24,6 +24,15 @@ def real_brokers(count: int = 1) -> Iterator[str]:
 
     The brokers and their data are gone at the end of the block. As in Apache Kafka, a topic has one
     replica unless you ask for more. A new group does not wait for more members.
+
+    A `with` block ends with its cell. To keep the brokers for several cells:
+
+        from contextlib import ExitStack
+
+        stack = ExitStack()
+        address = stack.enter_context(real_brokers())
+
+    Call `stack.close()` in a later cell to stop them.
     """
     from minikafka.testing import run_cluster  # a browser cannot import it
 

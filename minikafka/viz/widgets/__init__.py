@@ -8,7 +8,12 @@ while another cell shows it, or while it is in a box of ipywidgets or is the las
 kernel for 8 s, and shows a later result when that arrives.
 """
 
-from minikafka.extras import needs
+from minikafka.extras import needs, require_versions
 
 with needs("a widget", "lab"):
     import anywidget  # noqa: F401
+    import ipywidgets
+    import traitlets
+
+# With older ones, our imports fail: cells.py needs `_instances`, and base.py a class keyword.
+require_versions("a widget", {ipywidgets: "8.0.3", traitlets: "5.12"})

@@ -197,7 +197,7 @@ def test_without_a_trace_or_the_extra_a_cell_shows_only_the_line(monkeypatch):
         assert DisplayFormatter().format(sim)[0] == {"text/plain": repr(sim)}
     monkeypatch.setattr(output, "MOST_EVENTS", 10)
     assert "call minikafka.viz.Overview(sim)" in DisplayFormatter().format(plain())[0]["text/plain"]
-    monkeypatch.setattr(output, "find_spec", lambda _: None)
+    monkeypatch.setattr(output.viz, "_has_widgets", lambda: False)
     assert DisplayFormatter().format(plain())[0] == {"text/plain": repr(plain())}
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from importlib.util import find_spec
 from typing import Any
 
 from minikafka import viz
@@ -13,7 +12,7 @@ MOST_EVENTS = 500_000
 
 
 def is_drawn(sim: Simulator) -> bool:
-    return 0 < len(sim.trace or ()) <= MOST_EVENTS and find_spec("anywidget") is not None
+    return 0 < len(sim.trace or ()) <= MOST_EVENTS and viz._has_widgets()
 
 
 def forms_of(sim: Simulator) -> dict[str, Any]:
@@ -22,7 +21,7 @@ def forms_of(sim: Simulator) -> dict[str, Any]:
     text = repr(sim)
     if is_drawn(sim):
         forms, _ = viz.Overview(sim)._repr_mimebundle_()
-    elif sim.trace and find_spec("anywidget"):
+    elif sim.trace and viz._has_widgets():
         text += "\nTo draw this long run, call minikafka.viz.Overview(sim)."
     return forms | {"text/plain": text}
 
