@@ -702,21 +702,51 @@ class Simulator(Transport):
         return self.all_arrivals[-1].stop
 
     @without_collections()
-    def records(self) -> list[dict[str, Any]]:
-        """One row for each record that was sent: its times, its place, and its `fate`.
+    def records(self, *, text: bool = False) -> list[dict[str, Any]]:
+        """One row for each record that was sent. The rows are dicts, which print as a table.
 
-        The rows are dicts, which print as a table. docs/experiments.md explains the columns.
+            sim = mk.Simulator(seed=7)
+            sim.broker()
+            sim.producer().send("orders", b"tea").result()
+            sim.records(text=True)[0]["value"]  # 'tea'
+
+        Keys and values are bytes. With `text`, they are strings, with an escape for each byte that
+        is not UTF-8. None means that a time has not come, or that another library hides a fact.
+
+        - `record`: the number of the row.
+        - `producer`, `topic`, `partition`, `offset`, `key`, `value`: who sent what, and to where.
+        - `fate`: stored, written twice, lost, aborted, deleted, waiting, failed or dropped.
+        - `sent_ms`, `left_ms`, `acknowledged_ms`: when `send` was called, when the first request
+          with the record left, and when the producer got the acknowledgement.
+        - `latency_ms`: the time from `send`, or from its user's arrival, to the acknowledgement.
+        - `error`: the name of the error that the producer has reported, or "".
+        - `left_because`: why its batch was ready, such as linger, full or flush.
+        - `waited_for`: what then held it back for the longest time, such as leader or connection.
+        - `attempts`, `copies`: how many requests have carried it, and how often the log has it.
+        - `ever_lost`: whether any leader has lacked it after its acknowledgement.
+        - `transaction`: open, committed or aborted, if it was written in one.
         """
-        from minikafka.simulator.account.tables import records_table
+        from minikafka.simulator.account.tables import as_text, records_table
 
-        return records_table(self._recorded_trace())
+        table = records_table(self._recorded_trace())
+        return as_text(table) if text else table
 
     @without_collections()
-    def reads(self) -> list[dict[str, Any]]:
-        """One row for each time that a consumer got a record. `record` is its row in `records`."""
-        from minikafka.simulator.account.tables import reads_table
+    def reads(self, *, text: bool = False) -> list[dict[str, Any]]:
+        """One row for each time that a consumer got a record.
 
-        return reads_table(self._recorded_trace())
+        Keys and values are bytes. With `text`, they are strings, as in `records`.
+
+        - `record`: the number of its row in `records`.
+        - `consumer`, `group`, `topic`, `partition`, `offset`, `key`, `value`: who got what.
+        - `fetched_ms`, `read_ms`: when it reached the consumer, and when `poll` returned it.
+        - `latency_ms`: the time from its `send`, or from its user's arrival, to `read_ms`.
+        - `lag`: how many offsets of its partition were readable after it, at that time.
+        """
+        from minikafka.simulator.account.tables import as_text, reads_table
+
+        table = reads_table(self._recorded_trace())
+        return as_text(table) if text else table
 
     def _recorded_trace(self) -> Trace:
         if self.trace is None:

@@ -5,6 +5,7 @@
                                                    ├─► groups.py, clients.py ─► waits.py
                                                    └─► outages.py
 
+texts.py shortens keys and values for the tables and the pictures.
 Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
 """
 

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from textwrap import fill
 from typing import Any
+from unicodedata import east_asian_width
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
@@ -17,6 +18,7 @@ from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import Partition
 from minikafka.trace import Trace
 
@@ -25,7 +27,7 @@ WIDTH = 110
 """A wider table continues below itself."""
 END_ROWS = 10
 """A long table prints this many rows of each end."""
-MOST_CHARACTERS = 24
+DATA_COLUMNS = "key", "value"
 
 
 class Table(list[Row]):
@@ -44,13 +46,15 @@ class Table(list[Row]):
         same = []
         for name, first in self[0].items():
             if columns and len(self) > 1 and all(row.get(name) == first for row in self):
-                same.append(f"{name}={_cell(first) or repr(first)}")
+                same.append(f"{name}={_cell(name, first) or repr(first)}")
             else:
-                columns.append([name, *(_cell(row.get(name, "…")) for row in shown)])
+                columns.append([name, *(_cell(name, row.get(name, "…")) for row in shown)])
         lines = lines_of(columns[:1], columns[1:])
         if same or is_long:
             common = f"; the same in every row: {', '.join(same)}" if same else ""
             lines.append(fill(f"{len(self):,} rows{common}.", WIDTH))
+        if any(isinstance(row.get(name), bytes) for row in self for name in DATA_COLUMNS):
+            lines.append("Keys and values are bytes. For strings, pass text=True.")
         fates = Counter(row.get("fate") for row in self)
         if is_long and len(fates) > 1:  # the rows that matter may be among the hidden ones
             counts = (f"{count:,} {fate or 'unknown'}" for fate, count in fates.most_common())
@@ -58,13 +62,12 @@ class Table(list[Row]):
         return "\n".join(lines)
 
 
-def _cell(value: object) -> str:
-    text = f"{value:.3f}" if isinstance(value, float) else str(value)
+def _cell(name: str, value: object) -> str:
+    if name in DATA_COLUMNS and isinstance(value, str):
+        value = value.encode(errors="backslashreplace")
     if isinstance(value, bytes):
-        text = escaped(value.decode(errors="backslashreplace"))
-        if len(text) > MOST_CHARACTERS:
-            text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
-    return escaped(text)
+        return text_of(value) or ""
+    return escaped(f"{value:.3f}" if isinstance(value, float) else str(value))
 
 
 def lines_of(heads: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -> list[str]:
@@ -78,8 +81,26 @@ def lines_of(heads: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -
 
 
 def _aligned(columns: Sequence[Sequence[str]]) -> list[str]:
-    widths = [max(map(len, column)) for column in columns]
-    return ["  ".join(map(str.rjust, line, widths)) for line in zip(*columns, strict=True)]
+    widths = [max(map(_width_of, column)) for column in columns]
+    return ["  ".join(map(_padded, line, widths)) for line in zip(*columns, strict=True)]
+
+
+def _padded(text: str, width: int) -> str:
+    return " " * (width - _width_of(text)) + text
+
+
+def _width_of(text: str) -> int:
+    """A Korean letter is as wide as two Latin ones."""
+    return sum(2 if east_asian_width(each) in ("W", "F") else 1 for each in text)
+
+
+def as_text(table: Table) -> Table:
+    """Decode the keys and values in place. Unlike the printed ones, they are not shortened."""
+    for row in table:
+        for name in DATA_COLUMNS:
+            if row[name] is not None:
+                row[name] = str(row[name], "utf-8", "backslashreplace")
+    return table
 
 
 def records_table(trace: Trace) -> Table:

@@ -2,29 +2,23 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Iterator, Mapping
-from decimal import Decimal
 from numbers import Real
 from operator import attrgetter
 from typing import Any, TypeVar
-from unicodedata import category, normalize
 
 from minikafka.engine.client.arguments import whole_number
-from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.sends import Send
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.simulator.simulator import Simulator, without_collections
 from minikafka.trace import Event
 from minikafka.viz.colours import Colours
 from minikafka.viz.shapes import number
 from minikafka.viz.timeouts import KAFKA_MS, is_shortened
-
-MOST_CHARACTERS = 20
-"""A longer key or value is shortened in the middle, because its end often tells it from others."""
 
 T = TypeVar("T")
 Texts = list[str | None]  # a key and a value
@@ -215,47 +209,3 @@ def listed(names: Iterable[str], noun: str = "") -> str:
 
 def texts_of(record: Send | Record) -> Texts:
     return [text_of(record.key), text_of(record.value)]
-
-
-def text_of(data: bytes | None) -> str | None:
-    """A key or a value as short text. Bytes that are not text look like `0x00ff`."""
-    if data is None:
-        return None
-    try:
-        text = normalize("NFC", bytes(data).decode())
-    except UnicodeDecodeError:
-        text = "\0"
-    ends = text[:MOST_CHARACTERS] + text[-MOST_CHARACTERS:]
-    if any(category(each) == "Cc" and each not in "\t\r\n" for each in ends):
-        text = f"0x{data.hex()}"
-    if len(text) > MOST_CHARACTERS and text.startswith("{"):
-        text = _without_names(text)
-    if len(text) > MOST_CHARACTERS:
-        text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
-    return escaped(text)
-
-
-def _without_names(text: str) -> str:
-    """`{"who": "kim", "day": 2}` becomes `{kim, 2}`, because records usually share their names.
-
-    An object without any text keeps its names, because they may be its data: `{"tea": 2}`.
-    """
-    try:
-        fields = json.loads(text, parse_float=Decimal)
-        values = list(_values_in(fields))
-    except (ValueError, ArithmeticError, RecursionError):
-        return text
-    if not any(isinstance(each, str) for each in values):
-        return text
-    words = (str(each) if isinstance(each, str | Decimal) else json.dumps(each) for each in values)
-    return f"{{{', '.join(words)}}}"
-
-
-def _values_in(value: object) -> Iterator[object]:
-    if isinstance(value, dict):
-        value = list(value.values())
-    if isinstance(value, list):
-        for each in value:
-            yield from _values_in(each)
-    else:
-        yield value

@@ -1,6 +1,10 @@
 """`sim.records()` and `sim.reads()`, in the cases that random stories seldom reach."""
 
+import json
+import re
+
 import pytest
+from rich.cells import cell_len
 
 import minikafka as mk
 from minikafka import tiny
@@ -168,6 +172,39 @@ def test_a_long_table_prints_its_ends_as_plain_text(sim):
     text = repr(sim.records())
     assert "100 rows" in text and "topic=t" in text and "\x1b" not in text
     assert len(text.splitlines()) < 50 and text.endswith("Fates: 99 waiting, 1 stored.")
+
+
+ORDER = json.dumps({"메뉴": "김밥", "가격": 1000})
+
+
+@pytest.fixture(params=["records", "reads"])
+def table(sim, request):
+    """`sim.records` or `sim.reads`, after three records were sent and read."""
+    with sim.producer() as producer:
+        for key, value in ("서울".encode(), ORDER.encode()), (None, b"tea\xff"), (b"", None):
+            producer.send("t", value, key=key, partition=0)
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("t", 0)])
+    consumer.poll(1_000)
+    return getattr(sim, request.param)
+
+
+def test_text_gives_whole_strings_and_bytes_stay_the_default(table):
+    pairs = [(row["key"], row["value"]) for row in table(text=True)]
+    assert pairs == [("서울", ORDER), (None, r"tea\xff"), ("", None)]
+    assert table()[0]["key"] == "서울".encode()
+
+
+@pytest.mark.parametrize("text", [False, True])
+def test_a_printed_table_is_readable_and_says_when_it_holds_bytes(table, text):
+    printed = repr(table(text=text))
+    assert "서울" in printed and "{김밥, 1000}" in printed
+    assert ("are bytes" in printed) is not text
+    assert len({cell_len(line) for line in printed.splitlines()[:4]}) == 1
+
+
+def test_the_help_lists_every_column(table):
+    assert table()[0].keys() <= set(re.findall(r"`(\w+)`", table.__doc__))
 
 
 def test_the_tables_need_a_trace():

@@ -84,7 +84,11 @@ def test_a_consumer_is_closed_too_early():
             "classic",
             "b waits for a rebalance of group g, until a calls poll() and joins again.",
         ),
-        ("a", "classic", "which an earlier consumer of that name holds up."),
+        (
+            "a",
+            "classic",
+            "a#2 waits for a rebalance of group g, until a calls poll() and joins again.",
+        ),
         ("b", "consumer", "b has no partition in group g, until a calls poll() and gives one up."),
     ],
 )

@@ -12,9 +12,9 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.scratch.kafka import Kafka, texts_with
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.losses import Tally, total
 from minikafka.viz import Election, Failover, Offsets, Replication, Segments
-from minikafka.viz.views.run import text_of
 from minikafka.viz.views.three_logs import ORDERS
 
 from ..first_views import FRAMES, click, evaluated, says, steps_of

@@ -11,8 +11,8 @@ from playwright.sync_api import expect
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.simulator.account.texts import text_of
 from minikafka.viz import Replication
-from minikafka.viz.views.run import text_of
 from minikafka.viz.views.three_logs import ORDERS
 
 from ..first_views import click, says, steps_of

@@ -8,7 +8,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import viz
-from minikafka.viz.views.run import text_of
+from minikafka.simulator.account.texts import text_of
 from tests.viz.first_views import show as show
 from tests.viz.first_views import steps_of
 from tests.viz.javascript import evaluated
@@ -79,6 +79,9 @@ def test_a_wrong_argument_is_named(view):
         (b"\0\0\0\7", "0x00000007"),
         (b"\xff", "0xff"),
         (b"a very long order, number 17", "a very long o…ber 17"),
+        (rb'{"\uae40\ubc25": 2}', '{"김밥": 2}'),
+        (rb'["\ud83c\udf75", "\ud83c"]', r'["🍵", "\ud83c"]'),
+        (rb'"\\uae40 \u202e"', r'"\\uae40 \u202e"'),
         (b'{"n": 17}', '{"n": 17}'),
         (b'{"who": "kim", "day": 2.50, "is_ok": true}', "{kim, 2.50, true}"),
         (b'{"order": {"items": ["tea"], "id": 7}}', "{tea, 7}"),

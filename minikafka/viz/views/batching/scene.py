@@ -8,9 +8,10 @@ from typing import TypedDict
 
 from minikafka.node import MS
 from minikafka.simulator.account.sends import Attempt, Write
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.viz.views.batching.senders import Block, Sender, is_in_trouble
-from minikafka.viz.views.run import Run, Texts, text_of
+from minikafka.viz.views.run import Run, Texts
 from minikafka.viz.views.timing import MOST_DOTS, Outage, Strip, outages, strip_of, unpadded_texts
 
 MOST_BATCHES = 12

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import ABSENT, Batch, Partition
 from minikafka.viz.views.offsets.copies import Copies
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import stored_in
-from minikafka.viz.views.run import Run, first_moment, moment_of, text_of
+from minikafka.viz.views.run import Run, first_moment, moment_of
 
 
 def deeds_of(run: Run, partitions: list[Partition], copies: Copies) -> Iterator[Deed]:

@@ -7,11 +7,12 @@ from collections import Counter
 from collections.abc import Iterator
 
 from minikafka.simulator.account.sends import Write
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.viz.views.offsets.copies import Copies, Place
 from minikafka.viz.views.offsets.logs import Stored
 from minikafka.viz.views.offsets.looks import Look
-from minikafka.viz.views.run import Run, text_of
+from minikafka.viz.views.run import Run
 
 
 class Paint:

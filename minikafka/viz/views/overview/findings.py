@@ -13,12 +13,13 @@ from minikafka.node import MS
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.sends import Send
+from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import Partition
 from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.overview.faults import spoken
 from minikafka.viz.views.overview.readers import Reader
-from minikafka.viz.views.run import counted, duration, text_of
+from minikafka.viz.views.run import counted, duration
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
