@@ -71,7 +71,8 @@ class Search {
     if (!this.index) return;
     const query = this.input.value.trim();
     const found = this.find(query);
-    this.count.textContent = query && `${WORDS.search_found} ${found.length}`;
+    const limit = found.length > MOST_RESULTS ? ` (${WORDS.search_best.replace("{count}", MOST_RESULTS)})` : "";
+    this.count.textContent = query && `${WORDS.search_found} ${found.length}${limit}`;
     this.list.replaceChildren(...found.slice(0, MOST_RESULTS).map(each => this.result(each, query)));
   }
 
