@@ -126,6 +126,14 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def freeze_what_stays() -> Iterator[None]:
+    """Likewise for the modules and caches that the tests of a file leave behind."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
 NO_SKIP = os.environ.get("MINIKAFKA_NO_SKIP") == "1"
 
 

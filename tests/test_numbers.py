@@ -67,6 +67,7 @@ def transcript(whole, real, flag, array):
     return [*sim.trace.lines(), repr(shown)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("whole", "real"), [*zip(INTEGERS, [np.float32, np.float64] * 4, strict=True)]
 )
@@ -130,6 +131,7 @@ def shop(sim, wait_ms=5):
         raise AssertionError("too slow")
 
 
+@pytest.mark.slow
 def test_experiments_report_the_same():
     def report(whole):
         found = lab.search(shop, {"wait_ms": whole(100)}, seeds=[whole(3)])
@@ -167,12 +169,14 @@ def test_numbers_reach_the_process_of_a_test_broker():
             assert producer.partitions_for(broker.topic(np.int64(3))) == [0, 1, 2]
 
 
+@pytest.mark.slow
 def test_a_trait_is_converted_when_it_is_set():
     view = viz.Failover()
     view.acks = np.int8(1)
     assert type(view.acks) is int
 
 
+@pytest.mark.slow
 def test_the_whole_floats_of_a_row_are_the_same_seed_and_counts():
     def run(seed, count):
         sim = mk.Simulator(seed)

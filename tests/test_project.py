@@ -76,16 +76,17 @@ def test_checker_finds_nothing(command: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("path", SOURCES, ids=lambda path: str(path.relative_to(PACKAGE)))
-def test_only_the_drivers_touch_the_world(path: Path) -> None:
-    if str(path.relative_to(PACKAGE)).startswith(MAY_USE_WORLD):
-        return
+def test_only_the_drivers_touch_the_world() -> None:
+    may_import = re.compile(rf"\b(import|from) .*\b({'|'.join(WORLD)})\b")  # parsing is slower
     worldly = [
-        module
+        f"{path.relative_to(ROOT)} imports {module}"
+        for path in SOURCES
+        if not path.relative_to(PACKAGE).as_posix().startswith(MAY_USE_WORLD)
+        and may_import.search(path.read_text(encoding="utf-8"))
         for module, names in imports(path)
         if module.partition(".")[0] in WORLD and (module, names) != ("random", ["Random"])
     ]
-    assert not worldly, f"{path.relative_to(ROOT)} imports {', '.join(worldly)}"
+    assert not worldly
 
 
 @pytest.mark.slow

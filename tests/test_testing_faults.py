@@ -238,6 +238,7 @@ def test_a_mistake_is_explained(broker: RunningBroker, message: str) -> None:
         MISTAKES[message](broker)
 
 
+@pytest.mark.slow
 def test_the_result_of_an_interrupted_command_is_skipped(broker: RunningBroker) -> None:
     testing._write(broker._process, '[-1, "end_session", ["missing", null]]')
     assert broker.break_connections(client_id="missing") == 0

@@ -269,6 +269,7 @@ def test_a_wrong_group_is_refused_before_any_connection(setting, message):
         run(["connect", "-b", "127.0.0.1:1", "--set", setting])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [

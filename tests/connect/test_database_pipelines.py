@@ -94,6 +94,7 @@ def test_a_seed_has_one_run(tmp_path_factory):
     assert len({copy_with_faults(3, tmp_path_factory.mktemp("run")) for _ in range(2)}) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("partitions", "state", "left"), [(1, "RUNNING", [2]), (2, "FAILED", None)]
 )
@@ -122,6 +123,7 @@ def test_a_truncate_needs_a_topic_with_one_partition(partitions, state, left, tm
         assert "a topic with one partition" in task["trace"]
 
 
+@pytest.mark.slow
 def test_the_status_says_that_the_database_is_missing(tmp_path):
     sim = mk.Simulator(seed=1)
     sim.broker()
@@ -134,6 +136,7 @@ def test_the_status_says_that_the_database_is_missing(tmp_path):
     assert worker.connectors.status("in")["tasks"][0]["state"] == "RUNNING"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("settings", "step"),
     [

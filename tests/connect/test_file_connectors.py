@@ -195,6 +195,7 @@ def run_worker(path, **more):
     return values, worker.connectors.status("in")["tasks"][0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [2 << 20, 8 << 20, 17 << 20])
 def test_a_line_that_is_too_long_is_a_bad_record(path, size):
     path.write_bytes(b"first\n" + b"x" * size + b"\nlast\n")
@@ -205,6 +206,7 @@ def test_a_line_that_is_too_long_is_a_bad_record(path, size):
     assert "None" not in status["trace"].partition("\n")[0]
 
 
+@pytest.mark.slow
 def test_transforms_see_the_time_of_a_line(path):
     path.write_bytes(b"one\n")
     steps = {"transforms": "a,b", "transforms.a.type": "HoistField$Value"}

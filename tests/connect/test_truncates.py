@@ -47,6 +47,7 @@ def truncate_eu(folder, sinks, topics=(EU, US)):
     return sorted(number for (number,) in copy("SELECT id FROM eu")), failures
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sinks",
     [
@@ -62,6 +63,7 @@ def test_a_table_that_two_topics_feed_is_not_truncated(sinks, tmp_path):
     assert ids == [1, 101] and f"would also remove the rows of {US}" in trace
 
 
+@pytest.mark.slow
 def test_a_topic_that_two_tables_feed_is_not_truncated(tmp_path):
     ids, (trace,) = truncate_eu(tmp_path, [{"topics": "all", **ONE_TABLE}], ("all", "all"))
     assert ids == [1, 101] and f"would also remove the rows of {US}" in trace

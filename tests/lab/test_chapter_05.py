@@ -104,6 +104,7 @@ def test_the_playground_needs_both_sliders_and_counts_as_its_picture_does(settin
     assert f"needed {view.scene['total']['fetches']} fetches" in banner.value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("min_bytes", [1, 8_000])
 def test_the_goal_counts_as_its_picture_does(min_bytes: int) -> None:
     verdict: Any = check("05.3", {"fetch_min_bytes": min_bytes, "fetch_max_wait_ms": 50})

@@ -27,6 +27,7 @@ def test_the_leaders_rule(answer: Any, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("copies", "least", "acks", "hint"),
     [
@@ -47,6 +48,7 @@ def test_settings(copies: int, least: int, acks: Any, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("acks", "acts", "hint"),
     [
@@ -74,6 +76,7 @@ def test_a_run_without_a_trace_gets_a_verdict_and_no_picture() -> None:
     assert "has no trace" in repr(verdict)
 
 
+@pytest.mark.slow
 def test_the_picture_says_why_a_follower_lacks_the_copy_that_it_has_fetched() -> None:
     pytest.importorskip("quickjs", reason="needs quickjs-ng for the picture")
     view: Any = check("06.1", rule=lambda old, end, *_: end).outputs()[1]

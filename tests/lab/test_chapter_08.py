@@ -28,6 +28,7 @@ def test_who_leads(answer: Any, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("acts", "hint"),
     [
@@ -65,6 +66,7 @@ def test_two_elections(token: str, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "words"),
     [((1, 1, 1), "broker 3 took over"), ((3, 1, 1), "nobody"), ((3, None, 2), "Only broker 3 has")],

@@ -36,6 +36,7 @@ def test_a_wrong_answer_gets_a_hint(exercise: str, answer: Any, hint: str) -> No
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 def test_the_other_solution_of_the_goal_is_accepted() -> None:
     other = {"segment.ms": 60_000, "min.cleanable.dirty.ratio": 0, "delete.retention.ms": 2_000_000}
     assert check("10.3", COMPACT | other).is_accepted

@@ -5,6 +5,7 @@ import pytest
 from minikafka.lab import check, museum
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("acks", "min_isr", "idempotence", "hint"),
     [(1, 2, False, "lost"), ("all", 1, True, "lost"), ("all", 2, False, "written twice")],
@@ -18,6 +19,7 @@ def test_the_bakery_is_not_safe_without_acknowledgements():
     assert not check("11.1", {"acks": 0, "min_isr": 2, "idempotence": False}).is_accepted
 
 
+@pytest.mark.slow
 def test_any_schedule_that_duplicates_a_record_is_accepted():
     assert check("11.2", museum.EXHIBITS["retries without sequence numbers"].acts).is_accepted
     assert "one or two acts" in check("11.2", []).why

@@ -75,6 +75,7 @@ def test_a_program_with_an_effect_outside_kafka(key, commits_first, words):
     assert words in verdict.why and verdict.is_accepted == words.endswith("once")
 
 
+@pytest.mark.slow
 def test_the_last_stable_offset_must_not_pass_the_high_watermark():
     verdict = check("12.1", rule=lambda end, start, firsts: max(start, min(firsts)))
     assert not verdict.is_accepted and "One follower is cut off" in verdict.why
@@ -84,6 +85,7 @@ def test_an_answer_must_be_a_program():
     assert "`async def` function" in check("12.2", print).why
 
 
+@pytest.mark.slow
 def test_the_group_fences_a_paused_member_as_the_chapter_says():
     actions = []
 

@@ -36,6 +36,7 @@ def sender(**how: str) -> Any:
     return send
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "hint"),
     [
@@ -122,6 +123,7 @@ def test_where_to_begin(answer: Any, hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("configs", "hint"),
     [
@@ -137,6 +139,7 @@ def test_an_hour_and_not_much_more(configs: dict[str, str], hint: str) -> None:
     assert not verdict.is_accepted and hint in verdict.why
 
 
+@pytest.mark.slow
 def test_a_failure_is_drawn_where_it_happens() -> None:
     taxi: Any = check("01.2", sender(key="trip")).outputs()[1]
     assert sum(lane["end"] for lane in taxi.film["lanes"]) == 6

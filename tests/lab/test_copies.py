@@ -115,6 +115,7 @@ def test_without_the_checksums_nothing_is_lost(course: Path, tmp_path: Path, dam
     assert code(mine / "a.ipynb") == ["my own"]
 
 
+@pytest.mark.slow
 def test_only_fresh_copies_are_signed(course: Path, tmp_path: Path) -> None:
     mine = tmp_path / "mine"
     copy_chapters(mine)

@@ -37,6 +37,7 @@ def test_reading_again() -> None:
     assert "stayed where it was" in check("00.2", to_the_end).why
 
 
+@pytest.mark.slow
 def test_three_files() -> None:
     def all_at_once(sim: Simulator, producer: Producer) -> None:
         for _ in range(3):

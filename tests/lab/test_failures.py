@@ -40,6 +40,7 @@ def shop(sim, mistake, copies=1):
     sim.run(6_000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.slow)])
 def test_the_table_the_figure_and_the_rows_lead_with_a_failure(workers):
     good, bad = rows = sweep(shop, {"mistake": ["none", "own"]}, seeds=1, workers=workers)
@@ -56,6 +57,7 @@ def test_the_table_the_figure_and_the_rows_lead_with_a_failure(workers):
         assert "KeyError: '&lt;b&gt;'" in title and figure.data[-1].y == (bad["p99_ms"],)
 
 
+@pytest.mark.slow
 def test_the_errors_that_follow_from_a_failure_name_it():
     def story(sim, mistake):
         shop(sim, mistake)
@@ -69,6 +71,7 @@ def test_the_errors_that_follow_from_a_failure_name_it():
         search(story, {"mistake": "config"}, **ONCE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "copies", "acts", "is_finding"),
     [
@@ -171,6 +174,7 @@ def test_a_function_with_other_topics_gets_three_partitions(habit, words):
     assert str(search(story, seeds=[1], workers=1)).startswith(words)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("copies", [1, 2])
 def test_a_second_member_excuses_an_error_of_a_rebalance(copies):
     async def bill(app):
@@ -191,6 +195,7 @@ def test_a_second_member_excuses_an_error_of_a_rebalance(copies):
     assert bool(judge(story)) == (copies == 1) and any(errors)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_setup", [True, False])
 def test_a_topics_change_is_a_fault_only_after_a_program_has_started(is_setup):
     async def bill(app):
@@ -233,6 +238,7 @@ def skipping(sim, items, skips=1):
     count_work(sim, items, billed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "items", [ORDERS, [f"order-{it}" for it in range(6)], range(6), range(100, 106)]
 )
@@ -246,6 +252,7 @@ def test_an_item_is_lost_once_the_commit_has_passed_it(items, acts):
     assert harm.kind == "unfinished work" and harm.words.startswith(unread)
 
 
+@pytest.mark.slow
 def test_a_sweep_leads_with_lost_work_unless_a_fault_came_before():
     (row,) = sweep(skipping, {"items": [range(6)]}, **ONCE)
     assert row["program_failure"].startswith("Without any fault, 1 was never done")

@@ -91,6 +91,7 @@ def test_frames_refuses_an_impossible_size(data: bytes) -> None:
         answer("03", "frames")(data)
 
 
+@pytest.mark.slow
 def test_frames_splits_an_empty_read_and_a_long_one() -> None:
     frames = answer("03", "frames")
     assert frames(b"") == ([], b"")

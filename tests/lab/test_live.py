@@ -43,6 +43,7 @@ def test_each_control_redraws_the_figure_and_an_error_is_shown():
     assert (plotted(figure)["layout"]["title"]["text"], problem.value) == ("3 bars", "")
 
 
+@pytest.mark.slow
 def test_without_jupyter_it_is_the_figure_for_the_values():
     forms = LiveChart(bars, count=IntSlider(2))._repr_mimebundle_()
     assert len(forms["application/vnd.plotly.v1+json"]["data"]) == 2
@@ -112,6 +113,7 @@ def test_a_cell_that_runs_beside_interact_is_not_a_part_of_its_call(monkeypatch)
     assert cells.running_interact() is sliders
 
 
+@pytest.mark.slow
 def test_a_function_may_return_an_earlier_box_again():
     count = IntSlider(2)
     stage = Stage(LiveChart(cache(compared), count=count))

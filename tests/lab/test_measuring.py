@@ -54,12 +54,14 @@ def shop(sim, **configs):
     sell(sim, **configs)
 
 
+@pytest.mark.slow
 def test_a_small_buffer_hides_no_wait():
     small, large = sweep(shop, {"buffer_memory": [32_768, 1 << 25]}, acts=STALL, **RACK)
     assert small["p95_ms"] == pytest.approx(large["p95_ms"], abs=5) and small["p95_ms"] > 800
     assert small["late_arrivals"] > 70 > 3 > large["late_arrivals"]
 
 
+@pytest.mark.slow
 def test_max_block_ms_counts_from_the_arrival():
     settings = {"buffer_memory": [16_384], "max_block_ms": [200]}
     (row,) = sweep(shop, settings, acts=STALL, **RACK)
@@ -116,6 +118,7 @@ def test_users_who_wait_for_their_results_are_late_or_missed():
     assert {measuring.LATE_NOTE, measuring.MISSED_NOTE} <= {*row["notes"]}
 
 
+@pytest.mark.slow
 def test_the_halves_of_a_split_batch_are_timed_to_their_poll():
     def splitting(sim):
         start(sim, message_max_bytes=2_500)
@@ -128,6 +131,7 @@ def test_the_halves_of_a_split_batch_are_timed_to_their_poll():
     assert row["unpolled"] == row["unacknowledged"] == 0 and 100 < row["poll_p99_ms"] < 110
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 @pytest.mark.parametrize("fault", ["pause", "isolate"])
 def test_a_member_that_cannot_read_is_no_reader(protocol, fault):
@@ -141,6 +145,7 @@ def test_a_member_that_cannot_read_is_no_reader(protocol, fault):
     assert row["peak_lag"] == pytest.approx(100, rel=0.25)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_backlog", [False, True])
 def test_a_groups_start_is_left_out_unless_records_were_waiting(has_backlog):
     def story(sim):
@@ -272,6 +277,7 @@ def test_a_user_who_retries_gets_a_new_max_block_ms():
     assert measure(story, acts=STALL)["p95_ms"] > 800
 
 
+@pytest.mark.slow
 def test_a_late_user_with_a_new_producer_has_time_for_its_metadata():
     def story(sim):
         start(sim)
@@ -282,6 +288,7 @@ def test_a_late_user_with_a_new_producer_has_time_for_its_metadata():
     assert row["failed"] == 0 and row["late_arrivals"] > 20
 
 
+@pytest.mark.slow
 def test_a_note_names_blocking_calls_that_hold_each_other_up():
     def story(sim, tills):
         start(sim)
@@ -294,6 +301,7 @@ def test_a_note_names_blocking_calls_that_hold_each_other_up():
     assert measuring.NESTED_NOTE in {*five.notes} - {*one.notes}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("end", "gap_s"), [("close", 1), ("unsubscribe", 0)])
 @pytest.mark.parametrize("group_id", ["g", None])
 def test_a_closed_consumer_is_missed_but_not_one_that_has_moved_on(end, gap_s, group_id):

@@ -57,6 +57,7 @@ def test_acts_on_a_program(story):
         replay("story.7..500k@count-2", story)
 
 
+@pytest.mark.slow
 def test_search_reports_an_exception_and_writes_its_test(story, caplog):
     found = search(story, seeds=20, workers=1)
     assert found.harm.words == "the program count-1 fails with OverflowError: late"

@@ -67,6 +67,7 @@ def test_what_another_notebook_wrote_is_not_lost(file: Path) -> None:
     assert [path.name for path in file.parent.iterdir()] == ["progress.json"]
 
 
+@pytest.mark.slow
 def test_notebooks_that_write_at_the_same_time_lose_nothing(file: Path) -> None:
     program = (
         "import sys; from minikafka.lab.course import progress\n"

@@ -145,6 +145,7 @@ WRONG = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda exercise: exercise == "06.1")
 @pytest.mark.parametrize("exercise", RULES)
 def test_right_rules_pass_however_they_are_written(exercise):
@@ -192,6 +193,7 @@ def spins(*_):
             pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loop", ["while True: pass", "while True:\n        given = 1"])
 def test_an_endless_loop_gets_a_verdict(loop, monkeypatch):
     monkeypatch.setattr(loops, "MAX_STEPS", 1_000)

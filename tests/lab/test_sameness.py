@@ -180,11 +180,13 @@ def test_a_substitute_in_a_library_is_found(service, monkeypatch, target, substi
         fingerprints(())
 
 
+@pytest.mark.slow
 def test_a_part_of_python_is_not_the_users_own(service):
     service.the_driver.Str = pytest.importorskip("xxlimited").Str  # not in stdlib_module_names
     assert fingerprints(())["the_driver"]["EXTRA"] == "0"
 
 
+@pytest.mark.slow
 def test_a_folder_may_have_packages_in_its_name(tmp_path, monkeypatch):
     (folder := tmp_path / "my-packages").mkdir()
     (folder / "the_shop.py").write_text("commits_first = False")

@@ -36,6 +36,7 @@ def course(sim: Simulator) -> list[tuple[int, str, str, int]]:
     return [(event.time, event.node, event.kind, event.cause) for event in sim.trace]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
 def test_a_scenario_takes_the_same_course_in_objects_and_in_bytes(name: str) -> None:
     objects, in_bytes = (scenarios.run(name, 7, bytes_on_wire=wire) for wire in (False, True))
@@ -136,6 +137,7 @@ def partition_logs(files: Files) -> dict[str, str]:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["batches", "segments"])
 def test_both_worlds_leave_the_same_bytes(name: str) -> None:
     sim = scenarios.run(name, 7)

@@ -117,6 +117,7 @@ def test_a_story_that_does_not_repeat_is_refused():
         search(moody, workers=1)
 
 
+@pytest.mark.slow
 def test_the_theatre_opens_at_the_harm(found):
     theatre = found.theatre()
     assert 0 <= theatre.at_ms - found.harm.at_ms < 1
@@ -175,12 +176,14 @@ def test_a_deleted_topic_loses_nothing_but_its_successor_can():
     assert search(twice, workers=1).harm.kind == "lost"
 
 
+@pytest.mark.slow
 def test_acks_0_is_not_reported_as_safe(cell):
     rows = sweep(cell.shop, {"acks": [0, 1]}, seeds=1, workers=1)
     assert [row["lost"] for row in rows] == [0, 0]
     assert "acks=0 may be lost" in repr(search(cell.shop, {"acks": 0}, seeds=1))
 
 
+@pytest.mark.slow
 def test_settings_and_seeds_may_come_from_numpy(cell):
     class Array(list):
         def tolist(self):
@@ -204,6 +207,7 @@ def test_a_value_without_source_code_is_named(cell, caplog):
     assert "stay in this process" in caplog.text and "_thread.lock" in caplog.text
 
 
+@pytest.mark.slow
 def test_a_search_that_finds_nothing_says_what_it_tried(cell):
     found = search(cell.shop, seeds=6, workers=1)
     assert not found and found.harm is None
@@ -212,6 +216,7 @@ def test_a_search_that_finds_nothing_says_what_it_tried(cell):
         found.pytest()
 
 
+@pytest.mark.slow
 def test_a_call_that_fails_under_faults_is_no_harm_but_is_counted():
     with pytest.warns(UserWarning, match="8 of 8 runs ended early"):
         found = search(tiny, seeds=range(1, 9), workers=1)
@@ -229,6 +234,7 @@ def test_a_story_that_waits_for_ever_is_stuck():
         verify(patient, acts=["50 ms: kill broker-1"])
 
 
+@pytest.mark.slow
 def test_a_restart_while_the_cluster_starts_is_no_harm():
     def idle(sim):
         sim.cluster(brokers=3)
@@ -274,6 +280,7 @@ def test_a_mistake_is_named(call, error, words):
         call()
 
 
+@pytest.mark.slow
 def test_a_sweep_has_one_row_for_each_run(rows):
     runs = [(row["linger_ms"], row["acks"], row["seed"]) for row in rows]
     assert runs == [(ms, acks, seed) for ms in (0, 50) for acks in (1, "all") for seed in (0, 1)]
@@ -288,6 +295,7 @@ def test_a_sweep_has_one_row_for_each_run(rows):
     assert [(box.name, len(box.y)) for box in boxes] == [("acks = 1", 4), ("acks = all", 4)]
 
 
+@pytest.mark.slow
 def test_a_sweep_times_each_record_and_counts_the_harm(cell, found):
     def one_batch(sim, linger_ms):
         tiny(sim)
@@ -322,6 +330,7 @@ def test_spawned_workers_give_the_same_rows(cell, rows, caplog):
     assert "stay in this process" not in caplog.text
 
 
+@pytest.mark.slow
 def test_an_interrupt_cancels_the_runs_on_an_executor(cell):
     futures = []
 

@@ -29,6 +29,7 @@ def thresholds():
     gc.set_threshold(*before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [[*museum.EXHIBITS][index] for index in (0, 1, 3)])
 def test_a_scene_shows_the_tally(name):
     exhibit = museum.EXHIBITS[name]
@@ -78,6 +79,7 @@ def test_the_collector_gets_its_settings_back_even_after_an_error(thresholds, ow
     assert gc.get_threshold() == (own, 7, 8) and gc.isenabled()
 
 
+@pytest.mark.slow
 def test_a_search_frees_each_run_before_the_next_but_one(thresholds):
     alive, counts = weakref.WeakSet(), []
 

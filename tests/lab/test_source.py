@@ -30,6 +30,7 @@ def test_a_rule_is_shown_with_all_its_code_and_one_line_of_prose(name, monkeypat
     assert linked_line(rule._repr_markdown_()).startswith(f"def {name}(")
 
 
+@pytest.mark.slow
 def test_the_link_stays_inside_the_readers_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert "](" not in show_rule("rolls")._repr_markdown_()

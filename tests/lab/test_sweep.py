@@ -62,6 +62,7 @@ def test_a_burst_and_a_start_during_an_outage_are_not_left_out():
     assert 0 < burst["p99_ms"] < 500 < outage["p99_ms"] and rows.notes == (WITH_START,)
 
 
+@pytest.mark.slow
 def test_the_table_shows_the_records_that_still_wait():
     (row,) = rows = sweep(shop, {"acks": ["all"]}, acts=["3.5 s: pause broker-3"], **REGION)
     assert row["unacknowledged"] == row["sent"] - row["acknowledged"] > 5
@@ -122,6 +123,7 @@ def test_an_act_on_a_leader_has_words_and_a_token(words):
     assert Take.parse(str(Take("shop", acts=(act, act)))).acts == (act, act)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [(2, 3, 1), (3, 1, 2)])
 def test_an_act_hits_whoever_leads_at_its_time(replicas):
     acts = [*KILL, "2.5 s: kill the leader of orders-0"]
@@ -150,6 +152,7 @@ def test_the_theatre_plays_an_act_on_a_leader():
     assert [event.node for event in replay(theatre.token, shop).trace.of("killed")] == ["broker-2"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("act", "message"),
     [
@@ -164,6 +167,7 @@ def test_an_act_that_hits_no_leader_is_refused(act, message):
         sweep(shop, {"acks": [1]}, acts=[act], **ONCE)
 
 
+@pytest.mark.slow
 def test_a_sweep_names_fast_failover_only_if_it_matters():
     fast, slow = (sweep(shop, {"is_fast": [it]}, acts=KILL, **REGION) for it in (True, False))
     assert fast[0]["unavailable_s"] < 0.1 < 0.8 < slow[0]["unavailable_s"]

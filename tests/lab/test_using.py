@@ -108,6 +108,7 @@ def test_librdkafka_agrees_on_one_customer_or_with_murmur2_on_all() -> None:
 # --- 09 ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 @pytest.mark.parametrize("trouble", ["none", "expelled", "rebalance", "outage"])
 def test_handle_skips_nothing_and_repeats_at_most_one(protocol: str, trouble: str) -> None:
@@ -157,6 +158,7 @@ def test_send_all_reports_a_record_that_is_too_large(size: int) -> None:
     assert values(sim, "log") == [b"tea"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [3, 100])
 @pytest.mark.parametrize("outage_s", [90, 600])
 def test_send_all_outlasts_an_outage_or_reports_it(count: int, outage_s: int) -> None:
@@ -203,6 +205,7 @@ def test_read_all_ends_behind_an_aborted_transaction() -> None:
     assert answer("05", "read_all")(reader(sim, "t", isolation_level="read_committed")) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outage_s", [20, 600])
 def test_read_all_outlasts_an_outage_or_reports_it(outage_s: int) -> None:
     sim, broker = start("t")
@@ -225,6 +228,7 @@ def test_counting_fetches_needs_a_trace() -> None:
 # --- 11 to 14 ---
 
 
+@pytest.mark.slow
 def test_the_bakery_acknowledges_nothing_that_only_one_broker_has() -> None:
     settings, sim = answer("11", "settings"), mk.Simulator(seed=1, trace=False)
     sim.cluster(brokers=2, controllers=1, min_insync_replicas=settings["min_isr"])
@@ -236,6 +240,7 @@ def test_the_bakery_acknowledges_nothing_that_only_one_broker_has() -> None:
         producer.send("t", b"bun").result()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["bill", "collect"])
 def test_each_order_counts_once_despite_null_values_and_a_long_outage(name: str) -> None:
     sim, broker = start("orders")
@@ -276,6 +281,7 @@ def test_the_copy_is_exact_after_a_null_column_and_a_long_outage() -> None:
     assert pipeline.difference() is None
 
 
+@pytest.mark.slow
 def test_a_row_that_is_too_large_stops_the_source_instead_of_being_skipped() -> None:
     pipeline = Pipeline(answer("13", "source_settings"), UPSERT)
     pipeline.order(2, "." * 2_000_000)
@@ -343,6 +349,7 @@ def test_quotas_and_retention_can_be_set_twice_and_survive_a_restart() -> None:
     assert not rehearse(answer("20", "mended", SHOP=SHOP)).weak_topics
 
 
+@pytest.mark.slow
 def test_the_acls_suffice_for_a_group_that_rebalances_and_for_an_idempotent_producer() -> None:
     def login(user: str) -> dict[str, Any]:
         return {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN",

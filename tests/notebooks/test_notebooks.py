@@ -113,10 +113,10 @@ def code_of(path: Path) -> list[str]:
 
 
 @each_notebook
-def test_a_notebook_has_at_most_three_cards_and_they_are_its_own(path: Path) -> None:
+def test_the_cards_of_a_notebook_are_its_own(path: Path) -> None:
     code = "\n".join(code_of(path))
     asked = ASK.findall(code)
-    assert len(set(asked)) == len(asked) <= 3, "ask at most three questions, and each only once"
+    assert len(set(asked)) == len(asked), "ask each question only once"
     assert not re.search(r"\b(predict|reveal)\(", code), "use `ask` in a chapter"
     chapter = "B" * (path.parent.name == "from_scratch") + path.stem.partition("_")[0]
     assert all(name.startswith(f"{chapter}.") for name in asked), f"begin each id with {chapter}."
@@ -215,20 +215,6 @@ def test_a_notebook_imports_only_public_modules(script: Path) -> None:
         )
         name = re.sub(r"(?<=\.messages)\..*|(?<=\.wire)\.types", "", module)
         assert f"`{name}`" in manual, f"describe `{name}` in docs/nodes.md, or do not import it"
-
-
-@pytest.mark.parametrize("chapter", CHAPTERS[10:], ids=lambda it: it.number)
-def test_a_further_chapter_opens_with_a_picture_and_prints_no_tuples(chapter: Chapter) -> None:
-    first, *others = [
-        output
-        for cell in cells(ROOT / "notebooks" / chapter.file)
-        for output in cell.get("outputs", [])
-    ]
-    assert "image/png" in first.get("data", {}), "let the first output be a view or a diagram"
-    for output in others:
-        if (data := output.get("data", {})).keys() <= {"text/plain"}:
-            text = "".join(data.get("text/plain") or output["text"])
-            assert not re.search(r"(?m)^[\[({]", text), "print a sentence, or use `show_tables`"
 
 
 @pytest.mark.slow

@@ -70,6 +70,7 @@ operations = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(operations)
 def test_against_a_model_that_keeps_two_whole_contents(steps: list[tuple[str, object]]) -> None:
     disk = MemoryFiles()

@@ -30,6 +30,7 @@ def reader(sim, start="earliest", **configs):
     return consumer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("configs", [{}, {"group_id": "billing"}])
 def test_a_loop_around_poll_gets_its_record(sim, configs):
     consumer = reader(sim, **configs)
@@ -39,6 +40,7 @@ def test_a_loop_around_poll_gets_its_record(sim, configs):
     assert [each.filename for each in warned] == [__file__]
 
 
+@pytest.mark.slow
 def test_a_loop_around_poll_that_has_missed_its_record_is_told_why(sim):
     consumer = reader(sim, "latest")
     with pytest.warns(UserWarning), pytest.raises(Deadlock, match="auto_offset_reset='earliest'"):
@@ -46,6 +48,7 @@ def test_a_loop_around_poll_that_has_missed_its_record_is_told_why(sim):
             consumer.poll()
 
 
+@pytest.mark.slow
 def test_calls_between_sends_take_no_time(sim):
     consumer, producer = reader(sim), sim.producer()
     first = producer.send("orders", b"tea")
@@ -74,6 +77,7 @@ def test_an_iteration_ends_if_no_record_can_come_and_the_run_can_continue(sim):
     assert next(iter(consumer)).value == b"pie"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sender", ["call", "process", "linger"])
 def test_an_iteration_waits_for_a_late_record(sim, sender):
     async def late(app):
@@ -92,6 +96,7 @@ def test_an_iteration_waits_for_a_late_record(sim, sender):
     assert len(warned) == 1
 
 
+@pytest.mark.slow
 def test_an_iteration_over_endless_arrivals_gets_a_warning(sim):
     producer = sim.producer()
     sim.arrivals(1 / MINUTE_MS, lambda: producer.send("orders", b"tea"))
@@ -99,6 +104,7 @@ def test_an_iteration_over_endless_arrivals_gets_a_warning(sim):
         assert any(record.offset == 30 for record in reader(sim))
 
 
+@pytest.mark.slow
 def test_a_long_wait_with_an_end_gets_no_warning(sim):
     consumer = reader(sim, consumer_timeout_ms=15 * MINUTE_MS)
     assert len(list(consumer)) == 1
@@ -142,6 +148,7 @@ def test_a_mock_of_time_sleep_stays_in_place(sim):
     mock.assert_called_once_with(1)
 
 
+@pytest.mark.slow
 def test_a_loop_that_only_waits_ends(sim):
     consumer = reader(sim, group_id="billing")
     future = sim.producer().send("other", b"tea")

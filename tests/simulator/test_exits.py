@@ -52,6 +52,7 @@ def with_asyncio(work):
     return mk.asyncio_program(lambda _: asyncio.create_task(task()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [native, with_asyncio])
 @pytest.mark.parametrize("end", ["killed", "failed"])
 @pytest.mark.parametrize(
@@ -74,6 +75,7 @@ def test_a_dead_program_has_no_transaction_and_no_lock(sim, path, kind, end, sta
         assert db.execute("SELECT count(*) FROM t").fetchone() == (3,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [native, with_asyncio])
 def test_a_kill_leaves_other_connections_alone_and_its_own_usable(sim, kind):
     connections = {}
@@ -91,6 +93,7 @@ def test_a_kill_leaves_other_connections_alone_and_its_own_usable(sim, kind):
     assert rows == {"victim": [], "other": [(1,)], "story": [(1,)]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [native, with_asyncio])
 def test_each_kill_ends_the_transaction_of_a_connection_from_a_pool(sim, path, kind):
     pool = cache(partial(connect, path))
@@ -217,6 +220,7 @@ def test_a_start_during_a_long_outage_is_no_harm_with_a_supervisor():
         verify(shop, {"is_supervised": False}, acts=acts)
 
 
+@pytest.mark.slow
 def test_a_story_may_end_before_a_supervisor_has_restarted_its_program():
     def shop(sim, run_ms):
         sim.broker()

@@ -11,6 +11,7 @@ from minikafka.simulator.history import ABSENT, NOT_YET, Batch, History, Log
 from minikafka.simulator.losses import Tally
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_transactional", [False, True])
 @pytest.mark.parametrize("seed", range(3))
 def test_each_log_has_the_records_that_a_consumer_reads(seed, is_transactional):
@@ -55,6 +56,7 @@ def test_a_commit_follows_the_position(is_tiny):
     assert offset == partition.positions["A"].at(moment) == 1
 
 
+@pytest.mark.slow
 def test_a_record_that_expired_while_the_next_leader_was_down_is_not_lost():
     sim = mk.Simulator(seed=7)
     brokers = {each.name: each for each in sim.cluster(3, log_retention_check_interval_ms=1_000)}
@@ -101,6 +103,7 @@ def test_a_cut_off_leader_that_is_elected_again_takes_over():
             assert sim.trace.events[report.after].time == report.time
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_reports", [True, False])
 def test_the_followers_stand_for_a_tiny_leader_that_restarts_with_less(has_reports):
     sim = mk.Simulator(seed=7)

@@ -53,6 +53,7 @@ def test_one_name_heals_the_cuts_around_that_node(sim):
     assert list(sim.network.held) == [("broker-1", "consumer-1")]
 
 
+@pytest.mark.slow
 def test_every_kind_in_the_source_is_known():
     places = {"emit": 0, "emit_event": 0, "_emit_error": 0, "_give_up": 0, "_die": 0, "record": 1}
     found = set()

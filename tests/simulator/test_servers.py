@@ -105,6 +105,7 @@ def shop(sim):
     sim.run(9_000)
 
 
+@pytest.mark.slow
 def test_the_theatre_draws_and_breaks_it():
     pytest.importorskip("anywidget", reason="needs the lab extra")
     from minikafka.viz import Theatre
@@ -116,6 +117,7 @@ def test_the_theatre_draws_and_breaks_it():
     assert 1.5 < theatre.price.leaderless_s < 6 and theatre.price.acknowledged > 30
 
 
+@pytest.mark.slow
 def test_a_recorded_simulation_forks():
     pytest.importorskip("anywidget", reason="needs the lab extra")
     from minikafka.viz import Theatre
@@ -124,6 +126,7 @@ def test_a_recorded_simulation_forks():
     assert Theatre(sim, acts=["3 s: kill broker-1"]).price.leaderless_s > 1.5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "act", ["expire the timer of broker-1", "align the election timers", "send a record"]
 )

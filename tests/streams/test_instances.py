@@ -57,6 +57,7 @@ def test_exactly_once_gives_the_serial_results_under_faults(seed, tmp_path):
     assert check(seed, tmp_path).struck_while_restoring
 
 
+@pytest.mark.slow
 def test_instances_share_the_tasks_and_take_over_the_state_of_a_dead_one():
     sim, program = world(**{"in": 4, "out": 1}), counter(**ONCE)
     a = sim.process(program, name="a")
@@ -76,6 +77,7 @@ def test_instances_share_the_tasks_and_take_over_the_state_of_a_dead_one():
     assert program["b"].statistics().recoveries == 0
 
 
+@pytest.mark.slow
 def test_restoring_shows_progress_and_blocks_neither_the_group_nor_other_tasks():
     sim = world(**{"in": 1, "out": 1})
     a = sim.process(counter(**ONCE, batch_size=100), name="a")
@@ -101,6 +103,7 @@ def test_restoring_shows_progress_and_blocks_neither_the_group_nor_other_tasks()
     assert program["b"].statistics().recoveries == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_recreated", [False, True])
 def test_sqlite_continues_from_its_checkpoint_only_for_the_same_changelog(tmp_path, is_recreated):
     sim = world(**{"in": 1, "out": 1})
@@ -179,6 +182,7 @@ def test_unsuitable_inputs_are_refused_with_the_reason(partitions, why):
         raise process.error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_state", [False, True])
 def test_an_input_may_grow_unless_its_keys_have_state(has_state):
     sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
@@ -196,6 +200,7 @@ def test_an_input_may_grow_unless_its_keys_have_state(has_state):
         assert len(read(sim, "out")) == 20
 
 
+@pytest.mark.slow
 def test_closing_ends_cleanly_although_the_transaction_has_expired():
     sim, program = world(**{"in": 1, "out": 1}), counter(**ONCE, commit_interval_ms=4_000)
     a = sim.process(program, name="a")
@@ -212,6 +217,7 @@ def test_closing_ends_cleanly_although_the_transaction_has_expired():
     assert read(sim, "out") == [("w", 1)]
 
 
+@pytest.mark.slow
 def test_a_closed_window_stays_closed_after_a_restart():
     sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
     windows = builder.stream("in", **JSON).group_by_key().windowed_by(TimeWindows(10), emit="close")
@@ -226,6 +232,7 @@ def test_a_closed_window_stays_closed_after_a_restart():
     assert read(sim, "out") == [(["k", 0, 10], 1), (["k", 10, 20], 1)]
 
 
+@pytest.mark.slow
 def test_a_window_that_a_dead_letter_has_closed_is_emitted_after_a_restart():
     sim, builder = world(**{"in": 1, "out": 1}), StreamsBuilder()
     windows = builder.stream("in", **JSON).group_by_key().windowed_by(TimeWindows(10), emit="close")
@@ -240,6 +247,7 @@ def test_a_window_that_a_dead_letter_has_closed_is_emitted_after_a_restart():
     assert read(sim, "out") == [(["k", 0, 10], 7)]
 
 
+@pytest.mark.slow
 def test_a_repartition_topic_is_read_from_its_start_even_with_latest():
     sim, program = world(**{"in": 1, "out": 1}), counter(auto_offset_reset="latest")
     a = sim.process(program, name="a")
@@ -252,6 +260,7 @@ def test_a_repartition_topic_is_read_from_its_start_even_with_latest():
     assert program.store("words").get("w") == 3
 
 
+@pytest.mark.slow
 def test_a_slow_function_does_not_delay_commits_for_a_whole_poll(monkeypatch):
     sim, builder, calls = world(a=2, b=2, c=1, out=1), StreamsBuilder(), []
     clock = App.now_ms.fget  # each call takes a second
@@ -297,6 +306,7 @@ def test_a_row_that_is_too_large_for_its_changelog_is_named():
     assert "key b'kim' of app-text-changelog: MESSAGE_TOO_LARGE" in str(process.error)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps_group", [False, True])
 def test_restoring_ends_if_a_power_cut_has_shortened_the_changelog(keeps_group):
     sim = world(**{"in": 1, "out": 1})
@@ -337,6 +347,7 @@ def test_at_least_once_loses_nothing(seed, tmp_path):
     check_at_least_once(seed, tmp_path)
 
 
+@pytest.mark.slow
 def test_committed_records_leave_the_repartition_topic():
     sim = world(**{"in": 1, "out": 1})
     sim.process(counter(commit_interval_ms=1_000))

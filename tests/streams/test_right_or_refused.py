@@ -244,6 +244,7 @@ SAME = rekeyed(lambda n: {"id": n, "site": "eu"})
 KAFKAS = compact, None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "users"),
     [
@@ -258,6 +259,7 @@ def test_a_join_that_would_miss_rows_stops_with_the_reason(build, users):
     assert "a join would miss rows" in str(error) and "repartition()" in str(error)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "users", "orders", "warns"),
     [
@@ -295,6 +297,7 @@ def test_a_key_that_the_other_side_can_never_have_is_refused():
 
 
 # --- deleted topics ---
+@pytest.mark.slow
 @pytest.mark.parametrize("guarantee", ["at_least_once", "exactly_once_v2"])
 @pytest.mark.parametrize("absent_ms", [0, 1_000, 60_000])
 def test_a_deleted_input_stops_the_program_and_a_restart_reads_the_new_one(guarantee, absent_ms):

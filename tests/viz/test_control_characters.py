@@ -57,6 +57,7 @@ def is_safe(text: str) -> bool:
     return not {*"\x1b\x00\x9b\uffff"} & {*text} and "\nZ" not in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WIDGETS)
 def test_a_widget_escapes_them(name: str) -> None:
     widget = WIDGETS[name](run())

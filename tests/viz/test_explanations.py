@@ -92,6 +92,7 @@ def test_the_counter_and_the_caption_agree(browser: Any, deposed: Theatre, tmp_p
     opened.close()
 
 
+@pytest.mark.slow
 def test_raft_logs_are_those_of_the_nodes() -> None:
     """The isolated leader writes a config change that it cannot commit, and truncates it."""
     acts = ["4 s: isolate node-1", "4 s: set min.insync.replicas to 2", "8 s: reconnect node-1"]
@@ -104,6 +105,7 @@ def test_raft_logs_are_those_of_the_nodes() -> None:
         assert ends == (raft.log_end_offset, raft.high_watermark, raft.log.last_epoch)
 
 
+@pytest.mark.slow
 def test_a_raft_log_that_differs_is_marked_until_it_is_truncated() -> None:
     sim = mk.Simulator(seed=7)
     hosts = sim.cluster(brokers=3)
@@ -214,6 +216,7 @@ def test_the_opening_has_kafkas_timing_and_no_technical_terms(browser: Any, tmp_
         Theatre(idle, view="logs")
 
 
+@pytest.mark.slow
 def test_the_reader_sends_records_and_changes_min_insync_replicas() -> None:
     theatre = Theatre(idle, acts=["3 s: send a record", "4 s: send a record"])
     assert theatre.price.acknowledged == 2 and theatre.stories[-1]["producers"] == ["you"]
@@ -231,6 +234,7 @@ def test_a_config_change_without_a_controller_does_not_extend_the_run() -> None:
     assert sim.now == play(idle, 7).now
 
 
+@pytest.mark.slow
 def test_the_reader_expires_a_timer_slows_a_replica_and_cuts_off_a_rack() -> None:
     theatre = Theatre(idle, acts=["3 s: expire the timer of node-2"], view="brokers")
     assert [3_000_000, "rule", "broker-2 asks for pre-votes"] in theatre.stories[-1]["beats"]
@@ -262,6 +266,7 @@ def test_an_act_without_its_target_is_refused(act: str, error: str) -> None:
         Theatre(alone, acts=[act])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [("constructor", "toString"), ("__proto__", "valueOf")])
 def test_a_client_may_have_the_name_of_a_javascript_property(names: tuple[str, str]) -> None:
     sim = mk.Simulator(seed=7)

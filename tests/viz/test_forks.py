@@ -118,6 +118,7 @@ def with_a_handler(sim: mk.Simulator) -> None:
         plain(sim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "story", [plain, with_a_global, with_a_generator, with_a_reaction, with_a_handler]
 )
@@ -229,6 +230,7 @@ def test_a_run_whose_records_would_differ_does_not_fork() -> None:
     assert "state in a partitioner or serializer" in Theatre(sim).problem
 
 
+@pytest.mark.slow
 def test_a_fork_does_not_commit_a_record_that_raised() -> None:
     sim, _ = one_record()
     with suppress(KeyError), sim.consumer(group_id="g", auto_offset_reset="earliest") as reader:
@@ -254,6 +256,7 @@ def test_a_recording_of_large_values_is_discarded(monkeypatch: Any) -> None:
     assert "more than 1 MiB" in sim.recording.problem and not sim.recording.calls
 
 
+@pytest.mark.slow
 def test_a_serializer_that_cannot_be_copied_only_costs_checkpoints(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 10)
     sim, _ = one_record()

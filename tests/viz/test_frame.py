@@ -128,6 +128,7 @@ def test_an_unknown_slider_is_refused() -> None:
         viz.Microscope({}, sliders=["linger"])
 
 
+@pytest.mark.slow
 def test_look_for_states_facts_of_the_run() -> None:
     assert "audit ends with a lag of 6." in [look[1] for look in viz.LogStrip(told()).look_for]
     far = viz.Microscope({"linger_ms": 20}, {"linger_ms": 0})

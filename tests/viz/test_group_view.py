@@ -21,6 +21,7 @@ def owners(lane: dict[str, Any]) -> str:
     return "".join(sorted(partition["owners"][-1][1] for partition in lane["partitions"]))
 
 
+@pytest.mark.slow
 def test_only_the_eager_protocol_revokes_partitions_that_stay() -> None:
     view = GroupView([(500, "join", "C")], seconds=4)
     for lane in view.story["lanes"]:
@@ -29,6 +30,7 @@ def test_only_the_eager_protocol_revokes_partitions_that_stay() -> None:
         assert lane["generations"][-1][0] >= 500
 
 
+@pytest.mark.slow
 def test_a_dead_member_stops_its_own_partitions_or_those_of_an_eager_group() -> None:
     costs = GroupView([(500, "kill", "B"), (600, "join", "D")], members=3, seconds=9).costs
     assert 6 * 4 < costs.pop("eager").unread_s < 6 * 7
@@ -36,6 +38,7 @@ def test_a_dead_member_stops_its_own_partitions_or_those_of_an_eager_group() -> 
         assert 2 * 5 < cost.unread_s < 2 * 7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_slow_member_loses_its_partitions_and_work_is_repeated(protocol: str) -> None:
     view = GroupView([(0, "slow", "B")], protocols=[protocol], seconds=14)
@@ -59,6 +62,7 @@ def test_a_calm_run_costs_nothing_and_undo_returns_to_it() -> None:
     assert view.story == calm
 
 
+@pytest.mark.slow
 def test_a_member_can_be_changed_in_the_instant_in_which_it_joins() -> None:
     acts = [(0, "join", "C"), (0, "slow", "C"), (0, "join", "D"), (0, "kill", "D")]
     for lane in GroupView(acts, seconds=3).story["lanes"]:

@@ -114,6 +114,7 @@ def test_several_partitions_are_told_apart() -> None:
     assert {("ack", "base offset 0, 0"), ("Fetch", "from 0, 0"), ("B", "HW 1, 2")} <= said
 
 
+@pytest.mark.slow
 def test_a_restart_says_nothing_of_internal_topics() -> None:
     story = journeys(run_scenario("crash", seed=7).trace or Trace())
     assert [mark.title for mark in story.marks if mark.kind == "recovered"] == ["recovers to 92"]
@@ -266,6 +267,7 @@ def test_a_batch_that_is_split_goes_on_as_its_halves() -> None:
 # ---- the order of lanes ---------------
 
 
+@pytest.mark.slow
 def test_brokers_that_know_nothing_of_each_other_keep_their_clients_beside_them() -> None:
     told = journeys(a_world(500, brokers=3, producers=3, consumers=3))
     place = {lane.name: i for i, lane in enumerate(told.lanes)}
@@ -355,6 +357,7 @@ def test_alike_messages_share_their_names() -> None:
     assert all(message.frame for message in told.messages)
 
 
+@pytest.mark.slow
 def test_a_failover() -> None:
     """Shows leaders and followers. Routine cluster traffic is hidden at first."""
     sim, send = cluster()
@@ -384,6 +387,7 @@ def test_one_broker_has_no_pulse() -> None:
     assert journeys(a_world(20)).pulse == []
 
 
+@pytest.mark.slow
 def test_an_election() -> None:
     """One broker requests pre-votes and then votes, and the others grant them."""
     sim = Simulator(seed=7)

@@ -76,6 +76,7 @@ def test_a_closed_widget_can_be_displayed_again_and_a_box_keeps_it_open(run: Run
     assert kept.comm is not None
 
 
+@pytest.mark.slow
 def test_any_thread_can_draw() -> None:
     widget = Pipelines()
     first = widget.svg()

@@ -176,6 +176,7 @@ def test_clients_stand_at_the_broker_that_they_asked() -> None:
         assert lane.log_end.moment[0] == lane.epoch.moment[0], "it begins with its own topic"
 
 
+@pytest.mark.slow
 def test_what_the_story_says_is_what_the_brokers_have() -> None:
     """Covers segment rolls and deletion, a crash that loses a DeleteRecords, and topic deletion."""
     sim = Simulator(seed=3)
@@ -315,6 +316,7 @@ def test_viz_reads_no_files_of_its_own_for_a_story() -> None:
     assert "open(" not in source.replace("_open(", "")
 
 
+@pytest.mark.slow
 def test_what_a_deposed_leader_wrote_alone() -> None:
     sim, send = cluster()
     before = tell(sim.trace or Trace()).last

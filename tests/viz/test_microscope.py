@@ -45,6 +45,7 @@ def words_of(view: Microscope, width: int = 1_130) -> list[str]:
 # ---- the run ---------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("linger_ms", [0, 3, 20])
 def test_the_story_is_that_of_the_trace(linger_ms: int) -> None:
     """Repeats the run manually, using only the producer's events and the futures."""
@@ -140,6 +141,7 @@ def test_without_linger_a_batch_that_stays_open_waits_for_a_slot() -> None:
     assert len(stayed) > 5 and {batch.why for batch in stayed} == {"slot"}
 
 
+@pytest.mark.slow
 def test_memory_that_is_used_up_makes_the_program_late() -> None:
     narrow = {"buffer_memory": 16_384, "batch_size": 4_096, "latency_ms": 5}
     told = look(narrow, Arrivals(per_ms=5))
@@ -162,6 +164,7 @@ def test_why_a_parked_fetch_is_answered() -> None:
     assert told.measured().fetches_because["timeout"] == sum(f.why == "timeout" for f in parked)
 
 
+@pytest.mark.slow
 def test_a_fetch_that_waits_beyond_the_picture_runs_out_of_it() -> None:
     view = a_microscope(fetch_min_bytes=20_000)
     last = view.runs["a"].fetches[-2]
@@ -198,6 +201,7 @@ def test_acks_0_is_never_answered() -> None:
     assert len(told.polled) == len(told.arrivals), "though it arrives"
 
 
+@pytest.mark.slow
 def test_who_has_no_answer_is_not_told_of_acknowledgements() -> None:
     words = words_of(Microscope({"acks": "0"}, {"acks": "1"}, arrivals=SHORT))
     assert "median until sent" in words and "median to ack" in words
@@ -211,6 +215,7 @@ def test_who_has_no_answer_is_not_told_of_acknowledgements() -> None:
     assert "none acknowledged" in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("codec", ["gzip", "snappy", "lz4", "zstd"])
 def test_compression_makes_requests_smaller(codec: str) -> None:
     plain, packed = (look({"compression_type": c}, Arrivals(per_ms=3)) for c in ("none", codec))
@@ -247,6 +252,7 @@ def test_a_run_that_does_not_end_is_refused() -> None:
         look({"mb_per_s": 0.02}, Arrivals(record_bytes=1_000_000, per_ms=0.02))
 
 
+@pytest.mark.slow
 def test_the_same_seed_tells_the_same() -> None:
     first, second = a_microscope(), a_microscope()
     assert json.dumps(first.story) == json.dumps(second.story)
@@ -279,6 +285,7 @@ def test_a_configuration_may_stand_alone() -> None:
     assert alone.svg().count(">broker<") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "value"),
     [("linger_ms", 1), ("batch_size", 1_024), ("acks", "0"), ("compression_type", "gzip"),
@@ -296,6 +303,7 @@ def test_each_slider_has_the_simulator_run_again(name: str, value: Any) -> None:
     assert view.story["a"] == look(settings, BURST, 7).to_json()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "value"), [("per_ms", 5), ("record_bytes", 1_000)])
 def test_sliders_change_what_arrives_for_both(name: str, value: float) -> None:
     view = a_microscope()
@@ -305,6 +313,7 @@ def test_sliders_change_what_arrives_for_both(name: str, value: float) -> None:
     assert len(view.runs["a"].arrivals) < 450, "what is fast is looked at for a shorter time"
 
 
+@pytest.mark.slow
 def test_a_contradiction_is_told_and_the_run_stays() -> None:
     view = a_microscope(buffer_memory=8_192)
     before = view.story
@@ -344,6 +353,7 @@ def test_the_numbers_in_the_picture_are_those_of_the_result() -> None:
     assert bins[:2] == [2, 1] and bins[-1] == 1 and sum(bins) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("latency_ms", [0.2, 20, 300])
 @pytest.mark.parametrize("width", [380, 690, 1130])
 def test_the_words_of_a_line_do_not_touch(width: int, latency_ms: float) -> None:
@@ -359,6 +369,7 @@ def test_the_words_of_a_line_do_not_touch(width: int, latency_ms: float) -> None
             assert left + wide <= next_left + 3, f"{text} touches {following}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [380, 690, 1130])
 @pytest.mark.parametrize("acks", ["0", "all"])
 def test_no_batch_lies_over_another_and_nothing_leaves_the_picture(width: int, acks: str) -> None:
@@ -377,6 +388,7 @@ def test_no_batch_lies_over_another_and_nothing_leaves_the_picture(width: int, a
             assert 0 <= float(shape.attributes["y"]) <= picture.height
 
 
+@pytest.mark.slow
 def test_without_a_browser_all_of_it_stands_there() -> None:
     view = a_microscope()
     plain = view.svg()

@@ -135,6 +135,7 @@ orders-0  broker-1  [0 1 2 3 4 5 6|  LEO 7     HW 7     log start 0  epoch 1  le
     )
 
 
+@pytest.mark.slow
 def test_a_tail_that_is_truncated() -> None:
     """While cut off, the old leader wrote records that were never committed."""
     sim, send = cluster()
@@ -159,6 +160,7 @@ orders-0  broker-1  [0 1 2 3 4 5|  LEO 6     HW 6     log start 0  epoch 1  lead
     )
 
 
+@pytest.mark.slow
 def test_readers_stand_under_the_replica_they_read_from() -> None:
     sim, send = cluster()
     consumer = sim.consumer(group_id="billing", auto_offset_reset="earliest")

@@ -125,6 +125,7 @@ def test_the_log_keeps_what_a_broken_target_does_not_read() -> None:
         assert f"log end {4 * seconds}" in words, "nobody else notices"
 
 
+@pytest.mark.slow
 def test_after_the_repair_it_catches_up() -> None:
     acts = [BROKEN, (20, "repair", "search")]
     lags = [lag(counted(acts, 20 + s)[2], "search") for s in range(8)]

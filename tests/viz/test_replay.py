@@ -64,6 +64,7 @@ def test_a_token_that_means_nothing_is_refused(token: str, wrong: str) -> None:
         replay(token)
 
 
+@pytest.mark.slow
 def test_acts_on_brokers_that_are_not_there_do_nothing() -> None:
     def lines(*acts: Act) -> list[str]:
         trace = play(short, 1, acts).trace
@@ -96,6 +97,7 @@ def test_aligned_controllers_split_the_vote_until_they_are_spread(leaves: str) -
     assert elections(Act(8_500, "spread"))[-2:] == [("Candidate", 3), ("Leader", 3)]
 
 
+@pytest.mark.slow
 def test_a_controller_that_restarts_stays_aligned() -> None:
     acts = [
         Act(4_000, "align"),

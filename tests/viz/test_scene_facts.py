@@ -69,6 +69,7 @@ def test_an_open_batch_is_counted_without_its_request_or_its_timestamps():
     assert scene_of(sim).filling == {"shop orders-0": rows}
 
 
+@pytest.mark.slow
 def test_a_marker_or_an_aborted_record_does_not_wait_for_a_reader():
     sim, _ = one_broker()
     consumer = sim.consumer(isolation_level="read_committed")

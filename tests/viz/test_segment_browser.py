@@ -194,6 +194,7 @@ def test_each_timestamp_is_found_where_the_log_finds_it(interval: int) -> None:
             assert (got["offset"], got["timestamp"]) == (there.offset, there.timestamp)
 
 
+@pytest.mark.slow
 def test_the_probes_are_those_of_the_index() -> None:
     """A lookup in a cold index reads the entries that the steps name, in that order."""
     log = a_log(
@@ -255,6 +256,7 @@ def test_a_compacted_log_has_gaps() -> None:
     assert "next" in kinds(answer), "the last batch of a file is gone: the next file has the rest"
 
 
+@pytest.mark.slow
 def test_a_lying_index_entry_is_noticed_as_the_broker_notices_it() -> None:
     log = a_log(files := MemoryFiles())
     path = path_of(log, 1, ".index")
@@ -452,6 +454,7 @@ def test_nothing_and_next_to_nothing() -> None:
         assert one.svg() and one.text()
 
 
+@pytest.mark.slow
 def test_many_segments() -> None:
     tiny = LogConfig(segment_bytes=500, index_interval_bytes=0)
     log = a_log(files := MemoryFiles(), batches=400, config=tiny)
@@ -478,6 +481,7 @@ def test_a_large_log_is_read_where_it_is_asked_for(monkeypatch: pytest.MonkeyPat
 # -- the picture --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_still_picture_is_made_of_attributes_and_grows_step_by_step() -> None:
     a_log(files := MemoryFiles())
     browser = SegmentBrowser(NAME, files=files, offset=105)

@@ -56,6 +56,7 @@ def boxes(picture: Picture) -> Iterator[tuple[float, float, float, float, str]]:
 # ---- the picture without a browser -------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.sample(where=lambda events, width: (events, width) == (20, 560))
 @pytest.mark.parametrize("width", [560, 866])
 @pytest.mark.parametrize(("events", "brokers", "clients"), WORLDS)
@@ -125,6 +126,7 @@ def test_causes_are_numbered_where_they_stand() -> None:
     assert len(ink) >= 3, "from what came to what went, through the lanes"
 
 
+@pytest.mark.slow
 def test_a_cause_whose_sign_has_no_room_is_numbered_all_the_same() -> None:
     """Broker 1 handles two requests within 20 µs: one sign, but both have a number."""
     story = journeys(run("crash", seed=7).trace or Trace())
@@ -134,6 +136,7 @@ def test_a_cause_whose_sign_has_no_room_is_numbered_all_the_same() -> None:
     assert sorted(discs) == ["1", "2", "3", "4"]
 
 
+@pytest.mark.slow
 def test_a_wait_and_what_happens_at_the_very_end_are_numbered_too() -> None:
     story = told(500, 3, 3)
     answers = [i for i, m in enumerate(story.messages) if m.is_answer and m.api == "Fetch"]
@@ -143,6 +146,7 @@ def test_a_wait_and_what_happens_at_the_very_end_are_numbered_too() -> None:
     assert sorted(disc.text for disc in discs) == ["1", "2", "3", "4", "5", "6"]
 
 
+@pytest.mark.slow
 def test_a_crash_is_seen_in_the_picture_of_the_whole_run() -> None:
     story = journeys(run("crash", seed=7).trace or Trace())
     (crash,) = [mark for mark in story.marks if mark.kind == "crashed"]
@@ -172,10 +176,12 @@ def test_of_arrows_side_by_side_one_has_words() -> None:
     assert words.count("Produce") == 1
 
 
+@pytest.mark.slow
 def test_the_same_story_is_the_same_picture() -> None:
     assert space_time_svg(told(500, 3, 3)) == space_time_svg(told(500, 3, 3))
 
 
+@pytest.mark.slow
 def test_the_static_picture_is_plain_and_says_itself_in_words() -> None:
     root = ElementTree.fromstring(space_time_svg(told(500, 1, 1), selected=20))
     assert "messages" in (root[0].text or "")
@@ -188,6 +194,7 @@ def test_a_message_that_was_lost_ends_in_a_cross() -> None:
     assert "lost" in drawn(a_lost_acknowledgement()).anchors
 
 
+@pytest.mark.slow
 def test_what_is_hidden_is_hidden_everywhere() -> None:
     widget = SpaceTime(a_world(40))
     assert "chatter" not in widget.text() and "Metadata" not in widget.text()

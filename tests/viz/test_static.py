@@ -61,6 +61,7 @@ def test_golden(story: LogColumns, kind: str) -> None:
     assert svg == path.read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_only_what_sanitizers_let_through(story: LogColumns) -> None:
     for number in range(story.last + 1):
         for element in ElementTree.fromstring(log_strip_svg(story, number)).iter():
@@ -86,6 +87,7 @@ def test_dark(story: LogColumns) -> None:
     assert LIGHT["commit"] not in svg
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [520, 690, 866, 1400])
 def test_nothing_leaves_the_picture(story: LogColumns, width: int) -> None:
     for number in range(story.last + 1):
@@ -107,6 +109,7 @@ def a_log(
     return tell(trace)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [420, 866])
 def test_long_names_give_way_to_the_logs(width: int) -> None:
     name, reader = "orders-of-every-shop-in-the-north.v2", "billing-production-eu-1-0002"
@@ -146,6 +149,7 @@ def test_a_topic_that_is_deleted_is_not_there_any_more() -> None:
     assert "LEO 0" in words(drawn(story, 0, 600)) and "LEO 0" not in words(drawn(story, 1, 600))
 
 
+@pytest.mark.slow
 def test_nothing_moves_sideways_while_a_story_plays(story: LogColumns) -> None:
     """The axis is fixed for the whole story, so an offset always has the same position."""
     heights = {drawn(story, number, 700).height for number in range(story.last + 1)}
@@ -160,6 +164,7 @@ def long_story() -> LogColumns:
     return tell(long(5_000))
 
 
+@pytest.mark.slow
 def test_far_away_a_file_is_one_box_with_its_count(long_story: LogColumns) -> None:
     picture = drawn(long_story, long_story.last, 866)
     lane = long_story.lanes[0]
@@ -183,6 +188,7 @@ def test_near_each_record_has_its_offset_and_its_key(story: LogColumns) -> None:
     assert {"9", "10"} <= set(near)
 
 
+@pytest.mark.slow
 def test_what_is_out_of_sight_is_said_at_the_edge(long_story: LogColumns) -> None:
     shown = words(drawn(long_story, long_story.last, 866, span=20))
     lane = long_story.lanes[0]
@@ -245,6 +251,7 @@ def test_a_later_epoch_elsewhere_deposes_a_leader() -> None:
 # ---- many lanes -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("partitions", "brokers", "unfolded"), [(1, 1, 1), (3, 3, 3), (4, 1, 1), (12, 5, 1)]
 )
@@ -275,6 +282,7 @@ def test_many_lanes_and_a_long_log_stay_a_picture() -> None:
     assert picture.height < 1_000
 
 
+@pytest.mark.slow
 def test_replicas_in_the_strip() -> None:
     """The leader is unfolded, a deposed one has a grey crown, and their offsets are aligned."""
     sim, send = cluster()

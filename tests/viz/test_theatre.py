@@ -44,6 +44,7 @@ def test_it_says_what_is_about_to_be_decided(theatre: Theatre) -> None:
     assert "Broker 1 leads without a majority." in told(3, 11_500)
 
 
+@pytest.mark.slow
 def test_runs_are_the_same_until_they_fork(theatre: Theatre) -> None:
     first, second = (theatre.stories[fork]["beats"] for fork in (0, 1))
     common = [beat for beat in first if beat[0] < 5_000_000]
@@ -62,6 +63,7 @@ def test_an_act_forks_the_run_that_is_looked_at() -> None:
     assert [fork["parent"] for fork in theatre.forks] == [-1, 0, 0]
 
 
+@pytest.mark.slow
 def test_lost_records_are_counted() -> None:
     """With acks=1, unreplicated records are acknowledged and then lost with the leader."""
 
@@ -107,6 +109,7 @@ def test_a_message_is_lost_or_late() -> None:
     assert a_produce_request(theatre, 5_000)[:2] == [sent, arrived + 1_000_000]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("idempotent", "duplicates"), [(True, 0), (False, 1)])
 def test_a_message_that_comes_twice_is_written_twice_without_idempotence(
     idempotent: bool, duplicates: int
@@ -162,6 +165,7 @@ def split(sim: Simulator) -> None:
     sim.run(6_000)
 
 
+@pytest.mark.slow
 def test_controllers_that_are_no_brokers_are_rings_without_boxes() -> None:
     theatre = Theatre(split, acts=["3000k3", "3500s4-5"], at_ms=3_600)
     told = theatre.stories[2]
@@ -253,6 +257,7 @@ def alone(sim: Simulator) -> None:
     sim.run(1_000)
 
 
+@pytest.mark.slow
 def test_old_side_branches_make_room_and_undo_always_works() -> None:
     theatre = Theatre(alone)
     for at_ms in range(900, 880, -1):  # each act is earlier, so each forks the original run
@@ -334,6 +339,7 @@ def test_a_finished_run_of_a_stand_alone_broker_is_shown() -> None:
         Theatre(sim.trace, acts=["1k1"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["z", "i"])
 def test_a_paused_or_isolated_leader_counts_as_no_leader(fault: str) -> None:
     def idle(sim: Simulator) -> None:
@@ -386,6 +392,7 @@ def test_a_consumer_shows_only_the_partitions_that_it_still_has() -> None:
     assert drawn.count("group g<") == 2
 
 
+@pytest.mark.slow
 def test_timers_use_the_timeout_of_the_cluster() -> None:
     def patient(sim: Simulator) -> None:
         sim.cluster(brokers=3, controller_quorum_fetch_timeout_ms=5_000)
@@ -420,6 +427,7 @@ def test_the_next_partitions_are_looked_at(browser: Any, tmp_path: Path) -> None
     opened.close()
 
 
+@pytest.mark.slow
 def test_what_a_deposed_leader_acknowledges_is_lost() -> None:
     """This includes records that it acknowledges after another broker has become leader."""
 

@@ -48,6 +48,7 @@ def theatre() -> Theatre:
     return Theatre(story, at_ms=4_500)
 
 
+@pytest.mark.slow
 def test_the_pictures_agree_with_the_broker(theatre: Theatre) -> None:
     assert theatre.sim is not None
     text, strip = picture(theatre.sim), LogStrip(theatre.sim.trace)

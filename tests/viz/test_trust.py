@@ -141,6 +141,7 @@ def test_minikafka_offers_only_its_stories(monkeypatch: pytest.MonkeyPatch) -> N
     assert find("minikafka.viz.replay:failover") is failover
 
 
+@pytest.mark.slow
 def test_the_caller_may_name_any_story() -> None:
     marker = write("../elsewhere/other.py")
     sys.path.append(str(Path("../elsewhere").resolve()))

@@ -21,6 +21,7 @@ def rush(sim: Simulator, acks: int | str) -> None:
     sim.run(500)
 
 
+@pytest.mark.slow
 def test_acks_1_loses_records_and_acks_all_does_not() -> None:
     both = twins(rush, {"acks": 1}, {"acks": "all"}, seeds=3)
     assert any(both.a.lost) and not any(both.b.lost)
@@ -28,6 +29,7 @@ def test_acks_1_loses_records_and_acks_all_does_not() -> None:
     assert twins(rush, {"acks": 1}, {"acks": 1}, seeds=[1]).a.lost == both.a.lost[1:2]
 
 
+@pytest.mark.slow
 def test_the_faults_may_come_from_outside() -> None:
     def calm(sim: Simulator) -> None:
         sim.cluster(brokers=3)
@@ -66,6 +68,7 @@ def test_a_figure_can_show_the_time_without_a_leader() -> None:
         both.figure(of="time")
 
 
+@pytest.mark.slow
 def test_five_controllers_replace_a_leader_at_once_after_two_of_them_have_failed() -> None:
     """The new active controller still has a connection to the broker from its first probe."""
 

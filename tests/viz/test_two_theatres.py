@@ -60,6 +60,7 @@ def test_what_a_reader_does_happens_in_both() -> None:
     assert both.stories == calm
 
 
+@pytest.mark.slow
 def test_a_call_out_warns_before_records_are_lost(both: TwoTheatres) -> None:
     a, b = (run("theatre", "inWords", story=story, time=6_000_000) for story in both.stories)
     assert "Only broker 3 has the last 15 acknowledged records of orders-0." in a
@@ -155,6 +156,7 @@ def test_they_stand_beside_each_other_where_there_is_room(
     opened.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compare", [TwoTheatres, twins])
 def test_an_act_must_be_possible_in_one_of_the_runs(compare: Any) -> None:
     def idle(sim: Any, brokers: int) -> None:

@@ -3,6 +3,8 @@
 import json
 from dataclasses import replace
 
+import pytest
+
 from minikafka.lab.course.exercises import untouched
 from minikafka.lab.course.exercises.verdict import not_yet
 from minikafka.lab.course.scratch.judging import judge
@@ -18,6 +20,7 @@ def advance_to(offset):
     return verdict_on("Replica.advance", f"def advance(self):\n    self.commit({offset})")
 
 
+@pytest.mark.slow
 def test_a_failure_at_the_start_is_not_blamed_on_the_story():
     why = advance_to("min(each.end_offset for each in self.followers.values())").why
     assert "`self` is the metadata log, and `self.followers` is `{}`" in why
@@ -34,6 +37,7 @@ def test_a_pass_agrees_with_its_picture():
     assert "must now be 5.)" in verdict.why and "high watermark 5" in repr(verdict.draw())
 
 
+@pytest.mark.slow
 def test_a_correct_first_stage_is_progress():
     ends = "each.end_offset for id, each in self.followers.items() if id in self.state.isr"
     verdict = advance_to(f"min([self.log.end_offset, *({ends})])")

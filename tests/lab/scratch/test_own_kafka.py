@@ -37,6 +37,7 @@ check("B1.2", find)
 """
 
 
+@pytest.mark.slow
 def test_a_function_takes_along_what_it_needs_from_its_notebook():
     assert "None of your functions" in repr(my_kafka())
     assert run_cell(HELPED).is_accepted
@@ -91,6 +92,7 @@ def test_a_slip_is_named(cell, words):
     assert words in run_cell(cell).why
 
 
+@pytest.mark.slow
 def test_an_earlier_function_that_no_longer_works_is_named():
     progress.keep("Log.append", our_code("Log.append").replace("remember", "renamed"))
     verdict = run_cell(HELPED)
@@ -115,6 +117,7 @@ def beginning_with(line, name):
 EARLIER_NAMES = Path(__file__).with_name("earlier_names.txt").read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", EARLIER_NAMES.split("\n\n"), ids=lambda words: words.split()[0])
 def test_a_stored_function_still_has_the_names_that_its_file_had(words):
     file, *names = words.split()
@@ -124,6 +127,7 @@ def test_a_stored_function_still_has_the_names_that_its_file_had(words):
     assert [name for name in names if not hasattr(module, name)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "line", "is_used"),
     [
@@ -155,12 +159,14 @@ def test_functions_are_saved_from_a_damaged_file(progress_file):
     assert (after.functions, after.exercises) == (before.functions, before.exercises)
 
 
+@pytest.mark.slow
 def test_the_batching_picture_runs_the_learners_producer():
     progress.keep("Producer.send", our_code("Producer.send").replace("self.batch_size", "0"))
     assert Batching(producer=my_kafka().Producer).result.a.requests == 12
     assert Batching(producer=tiny.Producer).text() == Batching().text()
 
 
+@pytest.mark.slow
 def test_an_export_keeps_edits(tmp_path, capsys):
     folder = tmp_path / "mine"
     export_kafka(folder)

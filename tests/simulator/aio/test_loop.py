@@ -104,6 +104,7 @@ async def round_trip(servers):
         return record.offset, record.value, 0 <= time.time() - record.timestamp / 1_000 < 30
 
 
+@pytest.mark.slow
 def test_aiokafka_works_in_both_worlds():
     with mk.local_broker() as broker:
         real = mk.run(mk.asyncio_program(round_trip), broker.address)
@@ -113,6 +114,7 @@ def test_aiokafka_works_in_both_worlds():
     assert result_of(round_trip) == real == (2, b"tea", True)
 
 
+@pytest.mark.slow
 def test_it_works_inside_a_running_loop():
     async def cell():
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
@@ -190,6 +192,7 @@ def test_a_blocking_sleep_holds_up_all_tasks_unless_it_is_in_an_executor():
     assert result_of(main) == [1, 110]
 
 
+@pytest.mark.slow
 def test_a_busy_task_does_not_stop_the_clock():
     async def main(_):
         end = time.monotonic() + 0.003

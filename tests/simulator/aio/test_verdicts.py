@@ -43,6 +43,7 @@ def shop(sim, **options):
     count_work(sim, ORDERS, db)
 
 
+@pytest.mark.slow
 def test_an_item_that_the_group_has_passed_was_never_done():
     found = judge(shop, {"skips": "bob-2"})
     assert (found.harm.kind, str(found.harm)) == ("lost work", "'bob-2' was never done.")
@@ -54,6 +55,7 @@ def test_late_work_is_no_harm_but_gets_a_note():
     assert not found and "Some work was done, but over 90 s late." in repr(found)
 
 
+@pytest.mark.slow
 def test_another_group_says_nothing_about_a_consumer_without_one():
     async def slow(db, app):
         orders = app.consumer(auto_offset_reset="earliest")
@@ -76,6 +78,7 @@ def test_another_group_says_nothing_about_a_consumer_without_one():
     assert not found and "over 90 s late" in repr(found)
 
 
+@pytest.mark.slow
 def test_work_that_may_still_come_is_not_called_lost():
     harm = judge(shop, {"wait_ms": 10**9}).harm
     assert harm.kind == "unfinished work"
@@ -93,6 +96,7 @@ def test_a_program_that_is_about_to_restart_has_not_lost_its_work():
     assert found.harm.kind == "unfinished work"
 
 
+@pytest.mark.slow
 def test_a_partition_without_a_commit_may_still_be_read():
     async def one_by_one(db, app):
         orders = app.consumer(**GROUP, enable_auto_commit=False)
@@ -114,11 +118,13 @@ def test_a_partition_without_a_commit_may_still_be_read():
     assert not found and "over 90 s late" in repr(found)
 
 
+@pytest.mark.slow
 def test_a_program_that_stays_down_is_named_as_the_cause():
     harm = judge(shop, acts=["1 s: kill program billing"]).harm
     assert harm.kind == "unfinished work" and "The program billing is not running." in str(harm)
 
 
+@pytest.mark.slow
 def test_a_kill_after_a_commit_is_found_and_its_line_is_named():
     found = search(shop, {"commits_first": True}, seeds=[2], workers=1)
     line = billing.__code__.co_firstlineno + 7
@@ -128,12 +134,14 @@ def test_a_kill_after_a_commit_is_found_and_its_line_is_named():
     )
 
 
+@pytest.mark.slow
 def test_a_kill_before_a_commit_repeats_the_work():
     found = search(shop, seeds=[10], workers=1)
     assert found.harm.kind == "repeated work"
     assert "killed before its next commit, at line" in found.harm.details
 
 
+@pytest.mark.slow
 def test_a_search_says_which_commits_it_has_not_struck_at():
     tried = search(shop, seeds=[2], workers=1).tried
     assert "1 kill just after a commit" in tried

@@ -142,6 +142,7 @@ def test_a_wait_outside_of_the_main_thread_gets_a_message(run, impatient, capfd)
     assert "operating system, as it does at line 2 of" in capfd.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "start",
     [
@@ -173,6 +174,7 @@ def test_uvloop_is_simulated(run, start):
     assert asyncio.get_event_loop_policy() is policy
 
 
+@pytest.mark.slow
 def test_a_real_uvloop_is_refused_and_works_afterwards(run, monkeypatch):
     import uvloop
 

@@ -128,6 +128,7 @@ def test_an_error_ends_the_process(run, last, kind):
     assert process.state == "failed" and isinstance(process.error, kind)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "last",
     [
@@ -159,6 +160,7 @@ def test_asyncio_with_aiokafka_and_blocking_work(run, last):
     assert notes_of(run(text)) == ["blocked", "tick", 3, 0]
 
 
+@pytest.mark.slow
 def test_aiosqlite_works(run):
     text = """
     import asyncio, aiosqlite
@@ -172,6 +174,7 @@ def test_aiosqlite_works(run):
     assert notes_of(run(text)) == [(42,)]
 
 
+@pytest.mark.slow
 def test_the_three_clients_of_kafka_python_work(run):
     text = """
     from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
@@ -189,6 +192,7 @@ def test_the_three_clients_of_kafka_python_work(run):
     assert notes_of(run(text, address="kafka:29092")) == [1, b"tea"]
 
 
+@pytest.mark.slow
 def test_a_restart_begins_afresh_and_keeps_the_stand_ins(run, tmp_path, monkeypatch):
     (tmp_path / "shelf").mkdir()
     (tmp_path / "shelf/state.py").write_text("seen = []")
@@ -214,6 +218,7 @@ def test_a_restart_begins_afresh_and_keeps_the_stand_ins(run, tmp_path, monkeypa
     assert sys.modules.pop("shelf.state") is state and sys.modules.pop("shelf")
 
 
+@pytest.mark.slow
 def test_a_kill_ends_a_transaction_and_drops_a_files_buffer(run, tmp_path):
     text = """
     import sqlite3
@@ -236,6 +241,7 @@ OPENS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("opens", OPENS)
 @pytest.mark.parametrize(
     ("last", "text"),
@@ -251,6 +257,7 @@ def test_an_exit_flushes_a_file_and_a_kill_never_does(run, tmp_path, opens, last
     assert (tmp_path / "out").read_text() == text
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no flock")
 @pytest.mark.parametrize("file", ["open(sys.argv[1], 'w')", "os.open(sys.argv[1], os.O_CREAT)"])
 def test_a_kill_ends_a_files_lock(run, tmp_path, file):
@@ -275,6 +282,7 @@ def test_a_stand_ins_file_survives_a_kill(run, tmp_path):
         assert file.write("tea") == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "store",
     [
@@ -318,6 +326,7 @@ def test_a_kill_strikes_between_two_files(run, tmp_path):
     assert [(tmp_path / name).read_text() for name in "ab"] == ["tea", ""]
 
 
+@pytest.mark.slow
 def test_a_kill_strikes_at_each_blocking_call_of_any_thread(run):
     text = """
     def work():
@@ -339,6 +348,7 @@ def test_a_kill_strikes_at_each_blocking_call_of_any_thread(run):
     assert outcomes == [("", 4), ("a", 5), ("a", 5), ("a", 6), ("ab", 7), ("ab", 7)]
 
 
+@pytest.mark.slow
 def test_a_loop_that_only_takes_locks_sees_the_clock_move(run):
     """kafka-python 3.0 spins like this if it wakes exactly at the time for a retry."""
     text = """
@@ -364,6 +374,7 @@ def test_a_reentrant_lock_has_the_methods_of_a_real_one(run):
     assert notes_of(run(text)) == [[], 2, 0]
 
 
+@pytest.mark.slow
 def test_a_busy_loop_and_a_bare_except_do_not_hang(run):
     text = """
     while True:
@@ -375,6 +386,7 @@ def test_a_busy_loop_and_a_bare_except_do_not_hang(run):
     assert run(text, 2_000).state == "running"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("handler", ["except:", "except BaseException:", "except Exception:"])
 def test_a_thread_that_retries_does_nothing_after_the_exit(run, capsys, handler):
     text = f"""
@@ -399,6 +411,7 @@ def test_a_thread_that_retries_does_nothing_after_the_exit(run, capsys, handler)
     assert notes_of(run(text)) == [] and "Traceback" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -443,6 +456,7 @@ def test_other_threads_run_during_signal_pause(run):
     assert (process.state, process.notes) == ("running", ["a"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [
@@ -490,6 +504,7 @@ def test_a_thread_has_an_ident_and_can_outlive_the_main_thread(run):
     assert notes_of(run(text)) == [[False, True]]
 
 
+@pytest.mark.slow
 def test_it_keeps_its_own_logging_streams_and_defaults(run, tmp_path):
     text = """
     import io, logging.config, socket, warnings
@@ -526,6 +541,7 @@ def test_it_keeps_its_own_working_directory(run, tmp_path):
     assert notes_of(run(text, 2_000, str(tmp_path))) == [str(tmp_path)] != [os.getcwd()]
 
 
+@pytest.mark.slow
 def test_it_may_check_kafkas_port_and_call_localhost_by_its_number(run):
     text = """
     import socket
@@ -548,6 +564,7 @@ def test_a_stand_in_may_be_part_of_a_package(run, tmp_path, name):
     assert urllib.request is real and not {"absent", "absent.cloud", "shop"} & sys.modules.keys()
 
 
+@pytest.mark.slow
 def test_a_producer_in_a_function_is_freed_without_an_error(run, monkeypatch):
     errors = []
     monkeypatch.setattr(sys, "unraisablehook", errors.append)
@@ -583,6 +600,7 @@ for record in KafkaConsumer("orders", group_id="g"):
 """
 
 
+@pytest.mark.slow
 def test_the_users_process_stays_as_it_was(run):
     def state():
         spaces = threading, threading.Thread, time, socket, queue, asyncio, atexit, os
@@ -599,6 +617,7 @@ def test_the_users_process_stays_as_it_was(run):
     assert process.state == "running" and state() == before
 
 
+@pytest.mark.slow
 def test_a_run_frees_its_memory(tmp_path):
     (tmp_path / "busy.py").write_text(
         "import notes, sqlite3, sys; db = sqlite3.connect(':memory:')"
@@ -656,6 +675,7 @@ def test_a_client_outside_of_site_packages_is_not_imported_afresh(run, tmp_path,
     assert notes_of(run("import kafka; notes.add(kafka)")) == [kafka]
 
 
+@pytest.mark.slow
 def test_a_run_that_has_failed_frees_its_simulator(tmp_path, caplog):
     caplog.set_level(logging.CRITICAL, "minikafka")  # pytest would keep the logged error
     (tmp_path / "fails.py").write_text(

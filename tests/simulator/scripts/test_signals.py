@@ -59,6 +59,7 @@ def test_it_is_killed_after_the_grace_period_and_a_repair_waits_for_that(run):
     assert (process.notes, len(process.killed_at), process.state) == ([0, 80], 1, "running")
 
 
+@pytest.mark.slow
 def test_the_grace_period_spares_the_next_start(run):
     process = stopped(run, "lambda *_: sys.exit()", "time.sleep(999)")
     process.restart()

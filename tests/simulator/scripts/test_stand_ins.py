@@ -29,6 +29,7 @@ def killed(run, ledger, text, step):
     return process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ledger", "text", "steps"),
     [
@@ -54,6 +55,7 @@ def test_the_script_sees_the_stand_in_itself(run):
     assert seen is ledger and kind is Client
 
 
+@pytest.mark.slow
 def test_a_kill_ends_the_transaction_and_the_lock_of_a_stand_in(run):
     rows = []
 

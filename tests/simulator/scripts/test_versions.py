@@ -67,6 +67,7 @@ def test_network_code_that_kafka_python_imports_late_is_loaded(tmp_path, monkeyp
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["", "check_same_thread=False"])
 def test_another_thread_gets_the_errors_of_a_real_one(run, option):
     text = f"""

@@ -197,6 +197,7 @@ def test_an_empty_run_and_wrong_arguments():
         Batching(topic="orders")
 
 
+@pytest.mark.slow
 def test_one_record_waits_leaves_and_is_acknowledged():
     view = Batching(shop(1, 10))
     first, second, third, _ = steps_of(view)
@@ -205,6 +206,7 @@ def test_one_record_waits_leaves_and_is_acknowledged():
     assert "acknowledged" in third["labels"] and "to find the topic" in view.note
 
 
+@pytest.mark.slow
 def test_waiting_saves_requests():
     assert "in 12 batches: each left at once" in Batching(shop(linger_ms=0)).text()
     view = Batching(shop(linger_ms=20))
@@ -216,6 +218,7 @@ def test_fast_records_fill_their_batches():
     assert "10 batches became full" in Batching(shop(300, 0.1, batch_size=500)).text()
 
 
+@pytest.mark.slow
 def test_batches_pile_up_until_send_blocks():
     view = Batching(broker_down())
     assert {"broker-1 is down", "send() blocks: buffer.memory is full"} <= {*labels_of(view)}
@@ -224,6 +227,7 @@ def test_batches_pile_up_until_send_blocks():
     assert "15 records were sent" in said and "blocked" in said and "raised" not in said
 
 
+@pytest.mark.slow
 def test_batches_that_wait_for_a_dead_broker_say_so():
     view = Batching(broker_down(restarts=True))
     said = " ".join(step["sentence"] for step in steps_of(view))
@@ -241,6 +245,7 @@ def test_a_record_that_expires_is_not_the_one_that_was_sent():
     assert "broker-1 is down. The producer gave up on 1 unsent record" in Batching(sim).text()
 
 
+@pytest.mark.slow
 def test_a_burst_shows_each_value_each_wait_and_the_bytes():
     sim = shop(0)
     producer = sim.producer(linger_ms=30, batch_size=300)
@@ -261,6 +266,7 @@ def test_a_short_setup_is_not_blamed_for_a_long_linger():
     assert "it waited for linger.ms" in Batching(sim).text()
 
 
+@pytest.mark.slow
 def test_a_wait_for_a_producer_id_and_a_retry_at_another_broker():
     sim = mk.Simulator(seed=4)
     brokers = sim.cluster(3)
@@ -304,6 +310,7 @@ def test_unlike_producers_that_share_a_name_are_not_mixed(closes):
     assert ("1 other producer" if closes else "its own client_id") in Batching(sim).text()
 
 
+@pytest.mark.slow
 def test_a_retry():
     view = Batching(lost_answer())
     assert {"no answer", "sent again"} <= {*labels_of(view)}
@@ -311,6 +318,7 @@ def test_a_retry():
     assert "again" not in Batching(view.sim, until_ms=500).text()
 
 
+@pytest.mark.slow
 def test_partitions_share_a_request():
     sim = shop(partitions=3, linger_ms=10)
     assert "8 batches, in 3 requests" in Batching(sim).text()
@@ -318,11 +326,13 @@ def test_partitions_share_a_request():
     assert Batching(sim, partition=1).scene["lanes"] == ["orders-1"]
 
 
+@pytest.mark.slow
 def test_nothing_is_acknowledged_with_acks_0_or_before_it_leaves():
     assert "acknowledged" not in labels_of(Batching(shop(acks=0)))
     assert Batching(shop(2, 0, flush=False)).text().startswith("2 records still wait")
 
 
+@pytest.mark.slow
 def test_a_split_batch_and_a_record_that_is_too_large():
     sim = mk.Simulator()
     sim.broker(message_max_bytes=300)
@@ -337,6 +347,7 @@ def test_a_split_batch_and_a_record_that_is_too_large():
     assert "send() raises MESSAGE_TOO_LARGE" in labels_of(view)
 
 
+@pytest.mark.slow
 def test_a_killed_program_loses_its_open_batch():
     async def till(app):
         await app.producer(linger_ms=500).send("orders", b"tea")
@@ -363,6 +374,7 @@ def test_a_tiny_producer_flushes():
     assert "left on a flush" in Batching(sim).text()
 
 
+@pytest.mark.slow
 def test_a_producer_that_records_no_calls(monkeypatch):
     monkeypatch.setattr(tiny.batching, "record_calls", lambda client: None)
     assert "does not record its sends" in Batching(RandomStory(5, True).sim).text()
@@ -409,6 +421,7 @@ def test_random_stories(kafka, seed):
     assert labels_of(view)
 
 
+@pytest.mark.slow
 def test_an_acknowledgement_is_told_before_the_crash_that_follows_it_at_once():
     said = [step["sentence"] for step in steps_of(Batching(broker_down(restarts=True)))]
     assert said.index("The broker has acknowledged 1 record.") < said.index("broker-1 is down.")
@@ -434,6 +447,7 @@ def test_client_chooses_a_producer_by_its_name_or_its_id():
         Batching(client="till")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("most", "words"), [(5, "5 requests are"), (1, "1 request is")])
 def test_a_batch_waits_for_the_requests_in_flight(most, words):
     sim = mk.Simulator(seed=4, network=mk.Link(latency_us=10_000))
@@ -451,6 +465,7 @@ def test_a_batch_waits_for_the_requests_in_flight(most, words):
     assert {f"waits: {words} in flight", "20 ms until the acknowledgement"} <= {*labels_of(view)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [6, 60])
 def test_a_long_wait_for_the_acknowledgement_is_drawn_with_the_paused_follower(count):
     sim = mk.Simulator(seed=4)
@@ -468,6 +483,7 @@ def test_a_long_wait_for_the_acknowledgement_is_drawn_with_the_paused_follower(c
     assert {"2 s until the acknowledgement", "broker-2 is paused for 2 s"} <= {*labels_of(view)}
 
 
+@pytest.mark.slow
 def test_several_keys_have_colours_and_names():
     view = Batching(shop(3, partitions=2))
     assert view.scene["keys"] == {"1": "k0", "2": "k1", "3": "k2"}
@@ -476,6 +492,7 @@ def test_several_keys_have_colours_and_names():
         assert not Batching(shop(count, partitions=2)).scene["keys"]
 
 
+@pytest.mark.slow
 def test_each_of_many_batches_has_a_brick():
     view = Batching(shop(100))
     assert [pile["busy"] for pile in view.scene["strip"]["piles"]] == [1] * 50
@@ -495,6 +512,7 @@ def distant_shop(count, gap_ms=0, **configs):
     return sim, producer
 
 
+@pytest.mark.slow
 def test_a_full_batch_that_has_waited_counts_for_both():
     sim, producer = distant_shop(600)
     assert "waits: 5 requests are in flight" in labels_of(Batching(sim))
@@ -504,6 +522,7 @@ def test_a_full_batch_that_has_waited_counts_for_both():
     assert [pile["busy"] for pile in view.scene["strip"]["piles"]] == [5, 5, 5, 4]
 
 
+@pytest.mark.slow
 def test_a_batch_that_never_leaves_has_its_time_its_count_and_all_its_dots():
     sim, producer = distant_shop(20, 50)
     sim.broker_hosts()[0].pause()
@@ -525,10 +544,12 @@ def test_a_request_does_not_continue_the_bar_that_it_has_waited_for():
     assert len({line["y1"] for line in grey}) == 6
 
 
+@pytest.mark.slow
 def test_a_caption_does_not_count_batches_that_share_requests():
     assert "batches leave after linger.ms" in labels_of(Batching(shop(60, 1, 3, linger_ms=20)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [5, 8, 13, 25])
 def test_a_narrow_axis_has_two_ticks(count):
     labels = steps_of(Batching(shop(count)), 300)[-1]["labels"]

@@ -374,6 +374,7 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     assert "no election in this span" in Election(sim, since_ms=9_000).text()
 
 
+@pytest.mark.slow
 def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     sim = mk.Simulator(seed=3)
     hosts = sim.cluster(1, controllers=5)
@@ -392,6 +393,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     assert "3. term 2: 4 candidates, no winner" in last["labels"] and "election" not in view.note
 
 
+@pytest.mark.slow
 def test_a_majority_is_missed_only_after_the_second_death():
     sim = mk.Simulator(seed=1)
     for host in sim.cluster(3)[:2]:
@@ -503,6 +505,7 @@ def test_the_timers_have_the_length_that_the_run_has_set():
     assert view.settings.endswith("= 1.2 s") and view.quorum["fetch_timeout_us"] == 1_200_000
 
 
+@pytest.mark.slow
 def test_several_elections_are_counted_and_each_leader_has_its_place_in_time():
     sim = mk.Simulator(seed=1)
     hosts = {host.name: host for host in sim.cluster(3, fast_failover_enable=False)}
@@ -524,6 +527,7 @@ def test_several_elections_are_counted_and_each_leader_has_its_place_in_time():
     assert "led by" in steps_of(view, 300)[-1]["labels"]
 
 
+@pytest.mark.slow
 def test_a_lost_majority_names_every_dead_node_and_counts_the_missing_votes():
     sim = mk.Simulator(seed=1)
     for host in sim.cluster(1, controllers=5)[-3:]:
@@ -536,6 +540,7 @@ def test_a_lost_majority_names_every_dead_node_and_counts_the_missing_votes():
         assert "1 vote missing" in last["labels"] and "no majority" not in first["labels"]
 
 
+@pytest.mark.slow
 def test_the_picture_names_a_fault_that_has_healed():
     sim = mk.Simulator(seed=24)
     nodes = sim.cluster(brokers=3)

@@ -93,6 +93,7 @@ def test_the_buttons_of_a_failover_keep_their_places(show):
     assert kill.bounding_box() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "argument", "words", "label"),
     [
@@ -150,6 +151,7 @@ def test_a_cut_names_the_controller_and_one_step_counts_all_losses():
     assert losses == ["12 records are lost: the leader does not have them."]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("brokers", [0, 3], ids=["stand-alone", "cluster"])
 def test_a_deleted_topic_is_no_failover_and_lends_nothing_to_its_successor(brokers):
     sim = mk.Simulator(seed=1)
@@ -255,6 +257,7 @@ def test_records_that_a_paused_leader_writes_after_their_producer_gave_up():
     assert said.endswith("gave up on “cake”, but the log has it.")
 
 
+@pytest.mark.slow
 def test_of_two_failovers_both_are_drawn_and_the_last_is_told():
     sim, till, *brokers = replicated.started()
     for turn in "ab":
@@ -270,6 +273,7 @@ def test_of_two_failovers_both_are_drawn_and_the_last_is_told():
     assert "in this span" in Failover(sim, since_ms=sim.now / 1_000 - 1).text()
 
 
+@pytest.mark.slow
 def test_a_record_that_a_later_election_brings_back_is_not_lost():
     sim = replicated.last_replica_fails(is_unclean=True)
     assert "“cake” is lost" in Failover(sim).text()
@@ -305,6 +309,7 @@ def test_a_value_that_the_program_sends_again_is_not_said_to_be_written_once():
     assert "Each “cake” comes from its own call of send" in Failover(sim).text()
 
 
+@pytest.mark.slow
 def test_a_cut_off_leader_that_is_elected_again_leads_and_has_its_records():
     sim = mk.Simulator(seed=1)
     _, second, _ = sim.cluster(brokers=2, controllers=1, unclean_leader_election_enable=True)
@@ -335,6 +340,7 @@ def test_a_leader_that_has_not_heard_of_its_fencing_no_longer_leads():
     assert "is running, but nobody leads" in Failover(sim).text()
 
 
+@pytest.mark.slow
 def test_a_leader_that_restarts_does_not_lead_before_an_election():
     sim, _, leader, *_ = replicated.started()
     leader.kill()
@@ -362,6 +368,7 @@ def last_labels(sim):
     return steps_of(view)[-1]["labels"]
 
 
+@pytest.mark.slow
 def test_epochs_are_drawn_only_while_two_logs_differ():
     labels = last_labels(replicated.lost(returns=False))
     assert "logs differ from offset 1" in labels
@@ -369,6 +376,7 @@ def test_epochs_are_drawn_only_while_two_logs_differ():
     assert not re.search("epoch|offset", " ".join(last_labels(replicated.lost(returns=True))))
 
 
+@pytest.mark.slow
 def test_a_retry_has_its_sequence_number_or_is_marked_as_a_repeat():
     once = last_labels(replicated.retried(is_idempotent=True))
     twice = last_labels(replicated.retried(is_idempotent=False))
@@ -376,6 +384,7 @@ def test_a_retry_has_its_sequence_number_or_is_marked_as_a_repeat():
     assert (twice.count("sequence 1:"), twice.count("×2")) == (0, 2)
 
 
+@pytest.mark.slow
 def test_brokers_stand_in_their_racks_and_a_shared_key_is_left_out():
     sim = mk.Simulator(seed=1)
     first, *_ = sim.cluster(3, racks=["a", "b", "a"], default_replication_factor=3)
@@ -385,6 +394,7 @@ def test_brokers_stand_in_their_racks_and_a_shared_key_is_left_out():
     assert names == ["rack a", "rack b", "broker 1", "broker 3", "broker 2"]
 
 
+@pytest.mark.slow
 def test_a_follower_that_has_failed_falls_behind_and_catches_up():
     sim, till, _, follower, _ = replicated.started()
     follower.kill()
@@ -396,6 +406,7 @@ def test_a_follower_that_has_failed_falls_behind_and_catches_up():
     assert {"caught up 300 offsets", "restarted, in sync"} <= {*last_labels(sim)}
 
 
+@pytest.mark.slow
 def test_many_lost_records_are_counted_in_the_log_and_in_the_producer():
     sim, till, leader, *followers = replicated.started(acks=1)
     sell(sim, till, 99)
@@ -408,6 +419,7 @@ def test_many_lost_records_are_counted_in_the_log_and_in_the_producer():
     assert expected <= {*last_labels(sim)}
 
 
+@pytest.mark.slow
 def test_a_long_log_parts_from_a_leader_that_has_written_nothing():
     sim, till, leader, *followers = replicated.started(acks=1)
     sell(sim, till, 99)
@@ -419,6 +431,7 @@ def test_a_long_log_parts_from_a_leader_that_has_written_nothing():
     assert {"logs differ from offset 100", "epoch 0"} <= {*last_labels(sim)}
 
 
+@pytest.mark.slow
 def test_a_rolling_restart_counts_every_acknowledgement_and_names_its_thin_parts():
     sim, till, *brokers = replicated.started()
     for broker in brokers:
@@ -433,6 +446,7 @@ def test_a_rolling_restart_counts_every_acknowledgement_and_names_its_thin_parts
     assert Failover(sim).text().count(".") == 2
 
 
+@pytest.mark.slow
 def test_the_deleted_start_of_a_log_is_named():
     sim, till, _, follower, _ = replicated.started()
     sell(sim, till, 50)
@@ -441,6 +455,7 @@ def test_the_deleted_start_of_a_log_is_named():
     assert last_labels(sim).count("old records deleted") == 3
 
 
+@pytest.mark.slow
 def test_a_truncation_has_its_offset_and_its_name_on_a_phone():
     sim, till, leader, *followers = replicated.started(acks=1)
     sell(sim, till, 49)
@@ -455,6 +470,7 @@ def test_a_truncation_has_its_offset_and_its_name_on_a_phone():
     assert {"truncated", "offset 50"} <= {*steps_of(Failover(sim), 300)[-1]["labels"]}
 
 
+@pytest.mark.slow
 def test_the_labels_of_a_late_parting_keep_clear_of_the_frame_and_the_rows():
     sim, till, leader, *followers = replicated.started(acks=1)
     sell(sim, till, 99)

@@ -111,6 +111,7 @@ def test_an_empty_run_and_wrong_arguments():
         Fetching(topic="orders")
 
 
+@pytest.mark.slow
 def test_a_wait_for_bytes():
     view = Fetching(billing(new=6, fetch_min_bytes=250, polls=2))
     assert "1 had enough bytes, and 1 waited for fetch.max.wait.ms" in view.text()
@@ -120,6 +121,7 @@ def test_a_wait_for_bytes():
     assert "still waits, with 146 of 250 bytes" in Fetching(view.sim, until_ms=150).text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["max_partition_fetch_bytes", "fetch_max_bytes"])
 def test_a_limit_of_bytes(limit):
     view = Fetching(billing(8, **{limit: 250}))
@@ -128,12 +130,14 @@ def test_a_limit_of_bytes(limit):
     assert f"{limit.replace('_', '.')} = 250" in view.settings
 
 
+@pytest.mark.slow
 def test_records_wait_in_the_consumer_for_poll():
     view = Fetching(billing(8, work_ms=20, max_poll_records=3))
     assert "waited up to 40 ms for poll()" in view.text() and "poll.records = 3" in view.settings
     assert {"5 wait for poll()", "2 wait for poll()", "takes 2"} <= {*labels_of(view)}
 
 
+@pytest.mark.slow
 def test_fetches_that_follow_at_once_each_show_their_records():
     view = Fetching(billing(6, work_ms=50, max_partition_fetch_bytes=150))
     assert {f"order {number}" for number in range(6)} <= {*labels_of(view)}
@@ -157,6 +161,7 @@ def test_a_seek_and_a_later_consumer_with_the_same_name():
     assert "1 other consumer" in view.note and not re.search("poll|reset", view.settings)
 
 
+@pytest.mark.slow
 def test_a_reset():
     view = Fetching(billing(3, seek=99, polls=1))
     assert "Offset 99 was out of range, so it moved to 0" in view.text()
@@ -265,6 +270,7 @@ def test_an_open_transaction_has_no_bytes_for_a_read_committed_fetch():
     assert "A fetch still waits, with 0 of 1 byte." in Fetching(sim).text()
 
 
+@pytest.mark.slow
 def test_narrow_empty_fetches_share_a_label():
     sim = mk.Simulator(seed=4)
     sim.broker()
@@ -311,6 +317,7 @@ def test_client_chooses_a_consumer():
         Fetching(client="audit")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wait_ms", "count", "label"),
     [(500, 3, "3 fetches"), (50, 35, "35 fetches"), (20, 87, "0 records in 87 fetches · 87 empty")],
@@ -327,16 +334,19 @@ def test_a_long_axis_counts_seconds():
     assert "time, s" in labels_of(Fetching(billing(polls=10)))
 
 
+@pytest.mark.slow
 def test_ten_times_as_many_fetches_make_higher_piles():
     views = [Fetching(billing(polls=15, fetch_max_wait_ms=ms)) for ms in (100, 10)]
     assert [view.scene["strip"]["piles"][0]["idle"] for view in views] == [1, 9]
 
 
+@pytest.mark.slow
 def test_the_fetched_records_are_not_called_the_size_of_the_log():
     labels = labels_of(Fetching(billing(40, polls=1, max_partition_fetch_bytes=250)))
     assert {"records", "already in the log", "got 3"} <= {*labels}
 
 
+@pytest.mark.slow
 def test_a_fetch_that_still_waits_is_told_even_if_it_is_not_enlarged():
     view = Fetching(billing(new=70, polls=30, fetch_min_bytes=200, fetch_max_wait_ms=60_000))
     assert "A fetch still waits, with 74 of 200 bytes." in view.text()
@@ -350,6 +360,7 @@ def test_each_batch_has_a_dot_even_if_it_shares_a_bar():
     assert len(view.scene["dots"]) == 22
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("poll_ms", "heading"), [(250, "3 fetches"), (8_050, "fetches")])
 def test_a_fetch_at_a_paused_broker_is_drawn(poll_ms, heading):
     sim = shop(1)
@@ -366,5 +377,6 @@ def test_a_fetch_at_a_paused_broker_is_drawn(poll_ms, heading):
     assert "broker-1 is paused for 2 s" in labels_of(view) and "paused for 2 s" in view.text()
 
 
+@pytest.mark.slow
 def test_many_bytes_have_a_fitting_unit():
     assert "enough: 1.0 MB" in labels_of(Fetching(billing(1, fetch_min_bytes=1_000_000)))

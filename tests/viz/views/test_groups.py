@@ -174,6 +174,7 @@ def test_the_records_after_a_commit_are_read_again(name, what, words):
     )
 
 
+@pytest.mark.slow
 def test_a_rebalance_without_a_new_member_has_its_own_cause():
     sim, _ = shop(4, 2)
     ann = Cook(sim, "Ann", metadata_max_age_ms=1_000)
@@ -200,6 +201,7 @@ def pause_until_ann_has_all(sim, ann):
     return sim.now - since
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["cut off from broker-1", "paused"])
 def test_a_pause_counts_from_the_fault(fault):
     sim, ann, bob = two_cooks()
@@ -210,6 +212,7 @@ def test_a_pause_counts_from_the_fault(fault):
     assert f"no reader for {duration(pause)}" in labels_of(view)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_resumed", [True, False])
 def test_a_pause_that_is_shorter_than_the_session_is_drawn(has_resumed):
     sim, _, bob = two_cooks()
@@ -237,6 +240,7 @@ def test_a_slow_members_return_does_not_hide_its_pause():
     assert "gave up partitions 2 and 3" in view.text()
 
 
+@pytest.mark.slow
 def test_a_restarted_member_is_told_from_its_old_self():
     sim, _, bob = two_cooks(client_id="Bob")
     bob.process.kill()
@@ -250,6 +254,7 @@ def test_a_restarted_member_is_told_from_its_old_self():
     assert "10.2 s" in labels_of(Groups(sim, since_ms=10_000, until_ms=10_500))
 
 
+@pytest.mark.slow
 def test_a_deleted_topic_is_a_cause():
     sim, *_ = two_cooks()
     sim.admin().delete_topics(["meals"])
@@ -307,6 +312,7 @@ def test_random_groups_are_drawn_as_their_members_see_them(name, seed):
     assert state_of(sim) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_slow_static_member_is_not_replaced_by_itself(protocol):
     sim, _ = shop(4, 2)
@@ -335,6 +341,7 @@ def test_another_group_with_the_same_client_id_repeats_nothing(closes):
     assert "again" not in text and ("app joined" if closes else "own client_id") in text
 
 
+@pytest.mark.slow
 def test_consumers_outside_the_group_may_share_a_name():
     sim = kitchen("join")
     for reset in "earliest", "latest":
@@ -354,11 +361,13 @@ def test_a_handover_that_is_under_way_is_not_said_to_be_over():
     )
 
 
+@pytest.mark.slow
 def test_a_chosen_partition_does_not_speak_for_the_others():
     sim = kitchen("join")
     assert "The owner of partition 0 stayed the same." in Groups(sim, partition=0).text()
 
 
+@pytest.mark.slow
 def test_repeats_before_the_told_rebalances_are_counted_apart():
     sim = kitchen("kill")
     (count,) = re.findall(r"read (\d+) uncommitted records again\.", Groups(sim).text())
@@ -430,6 +439,7 @@ def test_another_library_leaves_and_commits(tmp_path, library, kafka):
     assert [row["committed"] for row in view.film["steps"][-1]["rows"]] == [1, 2]
 
 
+@pytest.mark.slow
 def test_offsets_in_a_transaction_are_drawn():
     sim, _ = shop(2)
     consumer = sim.consumer(group_id="g", enable_auto_commit=False, auto_offset_reset="earliest")
@@ -443,6 +453,7 @@ def test_offsets_in_a_transaction_are_drawn():
     assert "committed 2" in labels_of(Groups(sim))
 
 
+@pytest.mark.slow
 def test_a_coordinator_that_has_lost_power_has_no_members():
     sim, *_ = two_cooks()
     (broker,) = sim.broker_hosts()
@@ -467,6 +478,7 @@ def test_a_coordinator_that_is_cut_off_removes_nobody():
     assert Groups(sim).text() == "Ann joined. Ann got partition 0."
 
 
+@pytest.mark.slow
 def test_it_says_what_a_consumer_waits_for():
     sim, _ = shop(1)
     first, second = (sim.consumer(client_id=name, group_id="g") for name in ("first", "second"))
@@ -503,12 +515,14 @@ def test_the_opening_has_few_labels():
     assert 10 < len(labels[:sentence]) <= 25
 
 
+@pytest.mark.slow
 def test_a_record_has_the_colour_of_its_latest_reader():
     last = Groups(kitchen("kill", partitions=2)).film["steps"][-1]
     assert last["members"] == [["Ann", "member", 2, 1], ["Bob", "killed", 0, 2]]
     assert [colours_of(row) for row in last["rows"]] == [[1] * 6, [2, 2, 1, 1, 1, 1]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("commits_first", "work_ms", "offsets"),
     [(True, 200, [3, 4, 5]), (True, 0, []), (False, 200, [])],
@@ -519,6 +533,7 @@ def test_a_member_commits_and_dies_before_its_next_poll(commits_first, work_ms, 
     assert ("committed 3 records, and died" in view.text()) == bool(offsets)
 
 
+@pytest.mark.slow
 def test_a_group_skips_records_and_another_can_be_chosen():
     sim, _ = shop(4)
     for reset in "earliest", "latest":
@@ -531,6 +546,7 @@ def test_a_group_skips_records_and_another_can_be_chosen():
         Groups(sim, group="none")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("partitions", "idle"), [(24, 0), (5, 3)])
 def test_a_large_group_is_drawn_whole(partitions, idle):
     sim, _ = shop(48, partitions)
@@ -542,6 +558,7 @@ def test_a_large_group_is_drawn_whole(partitions, idle):
     assert ("cook-5, cook-6 and cook-7 have no partition" in view.text()) == bool(idle)
 
 
+@pytest.mark.slow
 def test_a_storm_is_told_by_its_numbers():
     sim, _, bob = two_cooks(max_poll_interval_ms=3_000)
     bob.sleep_ms = 6_000
@@ -553,6 +570,7 @@ def test_a_storm_is_told_by_its_numbers():
     assert f"{count} rebalances · eager" in labels_of(view)
 
 
+@pytest.mark.slow
 def test_a_cause_that_repeats_is_told_once_and_each_hatching_is_named():
     sim, _ = shop()
     bob = sim.consumer(client_id="Bob", group_id="g", max_poll_interval_ms=4_000)
@@ -565,6 +583,7 @@ def test_a_cause_that_repeats_is_told_once_and_each_hatching_is_named():
     assert re.search("no poll for up to 4 s.*no reader for up to 5 s", str(labels_of(view)))
 
 
+@pytest.mark.slow
 def test_a_commit_after_short_work_leaves_no_doubt():
     sim, _ = shop()
 
@@ -582,6 +601,7 @@ def test_a_commit_after_short_work_leaves_no_doubt():
     assert "committed 6" in labels_of(Groups(sim)) and not marked(Groups(sim), "unsure")
 
 
+@pytest.mark.slow
 def test_the_group_lag_counts_only_from_a_commit():
     sim, _ = shop()
     consumer = sim.consumer(group_id="g", auto_offset_reset="earliest", max_poll_records=4)
@@ -594,6 +614,7 @@ def test_the_group_lag_counts_only_from_a_commit():
     assert {"group lag 5", "committed 1", "4 records read twice"} <= {*labels_of(Groups(sim))}
 
 
+@pytest.mark.slow
 def test_members_that_are_alive_together_differ_in_colour():
     sim, _ = shop(2, 2)
     Cook(sim, "Ann")
@@ -605,6 +626,7 @@ def test_members_that_are_alive_together_differ_in_colour():
     assert [name for name, *_, colour in members if colour == 1] == ["Ann"]
 
 
+@pytest.mark.slow
 def test_members_without_room_share_a_box_and_can_be_chosen():
     sim, _ = shop(14, 14)
     for name in "ABCDEFGHIJKLMN":

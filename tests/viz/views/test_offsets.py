@@ -150,6 +150,7 @@ def test_with_reduced_motion_an_action_shows_its_result_at_once(show):
     assert progress_of(page) == 1
 
 
+@pytest.mark.slow
 def test_a_second_reader_a_commit_and_a_seek():
     sim, _ = shop()
     cook = reader(sim, "cook", 4, group_id="kitchen")
@@ -168,6 +169,7 @@ def test_a_second_reader_a_commit_and_a_seek():
     assert not {"cook", "audit", "tea"} & {*steps_of(view)[0]["labels"]}
 
 
+@pytest.mark.slow
 def test_a_partition_is_added_and_a_key_moves():
     sim, producer = shop(0, 2)
     old = producer.send("meals", b"tea", key=b"ann").result().partition
@@ -200,6 +202,7 @@ def test_only_a_retry_makes_a_copy():
     assert view.text() == "p wrote 2 records. A retry of p wrote “tea” again."
 
 
+@pytest.mark.slow
 def test_a_loop_that_ends_early_has_read_only_its_records():
     sim, _ = shop(6, 2)
     consumer = sim.consumer(client_id="cook", auto_offset_reset="earliest")
@@ -208,6 +211,7 @@ def test_a_loop_that_ends_early_has_read_only_its_records():
     assert {"cook reads 1 next · lag 2", "cook reads 0 next · lag 3"} <= {*labels_of(Offsets(sim))}
 
 
+@pytest.mark.slow
 def test_markers_and_aborted_records_are_not_read():
     sim = mk.Simulator(seed=1)
     sim.cluster(3, controllers=1, default_replication_factor=3)
@@ -234,6 +238,7 @@ def test_the_built_in_story_has_a_plain_log_and_its_instruments_traits():
     assert moments == [view.moment]
 
 
+@pytest.mark.slow
 def test_the_losses_of_all_partitions_are_counted_and_marked():
     sim, _ = shop(16, 2)
     (broker,) = sim.broker_hosts()
@@ -246,6 +251,7 @@ def test_the_losses_of_all_partitions_are_counted_and_marked():
     assert marks == [(str(8 - end), str(end)) for end in ends]
 
 
+@pytest.mark.slow
 def test_a_deleted_topic_takes_its_records_positions_and_commits_with_it():
     sim, _ = shop(6, 2)
     reader(sim, "cook", 3, group_id="kitchen").commit()
@@ -330,6 +336,7 @@ def test_random_programs_are_counted_as_they_count_themselves(kafka, seed):
     assert labels_of(view) and view.behind == {"files": "log_strip"} and state_of(sim) == before
 
 
+@pytest.mark.slow
 def test_a_leader_that_restarts_after_a_power_failure_loses_nothing_that_its_followers_have():
     sim, till, leader, *_ = replicated.started()
     till.send("orders", b"cake").result()
@@ -362,6 +369,7 @@ def test_what_is_written_and_not_lost_is_on_the_leaders_disk(seed):
     assert counts["repeat"] == sum(count > 1 for count in copies.values())
 
 
+@pytest.mark.slow
 def test_an_open_transaction_stops_only_a_read_committed_consumer():
     sim, _ = shop(1)
     producer = sim.producer(transactional_id="t")
@@ -390,11 +398,13 @@ def test_a_reset_is_told_however_much_else_has_happened():
     assert "Offset 2 was not in the log. successor reset its position to 4." in Offsets(sim).text()
 
 
+@pytest.mark.slow
 def test_a_record_that_another_member_of_the_group_reads_is_read_again():
     assert "2 records read twice" in str(labels_of(Offsets(kitchen("kill", partitions=2))))
     assert "twice" not in str(labels_of(Offsets(kitchen("leave", partitions=2))))
 
 
+@pytest.mark.slow
 def test_a_transaction_ends_as_the_leaders_log_says():
     """An unclean election loses the abort marker, so the next commit marker decides."""
     sim = mk.Simulator(seed=8)
@@ -422,6 +432,7 @@ def test_a_transaction_ends_as_the_leaders_log_says():
     assert not marked(Offsets(sim), "aborted", "open")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("acks", [1, "all"])
 def test_only_an_acknowledged_record_can_be_lost(acks):
     sim = mk.Simulator(seed=7)
@@ -469,6 +480,7 @@ def test_a_failed_send_takes_the_place_of_the_advice():
     assert Offsets(sim).text().endswith("log. A send to meals has failed with MESSAGE_TOO_LARGE.")
 
 
+@pytest.mark.slow
 def test_a_record_that_cannot_be_deserialized_is_neither_read_nor_skipped():
     sim, _ = shop()
     with pytest.raises(ValueError, match="invalid literal"):
@@ -477,6 +489,7 @@ def test_a_record_that_cannot_be_deserialized_is_neither_read_nor_skipped():
     assert view.text() == "till wrote 6 records." and "cook reads 0 next · lag 6" in labels_of(view)
 
 
+@pytest.mark.slow
 def test_all_logs_share_one_scale():
     sim, till = shop(0, 2)
     for index, key, count in (0, b"hot", 820), (1, b"cold", 70):
@@ -491,6 +504,7 @@ def test_all_logs_share_one_scale():
     assert view.text().endswith("meals-0 got 92 % of its topic’s records. cook has a lag of 800.")
 
 
+@pytest.mark.slow
 def test_thin_stripes_keep_the_number_of_each_key():
     sim, till = shop(0)
     for n in range(3_001):
@@ -500,6 +514,7 @@ def test_thin_stripes_keep_the_number_of_each_key():
     assert Counter(colours_of(row)) == {1: 1_500, 2: 1_500, 3: 1} and len(row["stripes"]) < 50
 
 
+@pytest.mark.slow
 def test_a_bill_is_a_copy_if_a_crash_explains_most_repetitions():
     view = Offsets(billing(False, lambda meal: b"bill for " + meal), topic="bills")
     assert marked(view, "copy") == [(0, 5), (0, 6)] and labels_of(view).count("×2") == 4
@@ -508,12 +523,14 @@ def test_a_bill_is_a_copy_if_a_crash_explains_most_repetitions():
     assert not marked(Offsets(kitchen("kill")), "copy")
 
 
+@pytest.mark.slow
 def test_a_committed_order_has_no_bill():
     view = Offsets(billing(True, lambda meal: b"bill for " + meal))
     assert marked(view, "missing", "unsure") == [(0, 5)]
     assert "1 record committed, but not in bills" in labels_of(view)
 
 
+@pytest.mark.slow
 def test_records_that_a_reader_never_got():
     sim, _ = shop()
     cook = reader(sim, "cook", 1)
@@ -526,6 +543,7 @@ def test_records_that_a_reader_never_got():
     assert not marked(Offsets(sim), "skipped")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("partitions", "order"), [(1, []), (2, [0, 2, 1, 3])])
 def test_the_order_of_reading_is_drawn_if_it_differs(partitions, order):
     sim, _ = shop(4, partitions)
@@ -547,6 +565,7 @@ def test_colours_show_that_two_producers_split_a_key():
     assert "elsewhere" not in view.svg()
 
 
+@pytest.mark.slow
 def test_a_retry_is_overtaken():
     """The leader refuses cake, and accepts pie while the refusal is on its way."""
     sim = mk.Simulator(seed=7)
@@ -571,6 +590,7 @@ def test_a_retry_is_overtaken():
     assert cake.result().offset == 2 and marked(Offsets(sim), "late") == [(0, 2)]
 
 
+@pytest.mark.slow
 def test_each_transactional_id_has_a_colour_and_a_name():
     sim, _ = shop(1)
     for name in "east", "west", "east":
@@ -687,6 +707,7 @@ def test_the_reader_that_lags_is_drawn_in_its_colour():
     assert re.search(f"<rect[^>]*{LIGHT['who-4']}", view.svg())
 
 
+@pytest.mark.slow
 def test_marks_that_overlap_are_all_counted():
     sim, _ = shop()
     for name in "AB":
@@ -699,6 +720,7 @@ def test_marks_that_overlap_are_all_counted():
     assert "idle" in Offsets(sim).text() and "idle" not in chosen.text()
 
 
+@pytest.mark.slow
 def test_narrow_cells_have_no_scraps_of_text():
     sim, _ = shop(0)
     producer = sim.producer(transactional_id="t")
@@ -712,6 +734,7 @@ def test_narrow_cells_have_no_scraps_of_text():
     assert "…" not in str(labels) and "9 records" in steps_of(view, 300)[-1]["labels"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("level", "caption"),
     [

@@ -149,6 +149,7 @@ def test_a_hot_key_and_its_lag():
     assert f"Group stats has a lag of {unread}." in overview.text()
 
 
+@pytest.mark.slow
 def test_the_lag_grows_while_a_dead_member_owns_a_partition():
     overview = viz.Overview(killed_member())
     ((killed, _, words),) = overview.scene["faults"]
@@ -169,6 +170,7 @@ def test_a_loss_comes_first():
     assert [(bar["records"], bar["lost"]) for bar in bars_of(loss())] == [(1, 4)]
 
 
+@pytest.mark.slow
 def test_markers_are_no_records_and_only_a_seek_skips():
     sim, _ = start(1)
     producer = sim.producer(transactional_id="till")
@@ -324,6 +326,7 @@ def test_a_name_that_returns_in_another_group_is_another_reader():
     assert "skipped" not in viz.Overview(sim).text() + viz.Groups(sim, group="g").svg()
 
 
+@pytest.mark.slow
 def test_a_member_that_was_removed_during_a_pause_has_no_lag():
     sim, _ = start(2)
     write(sim, 200)
@@ -346,6 +349,7 @@ def test_the_chart_shows_the_run_before_a_late_reader():
     assert not viz.Overview(hot_key()).scene["prelude"]
 
 
+@pytest.mark.slow
 def test_members_that_share_a_colour_keep_it():
     sim, _ = start(7)
     write(sim, 50)
@@ -401,6 +405,7 @@ def test_deleting_a_topic_is_no_failover():
     assert viz.Overview(sim).findings == [["20 records were deleted.", "Offsets(sim)"]]
 
 
+@pytest.mark.slow
 def test_markers_make_no_skew():
     sim, _ = start(2)
     producer = sim.producer(transactional_id="till")

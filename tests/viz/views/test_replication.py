@@ -76,6 +76,7 @@ def test_a_reader_sends_and_slows_a_follower(show):
     says(page, view.text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "arguments", "words", "label"),
     [
@@ -115,6 +116,7 @@ def test_the_isr_shrinks_before_the_high_watermark_moves():
     ]
 
 
+@pytest.mark.slow
 def test_a_refused_write_is_committed_only_after_a_follower_has_returned():
     *steps, _ = steps_of(Replication(replicated.refused(recovers=True)))
     said = " ".join(it["sentence"] for it in steps)
@@ -129,6 +131,7 @@ def test_a_fault_after_the_acknowledgement_is_told_after_it():
     assert "acknowledgement, after 40 ms. Later, broker 2 left" in Replication(sim).text()
 
 
+@pytest.mark.slow
 def test_a_wait_for_a_follower_has_its_time_and_its_settings():
     sim, till, _, follower, _ = replicated.started()
     follower.pause()
@@ -139,6 +142,7 @@ def test_a_wait_for_a_follower_has_its_time_and_its_settings():
     assert "lag.time.max.ms = 30 s, broker.session.timeout.ms = 9 s" in view.settings
 
 
+@pytest.mark.slow
 def test_a_replica_that_moves_is_not_out_of_sync():
     sim, old, new = replicated.moved()
     first, *_, last = steps_of(Replication(sim))
@@ -185,6 +189,7 @@ def test_a_random_run(seed):
     assert not ("acks = all" in view.settings and "did not wait" in last["sentence"])
 
 
+@pytest.mark.slow
 def test_a_short_run_has_all_its_records():
     sim, *_ = replicated.started()
     shop = sim.producer(client_id="shop", linger_ms=5)
@@ -197,6 +202,7 @@ def test_a_short_run_has_all_its_records():
     assert labels.count("d") == 4 and labels.count("tea") == 3
 
 
+@pytest.mark.slow
 def test_a_follower_names_a_tombstone_by_its_offset():
     sim, till, *_ = replicated.started()
     for value in b"cake", b"pie", None:
@@ -234,21 +240,25 @@ def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
 
 
+@pytest.mark.slow
 def test_the_built_in_story_says_what_committed_means():
     assert "committed: readers may see it" in steps_of(Replication())[0]["labels"]
 
 
+@pytest.mark.slow
 def test_without_an_acknowledgement_the_numbers_have_no_gap():
     labels = steps_of(Replication(replicated.copied(acks=0)))[-1]["labels"]
     assert sorted(filter(str.isdigit, labels)) == ["1", "2", "2", "3"]
 
 
+@pytest.mark.slow
 def test_an_early_write_is_not_drawn_over_later_logs():
     labels = steps_of(Replication(replicated.paused_follower(True)))[-1]["labels"]
     assert labels.count("pie") == 4 and "after 7.5 s" in labels
     assert "high watermark" in labels and not any(map(str.isdigit, labels))
 
 
+@pytest.mark.slow
 def test_too_few_replicas_are_compared_with_the_minimum():
     labels = steps_of(Replication(replicated.refused()))[-1]["labels"]
     assert "high watermark: only 1 in sync, but min.insync.replicas is 2" in labels
@@ -261,6 +271,7 @@ def test_a_long_run_without_a_leader_is_not_said_to_be_in_sync():
     assert Replication(sim).text().startswith("Broker 2 has failed, and nobody has taken over.")
 
 
+@pytest.mark.slow
 def test_no_copy_is_drawn_into_a_follower_that_has_died_since():
     sim, _, _, follower, _ = replicated.started()
     follower.kill()
@@ -269,6 +280,7 @@ def test_no_copy_is_drawn_into_a_follower_that_has_died_since():
     assert labels.count("copies") == 1 and not any(map(str.isdigit, labels))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "after", "ends"), [(2, 100, ["103"]), (100, 1, ["0"])])
 def test_the_number_below_the_high_watermark_is_its_own(before, after, ends):
     sim, till, _, follower, _ = replicated.started(acks=1)

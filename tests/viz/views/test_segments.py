@@ -96,6 +96,7 @@ def test_a_reader_goes_from_a_search_that_cannot_be_drawn_to_one_that_can(show):
     says(page, "finds record 14 in")
 
 
+@pytest.mark.slow
 def test_a_roll_has_its_reason():
     full = Segments(shop(8, value=b"x" * 200, internal_segment_bytes=1_500)[0])
     assert "closed: the next batch did not fit" in labels_of(full)
@@ -104,6 +105,7 @@ def test_a_roll_has_its_reason():
     assert old.settings == "segment.ms = 1 s"
 
 
+@pytest.mark.slow
 def test_retention_deletes_a_whole_file():
     sim, _ = shop(6, pause_ms=600, segment_ms=1_000, retention_ms=2_000)
     view = Segments(sim)
@@ -241,12 +243,14 @@ def test_a_new_leader_without_records_does_not_mean_that_none_was_sent():
     assert Segments(sim).text().startswith("The current leader has no record.")
 
 
+@pytest.mark.slow
 def test_a_file_whose_limit_is_beyond_the_picture_is_not_full():
     assert "not full →" in labels_of(Segments(shop()[0]))
     assert "not full →" in labels_of(Segments(shop(1, value=b"tea", internal_segment_bytes=700)[0]))
     assert "→" not in "".join(labels_of(Segments(shop(internal_segment_bytes=700)[0])))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_acknowledged", "label"), [(True, "0–1 lost"), (False, "0–1 gone")])
 def test_only_acknowledged_records_are_called_lost(is_acknowledged, label):
     sim = mk.Simulator(seed=1)
@@ -279,6 +283,7 @@ def test_a_plain_run_has_no_ruler_and_says_nothing_about_memory():
     assert not view.log["rulers"] and "only in memory" not in labels_of(view)
 
 
+@pytest.mark.slow
 def test_the_age_of_a_file_is_drawn_against_its_retention():
     sim, producer = shop(0, retention_ms=4_000)
     for _ in range(4):
@@ -296,6 +301,7 @@ def test_a_compacted_topic_has_no_limit_of_retention():
     assert not Segments(sim).log["rulers"]
 
 
+@pytest.mark.slow
 def test_many_files_are_all_on_the_ruler():
     sim, _ = shop(200, value=b"tea", internal_segment_bytes=150, retention_bytes=700)
     sim.run(2_000)
@@ -303,6 +309,7 @@ def test_many_files_are_all_on_the_ruler():
     assert {"95 files deleted", "710 B in 5 files", "retention.bytes: 700 B"} <= {*labels}
 
 
+@pytest.mark.slow
 def test_records_stay_in_memory_after_a_kill_but_not_after_a_power_failure():
     sim, _ = shop(6, flush_messages=4)
     (broker,) = sim.broker_hosts()
@@ -315,6 +322,7 @@ def test_records_stay_in_memory_after_a_kill_but_not_after_a_power_failure():
     assert {"on the disk", "4–5 lost", "was only in memory"} <= {*labels_of(Segments(sim))}
 
 
+@pytest.mark.slow
 def test_a_torn_batch_has_the_bytes_that_were_on_the_disk():
     sim, _ = shop(8, value=b"tea")
     (broker,) = sim.broker_hosts()
@@ -325,6 +333,7 @@ def test_a_torn_batch_has_the_bytes_that_were_on_the_disk():
     assert "torn" in labels_of(view) and f"only {rest} of its 71 bytes" in view.text()
 
 
+@pytest.mark.slow
 def test_a_damaged_batch_is_neither_torn_nor_only_in_memory():
     sim, _ = shop(4, value=b"tea", flush_messages=1)
     (broker,) = sim.broker_hosts()
@@ -341,6 +350,7 @@ def test_a_long_heading_fits_a_phone():
     assert "a-topic-with-a-very-long-name-0 on broker-1" in labels_of(Segments(sim))
 
 
+@pytest.mark.slow
 def test_a_purged_file_is_not_measured_against_a_later_limit():
     sim, _ = shop(retention_ms=1_000)
     sim.run(5_000)
@@ -349,6 +359,7 @@ def test_a_purged_file_is_not_measured_against_a_later_limit():
     assert "had another limit then" in labels and "retention.ms:" not in labels
 
 
+@pytest.mark.slow
 def test_the_ruler_has_the_limit_that_is_exceeded():
     sim, _ = shop(40, value=b"tea", retention_ms=10_000, retention_bytes=300)
     sim.run(5_000)
@@ -365,12 +376,14 @@ def test_deleted_records_have_no_age():
     assert "1 file, up to 4 s old" in labels and labels.count("…0000.log") == 2
 
 
+@pytest.mark.slow
 def test_files_of_one_age_are_counted():
     sim, _ = shop(40, value=b"tea", internal_segment_bytes=300, retention_ms=240_000)
     sim.run(180_000)
     assert "10 files, up to 3 minutes old" in labels_of(Segments(sim))
 
 
+@pytest.mark.slow
 def test_a_loss_includes_its_torn_batch_and_keeps_its_cause_after_a_kill():
     sim, _ = shop(400, value=b"tea")
     (broker,) = sim.broker_hosts()

@@ -93,6 +93,7 @@ def test_the_words_for_a_value(data, text):
     assert text_of(data) == text
 
 
+@pytest.mark.slow
 def test_a_span_is_named():
     assert "from 0 to 6,000 ms is shown" in viz.Offsets(shared_run(), until_ms=6_000).text()
 
