@@ -1,8 +1,8 @@
 """For every test and every notebook that is tested: which of them `make test` runs.
 
 `make test` leaves out the *slow* tests, and `make test-all` includes them. A test is slow if it
-takes about a second or more, or needs a program that pip does not install. Give such a test
-`@pytest.mark.slow`, unless one of the lists below covers it.
+takes longer than CONTRIBUTING.md allows, or needs a program that pip does not install. Give such a
+test `@pytest.mark.slow`, unless one of the lists below covers it.
 """
 
 import os

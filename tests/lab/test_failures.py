@@ -41,7 +41,7 @@ def shop(sim, mistake, copies=1):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("workers", [1, 2])
 def test_the_table_the_figure_and_the_rows_lead_with_a_failure(workers):
     good, bad = rows = sweep(shop, {"mistake": ["none", "own"]}, seeds=1, workers=workers)
     assert [*good] == [*bad] and next(iter(good.items())) == ("program_failure", "")
