@@ -60,8 +60,9 @@ lock: setup
 newest: setup
 	$(BIN)/python tools/newest.py $(ARGS)
 
-# The other tests need newer clients than the course does.
-COURSE_TESTS := notebooks tests/lab tests/viz
+# What uses the lab extra's packages. Many other tests need newer clients than the course does.
+COURSE_TESTS := notebooks tests/viz/test_life.py tests/lab/test_live.py tests/lab/test_copies.py \
+	tests/simulator/scripts/test_versions.py
 
 test-lowest: setup
 	$(MAKE) test-all VENV=build/lowest-lab VERSIONS=lowest-lab TESTS="$(COURSE_TESTS)"

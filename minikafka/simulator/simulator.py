@@ -176,7 +176,7 @@ class Simulator(Transport):
         """Timers that have fired, including the program's own (`call_later`)."""
         self.hardware = hardware or Hardware()
         self._names: dict[str, int] = {}
-        self._members: dict[tuple[str, str], SimulatedHost] = {}  # by group and name
+        self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
         self.running: object = None
         """Set while the code of a process runs, which must not block."""
@@ -450,7 +450,7 @@ class Simulator(Transport):
         consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
         too, and so does a dict with Kafka's names: sim.consumer({"group.id": "billing"}).
 
-        If open consumers of one group share the id "a", their machines are named a, a#2, a#3, …
+        If open consumers share the id "a", their machines are named a, a#2, a#3, …
         """
         from minikafka.engine.consumer.consumer import Consumer
 
@@ -521,16 +521,15 @@ class Simulator(Transport):
         return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
 
     def _start_node(self, node: Node, start: Callable[[], _Host]) -> _Host:
-        """Number the open consumers of a group that share a name, so that a trace shows each."""
-        config = getattr(node, "config", None)
-        if not isinstance(config, ConsumerConfig) or not config.group_id:
+        """Number the open consumers that share a name, so that a trace shows each."""
+        if not isinstance(getattr(node, "config", None), ConsumerConfig):
             return start()
         name = node.name
         number = 1
-        while (other := self._members.get((config.group_id, node.name))) and other.alive:
+        while (other := self._consumers.get(node.name)) and other.alive:
             number += 1
             node.name = f"{name}#{number}"
-        self._members[config.group_id, node.name] = host = start()
+        self._consumers[node.name] = host = start()
         return host
 
     def _require_free(self, address: str | None) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.node import Request
-from minikafka.viz import Fetching, Groups, LogStrip, SpaceTime
+from minikafka.viz import Fetching, Groups, LogStrip, Offsets, SpaceTime
 
 each_client = pytest.mark.parametrize("kind", ["producer", "consumer", "admin"])
 
@@ -93,12 +93,22 @@ def test_a_programs_clients_get_its_configured_id_and_keep_their_own_names(sim, 
     assert machines_of(sim)[:4] == ["a-producer-1", "a-producer-2", "a-consumer-1", "a-admin-1"]
 
 
-def test_only_open_members_of_one_group_are_numbered(sim):
+def test_open_consumers_with_one_id_are_numbered(sim):
     members = [sim.consumer(client_id="a", group_id="g") for _ in range(3)]
     members[0].close()
-    for group in "g", "other":
+    for group in "g", "other", None:
         sim.consumer(client_id="a", group_id=group)
-    assert machines_of(sim) == ["a", "a#2", "a#3", "a", "a"]
+    assert machines_of(sim) == ["a", "a#2", "a#3", "a", "a#4", "a#5"]
+
+
+def test_a_view_finds_a_programs_client_by_its_id(sim):
+    async def program(app):
+        app.configure({"client.id": "till"})
+        await app.producer().send("orders", b"tea")
+
+    sim.process(program, "shop")
+    sim.run(1_000)
+    assert Offsets(sim, client="till").text() == Offsets(sim, client="shop").text()
 
 
 def test_members_in_a_program_keep_their_numbers_after_a_restart(sim):

@@ -26,7 +26,8 @@ only after request.timeout.ms. The cluster notices sooner:
 clients. A client whose retries do not help therefore asks the other brokers in turn (metadata.py).
 
 Differs: a client asks the same idle broker for metadata until its retries do not help, and then the
-others in turn. The Java client chooses among its idle connections at random.
+others in turn. The Java client chooses among its idle connections at random. An empty fetch is
+no retry, so a consumer can stay with a replaced leader until that leader reaches the controller.
 
 Differs: a client looks for a new leader when a broker has been silent for 4 s. The Java client
 waits for up to 30 s, and librdkafka for up to 60 s.

@@ -40,6 +40,8 @@ MAX_OBJECTS = 20_000
 """A variable with more parts is not compared. Some values have no end."""
 HOOKED = "sys", "warnings", "_py_warnings", "__mp_main__"
 """Modules that hold the user's objects without any mock: hooks, the last error, the script."""
+SELF_CHANGING = {"psutil._pslinux"}
+"""Modules that every Jupyter kernel may load, and that keep a cache under a constant's name."""
 
 
 class Differs(Exception):
@@ -58,7 +60,7 @@ def fingerprints(sent: Collection[str]) -> Fingerprints:
         is_rewritten = name in own and "@pytest_ar" in variables  # by pytest
         if name in sent or is_rewritten or not is_imported:
             found[name] = None
-        elif name in own or not _is_python(name):
+        elif name in own or not (_is_python(name) or name in SELF_CHANGING):
             found[name] = _fingerprint(name, module)
     found.pop("__main__", None)
     found.pop("__mp_main__", None)

@@ -18,7 +18,7 @@ from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.account.texts import text_of
+from minikafka.simulator.account.texts import shortened, text_of, without_json_escapes
 from minikafka.simulator.history import Partition
 from minikafka.trace import Trace
 
@@ -53,8 +53,11 @@ class Table(list[Row]):
         if same or is_long:
             common = f"; the same in every row: {', '.join(same)}" if same else ""
             lines.append(fill(f"{len(self):,} rows{common}.", WIDTH))
-        if any(isinstance(row.get(name), bytes) for row in self for name in DATA_COLUMNS):
+        data = [row.get(name) for row in shown for name in DATA_COLUMNS]
+        if any(isinstance(each, bytes) for each in data):
             lines.append("Keys and values are bytes. For strings, pass text=True.")
+        if any(isinstance(each, str) and each != without_json_escapes(each) for each in data):
+            lines.append("The rows hold JSON with escaped letters. To filter it, use json.loads.")
         fates = Counter(row.get("fate") for row in self)
         if is_long and len(fates) > 1:  # the rows that matter may be among the hidden ones
             counts = (f"{count:,} {fate or 'unknown'}" for fate, count in fates.most_common())
@@ -64,7 +67,7 @@ class Table(list[Row]):
 
 def _cell(name: str, value: object) -> str:
     if name in DATA_COLUMNS and isinstance(value, str):
-        value = value.encode(errors="backslashreplace")
+        return shortened(value)
     if isinstance(value, bytes):
         return text_of(value) or ""
     return escaped(f"{value:.3f}" if isinstance(value, float) else str(value))

@@ -28,13 +28,20 @@ def text_of(data: bytes | None) -> str | None:
     ends = text[:MOST_CHARACTERS] + text[-MOST_CHARACTERS:]
     if any(category(each) == "Cc" and each not in "\t\r\n" for each in ends):
         text = f"0x{data.hex()}"
-    if text.startswith(("{", "[", '"')):
-        text = JSON_ESCAPES.sub(_letters_of, text)
+    return shortened(text)
+
+
+def shortened(text: str) -> str:
+    text = without_json_escapes(text)
     if len(text) > MOST_CHARACTERS and text.startswith("{"):
         text = _without_names(text)
     if len(text) > MOST_CHARACTERS:
         text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
     return escaped(text)
+
+
+def without_json_escapes(text: str) -> str:
+    return JSON_ESCAPES.sub(_letters_of, text) if text.startswith(("{", "[", '"')) else text
 
 
 def _letters_of(escapes: re.Match[str]) -> str:

@@ -129,6 +129,12 @@ def check_choice(kind: str, name: object, known: Iterable[str]) -> None:
         raise ValueError(f"this run has no {kind} {name!r}; it has {', '.join(names) or 'none'}")
 
 
+def id_of(node: str, settings: dict[str, Any]) -> str:
+    """A client's id, with its number if an earlier consumer has the same id."""
+    client_id: str = settings.get("client_id") or node
+    return node if node.startswith(f"{client_id}#") else client_id
+
+
 def first_moment(changes: Iterable[tuple[int, object]], default: int = NOT_YET) -> int:
     """When a timeline has got its first value."""
     for moment, _ in changes:

@@ -24,7 +24,7 @@ from minikafka.trace import Call
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.microscope import Arrivals
-from minikafka.viz.views.run import Missing, Run, Texts, check_choice, left_out, texts_of
+from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
 from minikafka.viz.views.view import FirstView, of_instrument
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
@@ -115,12 +115,6 @@ def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> di
                 raise Missing(f"Two clients are named {call.node!r}. Give each its own client_id.")
         earlier.append(call)
     return starts
-
-
-def id_of(node: str, settings: dict[str, Any]) -> str:
-    """A client's id, with its number if an earlier member of its group has the same id."""
-    client_id: str = settings.get("client_id") or node
-    return node if node.startswith(f"{client_id}#") else client_id
 
 
 class Choice:

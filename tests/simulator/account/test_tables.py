@@ -181,7 +181,7 @@ ORDER = json.dumps({"메뉴": "김밥", "가격": 1000})
 def table(sim, request):
     """`sim.records` or `sim.reads`, after three records were sent and read."""
     with sim.producer() as producer:
-        for key, value in ("서울".encode(), ORDER.encode()), (None, b"tea\xff"), (b"", None):
+        for key, value in ("서울".encode(), ORDER.encode()), (None, b"\0\xff"), (b"", None):
             producer.send("t", value, key=key, partition=0)
     consumer = sim.consumer(auto_offset_reset="earliest")
     consumer.assign([("t", 0)])
@@ -191,7 +191,7 @@ def table(sim, request):
 
 def test_text_gives_whole_strings_and_bytes_stay_the_default(table):
     pairs = [(row["key"], row["value"]) for row in table(text=True)]
-    assert pairs == [("서울", ORDER), (None, r"tea\xff"), ("", None)]
+    assert pairs == [("서울", ORDER), (None, "\0\\xff"), ("", None)]
     assert table()[0]["key"] == "서울".encode()
 
 
@@ -200,6 +200,8 @@ def test_a_printed_table_is_readable_and_says_when_it_holds_bytes(table, text):
     printed = repr(table(text=text))
     assert "서울" in printed and "{김밥, 1000}" in printed
     assert ("are bytes" in printed) is not text
+    assert ("json.loads" in printed) is text
+    assert (r" \u0000\xff " if text else " 0x00ff ") in printed
     assert len({cell_len(line) for line in printed.splitlines()[:4]}) == 1
 
 

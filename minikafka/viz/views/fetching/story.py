@@ -11,13 +11,12 @@ from typing import NotRequired, TypedDict
 from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
-from minikafka.viz.views.run import Missing, Run, Texts, counted, settings_text
+from minikafka.viz.views.run import Missing, Run, Texts, counted, id_of, settings_text
 from minikafka.viz.views.timing import (
     MOST_DOTS,
     Choice,
     Outage,
     Strip,
-    id_of,
     outages,
     strip_of,
     unpadded_texts,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.run import check_choice
+from minikafka.viz.views.run import check_choice, id_of
 
 
 class Choice:
@@ -26,7 +26,11 @@ class Choice:
         writes = run.account.writes.all
         clients = {*groups, *(write.producer for write in writes)}
         check_choice("group", group, self.groups)
-        if client not in clients:
+        named = {name for name in clients if client in (name, logs.name(name))}
+        if not named:  # in a program, a client's id is not its name
+            starts = (call for call in run.trace.calls if call.kind == "configure")
+            named = clients & {it.node for it in starts if id_of(it.node, it.what) == client}
+        if not named:
             check_choice("client", client, map(logs.name, clients))
 
         members = {name for name in groups if groups[name] == group}
@@ -34,7 +38,6 @@ class Choice:
             self.groups = {group}
             self.readers &= members
             self.readers.update(it.consumer for it in run.account.reads.all if it.group == group)
-        named = {name for name in clients if client in (name, logs.name(name))}
         self.clients = named or (members if group else None)  # None stands for all
         written = {write.partition for write in writes if write.producer in named}
         if written and not named & self.readers:
