@@ -157,6 +157,7 @@ def test_one_cell_that_runs_hides_no_stored_chart(browser: Any, lab: str, lab_fo
     notebook.page.close()
 
 
+@pytest.mark.sample(where=lambda statement: statement.startswith("throw"))
 @pytest.mark.parametrize(
     ("statement", "advice"),
     [
@@ -198,7 +199,7 @@ AT_REST = "cell => !cell.querySelector(`.mk-first:not([data-progress='1'])`)"
 WORDS = 'cell => [...cell.querySelectorAll("svg text, .mk-small")].map(it => it.textContent).join()'
 
 
-@pytest.mark.sample(where=lambda chapter: chapter.startswith("04"))
+@pytest.mark.soak
 @pytest.mark.parametrize("chapter", ["01_the_log", "04_the_producer", "09_groups"])
 def test_after_run_all_every_picture_is_drawn_and_follows_its_control(
     browser: Any, lab: str, lab_folder: Path, chapter: str

@@ -474,6 +474,7 @@ def test_a_loss_that_no_copy_can_mend_fails_the_task(tables, change, cause, db, 
     fails(made, cause)
 
 
+@pytest.mark.sample(where=lambda is_running: is_running)
 @pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
 @pytest.mark.parametrize(
     ("tables", "change"),
@@ -802,6 +803,7 @@ def test_a_changed_key_has_debeziums_headers(db, copy):
     assert [each.headers for each in made.task.poll()] == [new, new, old]
 
 
+@pytest.mark.sample(where=lambda seed: seed in (1, 2))
 @pytest.mark.parametrize("seed", range(4))
 def test_a_copy_is_equal_or_a_task_says_why_not(seed, server, tmp_path):
     search(seed, server, tmp_path)

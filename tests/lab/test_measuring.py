@@ -230,6 +230,7 @@ def test_count_work_reads_the_new_partitions_of_its_topic_and_is_not_measured():
     assert row["work_lost"] == 0 and "fetches" not in row
 
 
+@pytest.mark.sample(where=lambda age_s: age_s == 300)
 @pytest.mark.slow
 @pytest.mark.parametrize("pattern", [None, "orders.*"])
 @pytest.mark.parametrize(

@@ -146,6 +146,7 @@ def test_an_executor_that_has_the_old_module_is_not_used(service, caplog):
         assert sent(pool) == [3, 3] and STAYS in caplog.text
 
 
+@pytest.mark.sample(where=lambda target: target == "the_driver.write")
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["patch", "mock", "function"])
 @pytest.mark.parametrize("target", ["the_service.save", "the_driver.write"])
@@ -222,6 +223,7 @@ def test_any_active_patch_is_found():
     fingerprints(())
 
 
+@pytest.mark.sample(where=lambda change: change.startswith(("WORDS", "settings", "count")))
 @pytest.mark.parametrize(
     "change",
     [

@@ -119,6 +119,7 @@ def test_the_loop_of_chapter_09_outlasts_a_missing_topic_and_a_slow_bill(monkeyp
     assert billed[0] == b"tea" and billed[-1] == b"cake"
 
 
+@pytest.mark.sample(where=lambda file: file.startswith(("00", "04", "09")))
 @pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 def test_apache_kafka_gives_the_same_output(file, tmp_path, monkeypatch, capsys):

@@ -85,6 +85,7 @@ def test_a_stored_cell_shows_what_its_text_says(chapter, code, words):
     assert re.search(words, shown_by(chapter, code))
 
 
+@pytest.mark.soak
 @pytest.mark.slow
 def test_the_service_of_chapter_15_sends_a_receipt_again_after_a_kill():
     names = variables("15")
@@ -101,6 +102,7 @@ def test_the_opening_of_chapter_21_has_the_bytes_of_its_own_login():
     assert names["login_request"] in names["overheard"](names["plain"], "shop")
 
 
+@pytest.mark.soak
 @pytest.mark.slow
 def test_the_loss_of_chapter_11_begins_when_the_controller_gives_up():
     for row in variables("11")["rows"]:

@@ -36,6 +36,7 @@ def run_twice(cells, folder):
     return client.execute(cwd=folder).cells
 
 
+@pytest.mark.sample(where=lambda path: path.stem in ("04_the_producer", "1_segments", "workshop"))
 @pytest.mark.slow
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_each_cell_shows_the_same_when_it_runs_twice(path):

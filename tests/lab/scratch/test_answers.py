@@ -46,6 +46,7 @@ def python(tmp_path):
     return run
 
 
+@pytest.mark.soak
 @pytest.mark.slow
 def test_the_answers_pass_the_tests_of_the_tiny_kafka(python):
     """The answers call no rules, and need not have the style of `tiny/`."""

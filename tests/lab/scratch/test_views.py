@@ -170,6 +170,7 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
 
 
 # --- whose code runs, and what it prints ---
+@pytest.mark.sample(where=lambda lesson: lesson not in ("B5", "B8"))
 @pytest.mark.parametrize(
     ("lesson", "view", "left_out"),
     [

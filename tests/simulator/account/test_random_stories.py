@@ -148,6 +148,7 @@ def check_overview(story, overview):
         assert lag == 0
 
 
+@pytest.mark.sample(where=lambda seed: seed < 5)
 @pytest.mark.slow
 @pytest.mark.simulated
 @pytest.mark.search("seed", range(16))

@@ -215,6 +215,7 @@ def short(sim, program):
     sim.run(300)
 
 
+@pytest.mark.sample(where=lambda program: program is not read_with_our_client)
 @pytest.mark.parametrize("program", [read_with_our_client, mk.asyncio_program(read_with_aiokafka)])
 def test_a_search_keeps_no_killed_program(program, monkeypatch):
     monkeypatch.setattr("minikafka.lab.experiments.searching.doubt", lambda trial: "")

@@ -17,6 +17,7 @@ from .services import ORDERS, billing, written
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.sample(where=lambda name: name in ("commit_first", "work_first"))
 @pytest.mark.parametrize(
     ("name", "kind", "words"),
     [
@@ -38,6 +39,7 @@ def test_twenty_seeds_find_the_harm_and_a_new_process_repeats_it(tmp_path, name,
         verify(billing, settings, seed=found.seed, acts=found.acts)
 
 
+@pytest.mark.sample(where=lambda brokers: brokers == 3)
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_few_seeds_clear_the_idempotent_script(tmp_path, brokers):
     settings = {"path": written(tmp_path, "idempotent"), "brokers": brokers}
@@ -45,6 +47,7 @@ def test_a_few_seeds_clear_the_idempotent_script(tmp_path, brokers):
     assert not found and not found.doubt, found
 
 
+@pytest.mark.sample(where=lambda name: name == "plain_auto")
 @pytest.mark.parametrize("name", ["flush", "plain_auto"])
 def test_kills_after_a_commit_clear_a_script_that_finishes_its_work_first(tmp_path, name):
     found = search(billing, {"path": written(tmp_path, name)}, seeds=[2, 14], workers=1)
@@ -77,6 +80,7 @@ def test_a_finding_names_the_failure_that_has_restarted_the_script(tmp_path):
     assert found.harm.kind == "repeated work" and "s with CommitFailedError(" in repr(found), found
 
 
+@pytest.mark.soak
 def test_a_kill_strikes_between_two_transactions(tmp_path):
     path = written(tmp_path, "two_transactions")
 

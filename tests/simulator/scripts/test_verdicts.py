@@ -54,6 +54,7 @@ def install(tmp_path, monkeypatch):
         del sys.modules[name]
 
 
+@pytest.mark.sample(where=lambda name: name == "stop_exit_auto")
 @pytest.mark.parametrize(
     ("name", "words"),
     [
@@ -116,6 +117,7 @@ def test_a_script_that_assigns_its_partition_gets_only_that(shop):
     assert not found and "one partition, because no group assigns" in found.tried, found
 
 
+@pytest.mark.sample(where=lambda add, first: (add, first) == ("add", 0))
 @pytest.mark.parametrize("add", ["add", "add_once"])
 @pytest.mark.parametrize("first", [0, 1])
 def test_a_story_that_counts_offsets_gets_one_partition(shop, add, first):
@@ -192,6 +194,7 @@ def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop, key, why)
     assert not found and why in found.tried and "kill with three" not in found.tried, found
 
 
+@pytest.mark.sample(where=lambda ending: ending in ("sys.exit(1)", "os._exit(1)"))
 @pytest.mark.parametrize(
     "ending",
     [
@@ -316,6 +319,7 @@ for record in consumer:
 """
 
 
+@pytest.mark.sample(where=lambda line: line.startswith("assert"))
 @pytest.mark.parametrize(
     ("line", "kind"),
     [
@@ -359,6 +363,7 @@ def test_a_script_may_copy_the_partition_to_a_topic_that_has_only_one(shop):
     assert not found and UNDECIDED in str(found), found
 
 
+@pytest.mark.sample(where=lambda handler: handler != "signal.SIG_IGN")
 @pytest.mark.parametrize("handler", ["lambda *_: None", "signal.SIG_IGN", "lambda *_: sys.exit()"])
 def test_a_short_verdict_names_a_script_that_outlasts_its_grace_period(shop, handler):
     settings = shop(f"import signal\nsignal.signal(signal.SIGTERM, {handler}){RIGHT}")
@@ -482,6 +487,7 @@ while True:
     assert not judge(story, shop(text))
 
 
+@pytest.mark.sample(where=lambda asserts: asserts)
 @pytest.mark.parametrize("asserts", [False, True])
 def test_a_stand_in_that_needs_unique_offsets_gets_advice_that_helps(shop, asserts):
     [path] = shop(RIGHT.replace("record.value", "record"))["command"]

@@ -60,6 +60,7 @@ def test_only_a_newer_client_gets_a_warning(load, monkeypatch, recwarn, number, 
 
 
 def test_network_code_that_kafka_python_imports_late_is_loaded(tmp_path, monkeypatch):
+    pytest.importorskip("kafka.net", reason="needs kafka-python 3")
     (tmp_path / "late.py").touch()
     monkeypatch.setattr("kafka.net.sasl.__path__", [str(tmp_path)])
     assert clients.load.__wrapped__()["kafka.net.sasl.late"] is sys.modules.pop(

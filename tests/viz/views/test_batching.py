@@ -119,6 +119,7 @@ def test_a_producer_comes_from_one_place():
         Batching(producer=tiny.Producer, kafka=tiny)
 
 
+@pytest.mark.sample(where=lambda seed: seed == 0)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", range(2))

@@ -268,6 +268,7 @@ CLAIMS = {
 }
 
 
+@pytest.mark.sample(where=lambda seed: seed == 2)
 @pytest.mark.slow
 @either_kafka
 @pytest.mark.parametrize("seed", [1, 2, 3])

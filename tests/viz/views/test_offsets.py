@@ -73,6 +73,7 @@ def log_in(trace):
     return [record.value.decode() for record in records_in(data)], positions
 
 
+@pytest.mark.sample(where=lambda seed: seed == 1)
 @pytest.mark.slow
 @on_both
 @pytest.mark.parametrize("seed", [1, 2, 3])
