@@ -170,15 +170,21 @@ def test_skipped_records_are_unpolled_but_no_lag():
 
 
 def test_two_groups_with_one_client_id_get_no_wrong_numbers():
-    def story(sim):
-        start(sim)
-        for group in "ab":
-            consumer = sim.consumer(group_id=group, client_id="same")
-            consumer.assign([("orders", 0)])
-            consumer.poll(500)
-        sell(sim, 500)
+    def measured(ids, closes=False):
+        def story(sim):
+            start(sim)
+            for group, client_id in zip("ab", ids, strict=True):
+                consumer = sim.consumer(group_id=group, client_id=client_id)
+                consumer.assign([("orders", 0)])
+                consumer.poll(500)
+                if closes:  # the next consumer then has the same name
+                    consumer.close()
+            sell(sim, 500)
 
-    row = measure(story)
+        return measure(story)
+
+    assert measured("xx")["peak_lag"] == measured("xy")["peak_lag"] > 0
+    row = measured("xx", closes=True)
     assert row["peak_lag"] is None and measuring.OTHER_CONSUMERS_NOTE in row["notes"]
 
 

@@ -338,7 +338,7 @@ def test_another_group_with_the_same_client_id_repeats_nothing(closes):
         if closes:
             consumer.close()
     text = Groups(sim).text()
-    assert "again" not in text and ("app joined" if closes else "own client_id") in text
+    assert "again" not in text and ("app joined" if closes else "app#2 joined") in text
 
 
 @pytest.mark.slow
