@@ -157,7 +157,7 @@ def test_a_cluster_and_its_programs(new_terminal, home):
     third = new_terminal("order_service")
     service = mentioned_in("15_a_service_that_survives", "python order_service")
     third.run(service.replace("localhost:9092", address), until="bills.db")
-    second.run(f"until minikafka groups list -b {address} | grep Stable; do sleep 1; done")
+    second.run(f"until minikafka groups list --json -b {address} | grep Stable; do sleep 1; done")
     third.stop()
     first.stop()
 
