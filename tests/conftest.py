@@ -120,16 +120,13 @@ def pytest_collection() -> Iterator[None]:
         gc.enable()
 
 
-def pytest_collection_finish() -> None:
-    """Keep the garbage collector from walking through the collected tests again and again."""
-    gc.collect()
-    gc.freeze()
-
-
 @pytest.fixture(scope="module", autouse=True)
-def freeze_what_stays() -> Iterator[None]:
-    """Likewise for the modules and caches that the tests of a file leave behind."""
-    yield
+def freeze_what_stays() -> None:
+    """Keep the garbage collector from walking through tests, modules and caches again and again.
+
+    This runs before a file, because after it pytest still holds the last test's fixtures. They
+    would never be collected, and a broker among them would keep hundreds of files open.
+    """
     gc.collect()
     gc.freeze()
 

@@ -166,6 +166,26 @@ def test_a_skip_can_be_forbidden(
     result.stdout.fnmatch_lines(["*may not skip (MINIKAFKA_NO_SKIP=1): *no kcat here*"])
 
 
+@pytest.mark.slow
+def test_the_fixtures_of_a_files_last_test_are_freed(pytester, monkeypatch):
+    pytester.makeconftest((ROOT / "tests/conftest.py").read_text(encoding="utf-8"))
+    first = """
+        import pytest, weakref
+        ALIVE = weakref.WeakSet()
+        class Broker: pass
+        @pytest.fixture
+        def broker(): return Broker()
+        def test_it(broker):
+            broker.cycle = broker
+            ALIVE.add(broker)
+    """
+    pytester.makepyfile(
+        test_a=first, test_b="import test_a\ndef test_it(): assert not test_a.ALIVE"
+    )
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    pytester.runpytest_subprocess().assert_outcomes(passed=2)
+
+
 def test_the_lists_of_slow_files_name_files_that_exist() -> None:
     lists = runpy.run_path(str(ROOT / "conftest.py"))
     files = [path for folder in ("tests", "notebooks") for path in (ROOT / folder).rglob("*")]

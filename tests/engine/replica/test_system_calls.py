@@ -58,9 +58,12 @@ def run_until_idle(drivers):
 
 def run_until(drivers, is_done):
     deadline = time.monotonic() + 60
+    pollers = select.poll()
+    for each in drivers:
+        pollers.register(each.network.poller, select.POLLIN)
     while not is_done():
         assert time.monotonic() < deadline
-        select.select([each.network.poller for each in drivers], [], [], 0.001)
+        pollers.poll(1)
         run_until_idle(drivers)
 
 

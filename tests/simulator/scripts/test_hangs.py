@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import select
 import socket
 import sys
 import time
@@ -170,7 +169,9 @@ def test_uvloop_is_simulated(run, start):
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = f"127.0.0.1:{server.getsockname()[1]}"
         assert notes_of(run(text, 2_000, address, address=address)) == [0]
-        assert not any(select.select([server], [], [], 0))
+        server.setblocking(False)
+        with pytest.raises(BlockingIOError):  # nobody has connected to the real port
+            server.accept()
     assert asyncio.get_event_loop_policy() is policy
 
 
