@@ -11,6 +11,7 @@ import secrets
 import signal
 import subprocess
 import sys
+import time
 import urllib.request
 import venv
 from contextlib import ExitStack, closing
@@ -29,6 +30,7 @@ ROOT = Path(__file__).parents[2]
 SCRIPTS = ROOT / "notebooks/src"
 CLUSTER_PORT = 18_700
 TINY_PORT = 18_720
+PATIENCE_S = 300
 PROFILE = f'export PATH="$HOME/other:{os.defpath}"\n'
 """It replaces PATH, as Debian's does, and puts another Python first, as conda's does."""
 
@@ -58,10 +60,15 @@ class Terminal:
         """Returns the output up to the pattern `until`. Fails if a command fails first."""
         self.socket.send(json.dumps(["stdin", keys]))
         text = ""
+        deadline = time.monotonic() + PATIENCE_S
         while not re.search(until, text):
             assert not re.search(r"exit code \d", text), text
-            kind, said, *_ = json.loads(self.socket.recv())
-            text += said if kind == "stdout" else ""
+            assert time.monotonic() < deadline, text
+            # The server's pings would keep a plain `recv` from ever timing out.
+            opcode, data = self.socket.recv_data(control_frame=True)
+            if opcode == websocket.ABNF.OPCODE_TEXT:
+                kind, said, *_ = json.loads(data)
+                text += said if kind == "stdout" else ""
         return text
 
     def run(self, command, until="exit code 0"):
@@ -114,7 +121,7 @@ def new_terminal(lab):
         body = json.dumps({"cwd": folder}).encode()
         with urllib.request.urlopen(lab.format("http", "api/terminals"), body) as response:
             path = f"terminals/websocket/{json.load(response)['name']}"
-        socket = websocket.create_connection(lab.format("ws", path), timeout=300)
+        socket = websocket.create_connection(lab.format("ws", path), timeout=PATIENCE_S)
         return Terminal(stack.enter_context(closing(socket)))
 
     with ExitStack() as stack:

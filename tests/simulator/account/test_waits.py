@@ -112,6 +112,19 @@ def test_programs_wait_for_the_run_for_a_partition_and_for_a_dead_member():
     assert "c waits for a rebalance of group g, until the session of a expires." in said(sim)
 
 
+def test_a_restarted_program_waits_for_its_earlier_self():
+    sim = shop()
+    process = sim.process(reads_on, "a")
+    sim.run(10_000)
+    process.kill()
+    process.restart()
+    sim.run(5_000)
+    assert said(sim) == (
+        "The new a waits for a rebalance of group g, "
+        "which an earlier consumer of that name holds up."
+    )
+
+
 @pytest.mark.parametrize("creates", [False, True])
 def test_a_misspelled_topic(creates):
     sim = shop()
