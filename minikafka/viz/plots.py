@@ -28,7 +28,7 @@ class Chart(Figure):  # type: ignore[misc]
         from IPython.display import display
 
         style = f'<style class="mk-chart">{css()}</style>'
-        display({"text/html": style}, raw=True)  # type: ignore[no-untyped-call]
+        display({"text/html": style}, raw=True)
         super()._ipython_display_()
 
 

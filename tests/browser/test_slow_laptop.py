@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Callable, Iterator
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
 import pytest
+from packaging.version import Version
 
 pytest.importorskip("playwright", reason="needs playwright")
 
@@ -92,7 +94,8 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     for cell in view, card, verdict, theatre:
         wait_for_advice(cell, "The live picture is loading")
         cell.locator(".mk-saved").first.wait_for()
-    assert notebook.late, "anywidget has given up"
+    if Version(version("anywidget")) >= Version("0.9.18"):  # 0.9.16 still waits without a limit
+        assert notebook.late, "anywidget has given up"
     notebook.shows(".bars .point", 3)
     view.get_by_role("slider").press("ArrowRight")
     chart.get_by_role("slider").press("ArrowRight")

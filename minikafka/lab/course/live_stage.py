@@ -61,7 +61,7 @@ def display(chart: LiveChart) -> None:
     style = f'<style class="mk-chart mk-before-live">{css()}</style>{ONE_OF_TWO * is_jupyterlab()}'
     # JupyterLab never falls back to another form of the same output (viz/widgets/base.py).
     for data in {"text/html": style}, *([live, saved] if is_jupyterlab() else [live | saved]):
-        publish_display_data(data)  # type: ignore[no-untyped-call]
+        publish_display_data(data)
 
 
 class Stage(VBox):  # type: ignore[misc]

@@ -18,8 +18,9 @@ from __future__ import annotations
 
 import html
 import re
+import sys
 from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, ClassVar
@@ -125,6 +126,10 @@ class Widget(anywidget.AnyWidget, _Announced):
         super().close()
         self.__dict__.pop("_repr_mimebundle_", None)  # ipywidgets has set it to None
 
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if not is_finalizing():  # Python may have emptied the modules that `close` needs
+            self.close()
+
     @property
     def model_id(self) -> str:
         """The browser's name for this widget. Whatever displays a widget asks for it."""
@@ -186,7 +191,7 @@ def publish(forms: dict[str, Any], metadata: dict[str, Any]) -> None:
         forms["text/plain"] = forms["text/plain"].partition("\n")[0]
         outputs.append({"text/html": saved + ONE_OF_TWO})
     for data in outputs:
-        publish_display_data(data, metadata)  # type: ignore[no-untyped-call]
+        publish_display_data(data, metadata)
 
 
 def _display_box(box: Any) -> None:

@@ -70,7 +70,7 @@ class Verdict:
 
         if self.draw is None:
             raise NotImplementedError  # IPython then prints the text
-        display(*self.outputs())  # type: ignore[no-untyped-call]
+        display(*self.outputs())
 
 
 Judge = Callable[[Any], Verdict]
