@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import time
 from collections.abc import Callable, Iterator
 from importlib.metadata import version
 from pathlib import Path
@@ -218,9 +219,7 @@ def test_after_run_all_every_picture_is_drawn_and_follows_its_control(
     page.wait_for_function(RAN)
     followed = 0
     for index in page.evaluate(WITH_PICTURES):
-        page.evaluate(f"{PANEL}.content.scrollToItem({index}, 'end')")
-        cell = page.locator(f".jp-NotebookPanel:visible [data-windowed-list-index='{index}']")
-        cell.locator(DRAWN).first.wait_for()
+        cell = scroll_to_picture(page, index)
         expect(cell.locator(".mk-saved:visible, .mk-host:empty, .mk-failed")).to_have_count(
             0, timeout=SLOW_MS
         )
@@ -230,6 +229,18 @@ def test_after_run_all_every_picture_is_drawn_and_follows_its_control(
     assert followed == (lab_folder / f"src/{chapter}.py").read_text("utf-8").count("\nLiveChart(")
     assert session.complaints == []
     page.close()
+
+
+def scroll_to_picture(page: Any, index: int) -> Any:
+    """Scrolls repeatedly, because cells that are laid out late push this one out of the window."""
+    cell = page.locator(f".jp-NotebookPanel:visible [data-windowed-list-index='{index}']")
+    deadline = time.monotonic() + SLOW_MS / 1000
+    while True:
+        page.evaluate(f"{PANEL}.content.scrollToItem({index}, 'end')")
+        page.wait_for_timeout(1_000)
+        if cell.locator(DRAWN).count():
+            return cell
+        assert time.monotonic() < deadline, f"cell {index} shows no picture"
 
 
 def move_a_control(live: Any) -> None:
