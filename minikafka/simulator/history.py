@@ -145,6 +145,7 @@ class History:
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
         self._deleted: set[str] = set()  # topic ids
+        self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
@@ -225,6 +226,9 @@ class History:
 
     def _on_topic_created(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.topics[str(what.get("topic_id"))] = what["topic"]
+        self._known[node][what["topic"]] = what.get("topic_id", "")
+        if self._is_outdated(node, what["topic"]):
+            return
         for index in range(what["partitions"]):
             partition = self.partition_at((what["topic"], index), node)
             if not partition.replicas:
@@ -233,6 +237,10 @@ class History:
                 partition.logs.add(node).open(moment, 0)
 
     _on_partitions_created = _on_topic_created
+
+    def _is_outdated(self, broker: str, topic: str) -> bool:
+        """Whether a broker has not heard yet that its topic of this name is deleted."""
+        return self._known[broker].get(topic) in self._deleted
 
     def _on_topic_deleted(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Each broker reports it. A new topic may have taken the name before the last one does."""
@@ -256,6 +264,8 @@ class History:
     def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """The controller is the first to apply a committed decision. The others repeat it later."""
         partition = self.partition_of(what, node)
+        if "topic_id" in what:
+            self._known[node][partition.topic] = what["topic_id"]
         election = (what["leader_epoch"], what["leader"])
         is_new = election > self._elections.get(partition, ())
         if is_new and what.get("topic_id") not in self._deleted:
@@ -270,7 +280,9 @@ class History:
     def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self._on_follows(moment, node, what)
         partition = self.partition_of(what, node)
-        if what["leader_epoch"] >= partition.epoch.last:
+        if what["leader_epoch"] >= partition.epoch.last and not self._is_outdated(
+            node, partition.topic
+        ):
             partition.epoch.set(moment, what["leader_epoch"])
             partition.leader.set(moment, node)
             partition.takeovers.append(moment)
@@ -286,6 +298,7 @@ class History:
 
     def _on_started(self, moment: int, node: str, what: object) -> None:
         self._applied[node] = 0
+        self._known.pop(node, None)
         for partition in self.all_partitions():
             if node == partition.leader.last:
                 partition.has_restarted.set(moment, True)
@@ -325,7 +338,8 @@ class History:
     def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
         key = what["topic"], what["partition"]
         partition = self.partition_at(key, node)
-        if not partition.leader.last:  # a stand-alone broker emits no "leads" event
+        is_outdated = self._is_outdated(node, partition.topic)
+        if not (partition.leader.last or is_outdated):  # a stand-alone broker emits no "leads"
             partition.elected.set(moment, node)
             partition.leader.set(moment, node)
         base = what["base_offset"]
@@ -338,6 +352,7 @@ class History:
         if batch is None or delivery:
             batch = Batch(*place[1:], what["size_bytes"], moment)
             batch.transaction = what.get("transaction")
+            batch.is_outdated = is_outdated
             self._batches[place] = batch
         else:
             source = self._source_of(moment, partition)

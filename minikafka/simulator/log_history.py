@@ -75,6 +75,7 @@ class Batch:
     data: Any = None  # its bytes in that request. A retry carries the same object
     marker: str = ""  # "commit" or "abort", if it ends a transaction
     transaction: int | None = None  # its producer's id, if it is in one
+    is_outdated: bool = False  # its topic was deleted, but its broker had not heard of that yet
 
     @cached_property
     def records(self) -> list[Record]:

@@ -162,6 +162,7 @@ class SenderNode(ClientNode):
             what = send_fields(self.trace, topic, key, value)
             what["partition"] = batch.key[1]
             what["batch"] = batch.name
+            what["is_sticky"] = sticky is not None
             self.trace.add_call(self.name, "send", what)
         if is_near_limit and self.accumulator.is_full(batch):
             self.accumulator.close(self._queues[batch.key], "full")

@@ -203,12 +203,10 @@ def is_library(node: str) -> bool:
 
 def short_names(entries: Entries) -> dict[str, str]:
     """A process's only consumer, or its only producer, is called like the process."""
-    starts = (event for event in entries.events if event.kind == "started")
-    processes = {event.node: event.what.get("process") for event in starts}
     roles = {}
     for call in entries.calls:
-        if call.kind == "configure" and processes.get(call.node):
+        if call.kind == "configure" and (program := entries.programs.get(call.node)):
             is_consumer = "group_id" in call.what
-            roles[call.node] = (processes[call.node], is_consumer)
+            roles[call.node] = (program, is_consumer)
     counts = Counter(roles.values())
-    return {client: processes[client] for client, role in roles.items() if counts[role] == 1}
+    return {client: role[0] for client, role in roles.items() if counts[role] == 1}

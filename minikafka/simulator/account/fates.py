@@ -53,6 +53,8 @@ def fate_of(send: Send, last: int) -> str | None:
         return "lost"
     if write.outcome == "waiting" and not write.is_written_twice:
         return "waiting"
+    if write.is_outdated and write.outcome == "acknowledged":
+        return "deleted"
     if not write.kept:
         if write.outcome != "acknowledged":
             return write.outcome
@@ -120,7 +122,7 @@ class Fates:
             if not write.is_binding:
                 continue
             write.repeats = _repeats_of(write)
-            if write.outcome != "acknowledged" or not partition.logs:
+            if write.outcome != "acknowledged" or write.is_outdated or not partition.logs:
                 continue
             if write.acks == 0 and not write.appends:
                 self._follow_request(write)

@@ -91,6 +91,7 @@ class Producers:
             self._open(name, Write(call.node, self._history.partition_of(call.what), moment))
         send = self._send_of(call)
         send.returned_us = call.time
+        send.is_sticky = call.what.get("is_sticky", False)
         self._named[name].add(send)
 
     def on_send_blocked(self, moment: int, call: Call) -> None:

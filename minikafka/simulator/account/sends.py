@@ -79,6 +79,11 @@ class Write:
         return self.transaction in ("", "committed")
 
     @property
+    def is_outdated(self) -> bool:
+        """Whether it has reached a topic that was already deleted."""
+        return bool(self.appends) and self.appends[-1].is_outdated
+
+    @property
     def is_written_twice(self) -> bool:
         return self.is_binding and len(self.kept) > 1
 
@@ -99,6 +104,7 @@ class Send:
     blocked_by: str = ""  # "metadata" or "memory"
     returned_us: int | None = None  # when it joined its batch, or `send` failed
     error: str = ""  # that `send` has raised
+    is_sticky: bool = False  # the sticky partitioner is known to have chosen its partition
     write: Write | None = None
     index: int = 0  # in its write
 

@@ -8,6 +8,7 @@ from random import Random
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.record.records import records_in
 
 QUICK = {"broker_session_timeout_ms": 3_000, "replica_lag_time_max_ms": 4_000}
 GROUPS = {"offsets_topic_num_partitions": 1, "group_initial_rebalance_delay_ms": 0}
@@ -30,13 +31,14 @@ class Story:
     all_acks = (0, 1, "all")
     topic_configs = None
 
-    def __init__(self, seed):
+    def __init__(self, seed, ends_healthy=True):
         self.random = random = Random(seed)
         self.sim = sim = mk.Simulator(seed=seed)
         self.sent = {}
         self.polled = []
         self.aborted = set()
         self.repairs = {}
+        self.faults = {}
         self.members = []
         self.acks = "all" if self.is_safe else random.choice(self.all_acks)
         self.is_idempotent = self.is_safe or (self.acks == "all" and random.random() < 0.5)
@@ -49,6 +51,9 @@ class Story:
         sim.run(4_000)
         for _ in range(random.randint(4, 9)):
             self.play_round()
+        if not ends_healthy:
+            self.break_off()
+            return
         self.repair()
         sim.run(10_000)
         self.finish()
@@ -114,9 +119,10 @@ class Story:
     def strike(self, broker):
         if broker.name in self.repairs:
             self.repairs.pop(broker.name)()
+            self.faults.pop(broker)
             return
         faults = ["kill", "pause", "mute", "isolate", "kill" if self.is_safe else "crash"]
-        fault = self.random.choice(faults)
+        fault = self.faults[broker] = self.random.choice(faults)
         if fault == "mute":
             self.sim.cut(broker.name, "shop", both_ways=False)
         elif fault == "isolate":
@@ -131,6 +137,7 @@ class Story:
     def repair(self):
         while self.repairs:
             self.repairs.popitem()[1]()
+        self.faults.clear()
         self.sim.heal()
 
     def send_some(self):
@@ -145,6 +152,29 @@ class Story:
 
     def finish(self):
         self.producer.flush()
+
+    def break_off(self):
+        """The run ends with its faults, and with records on their way."""
+        self.strike(self.random.choice(self.brokers))
+        self.send_some()
+        self.sim.run(self.random.choice([1, 200, 5_000]))
+
+    # --- what the brokers have ---
+    def working_leader(self, place):
+        """The broker that believes to lead the latest epoch, if it runs and is not isolated."""
+        nodes = {it: getattr(it.node, "broker", it.node) for it in self.brokers}
+        replicas = {it: node.is_open and node.replicas.find(*place) for it, node in nodes.items()}
+        leaders = [it for it, replica in replicas.items() if replica and replica.leadership]
+        leader = max(leaders, key=lambda it: replicas[it].leader_epoch, default=None)
+        fault = self.faults.get(leader)
+        is_alone = sum(map(bool, replicas.values())) == 1
+        return leader if fault in (None, "mute") or (fault == "isolate" and is_alone) else None
+
+    def values_on(self, broker, place):
+        folder = "{}-{}".format(*place)
+        names = sorted(name for name in broker.files.list(folder) if name.endswith(".log"))
+        data = b"".join(broker.files.read(f"{folder}/{name}") for name in names)
+        return [bytes(record.value) for record in records_in(data)]
 
     # --- what the programs see ---
     def note_order(self, partition):
@@ -219,6 +249,12 @@ class Transactions(Story):
         else:
             self.producer.abort_transaction()
             self.aborted |= self.sent.keys() - before
+
+    def break_off(self):
+        self.producer.begin_transaction()
+        self.send_some()
+        self.producer.flush()
+        super().break_off()
 
 
 class TinyBrokers(Story):

@@ -7,7 +7,14 @@ import pytest
 
 from minikafka import viz
 from minikafka.viz.replay import scene_of
-from tests.simulator.account.random_story import KINDS, KafkaPython, Tiny
+from tests.simulator.account.random_story import (
+    KINDS,
+    Aiokafka,
+    KafkaPython,
+    Story,
+    Tiny,
+    Transactions,
+)
 from tests.viz.views.log_programs import marked
 
 VIEWS = "Offsets Segments Batching Fetching Groups Replication Election Failover Overview"
@@ -58,6 +65,15 @@ def check_reads(story, rows, records):
         assert not any(times)
     else:
         assert [(*read, ms) for read, ms in zip(reads, times, strict=True)] == story.reads
+
+
+def check_disk(story, values, rows, partition):
+    for row in rows:
+        if row["partition"] == partition:
+            assert row["copies"] == values.count(row["value"]), row
+            is_missing = story.is_acknowledged(row["value"]) and not row["copies"]
+            is_on_its_way = story.acks == 0 and row["fate"] == "waiting"
+            assert (row["fate"] == "lost") == (is_missing and not is_on_its_way), row
 
 
 def check_writing_views(story, views, texts):
@@ -113,7 +129,7 @@ def check_marks(story, views):
     copies = {
         (story.sent[value].partition, at) for value in story.log for at in story.log[value][1:]
     }
-    assert set(marked(views["Offsets"], "copy")) == copies
+    assert set(marked(views["Offsets"], "copy")) == copies and not marked(views["Offsets"], "equal")
     for name in "Offsets", "Groups":
         if story.is_safe and not views[name].missing:
             assert all(reads[place] > 1 for place in marked(views[name], "again"))
@@ -167,8 +183,8 @@ def test_a_random_story(seed):
     assert price.duplicates == sum(len(offsets[1:]) for offsets in story.log.values())
     assert not re.search("undefined|NaN|Infinity|None|null", " ".join(texts.values()))
     check_writing_views(story, views, texts)
-    if story.is_foreign:
-        story.reads = [("reader", row["partition"], row["offset"], row["value"]) for row in reads]
+    if story.is_foreign:  # the pictures count each fetched record once
+        story.reads = {("reader", row["partition"], row["offset"], row["value"]) for row in reads}
     check_reading_views(story, views, texts)
     check_marks(story, views)
     check_overview(story, views["Overview"])
@@ -180,3 +196,35 @@ def test_a_random_story(seed):
 @pytest.mark.parametrize("seed", [175, 389], ids=["a lost commit", "a refusal and a loss"])
 def test_a_rare_story(seed):
     test_a_random_story(seed)
+
+
+@pytest.mark.sample(where=lambda seed: seed < 4)
+@pytest.mark.slow
+@pytest.mark.simulated
+@pytest.mark.search("seed", range(16))
+def test_a_story_that_ends_unhealthy(seed):
+    """No client can audit such a cluster, so the truth is in the brokers and their files."""
+    story = (Story, Transactions, Story, Aiokafka)[seed % 4](seed, ends_healthy=False)
+    records = story.sim.records()
+    views = {name: getattr(viz, name)(story.sim) for name in VIEWS.split()}
+    texts = {name: view.text() for name, view in views.items()}
+    assert not re.search("undefined|NaN|Infinity|None|null", " ".join(texts.values()))
+    assert not marked(views["Offsets"], "equal", "missing")
+    if not story.is_foreign:
+        story.reads = story.polled
+        check_reads(story, story.sim.reads(), records)
+        acknowledged = [order.acknowledged_ms for order in story.sent.values()]
+        assert [row["acknowledged_ms"] for row in records] == acknowledged
+    leaders = [story.working_leader(place) for place in story.places]
+    (topic,) = views["Overview"].scene["topics"]
+    for place, leader, bar in zip(story.places, leaders, topic["bars"], strict=True):
+        assert bar["leader"] == (f"broker {leader.node_id}" if leader else "")
+        if leader:
+            check_disk(story, story.values_on(leader, place), records, place[1])
+    blocks = {"no working leader": None in leaders, "still open": isinstance(story, Transactions)}
+    sentences = [each for each, _ in views["Overview"].findings if "controllers" not in each]
+    for words in filter(blocks.get, blocks):
+        assert words in sentences.pop(0)
+    assert not re.search("has (had )?no working leader|still open", " ".join(sentences))
+    for view in views.values():
+        view.close()

@@ -391,7 +391,7 @@ def test_groups_keeps_to_the_chosen_part():
         ("KafkaConsumer('orders', group_id='g')", viz.Groups, "has a partition yet."),
         ("read('order')", viz.Fetching, "asked for topic order, which did not exist."),
         ("read('orders', 'g', 1_000)", viz.Groups, "group.initial.rebalance.delay.ms."),
-        ("read('orders'); read('orders')", viz.Offsets, "a-asyncio fetched 2 records."),
+        ("read('orders'); read('orders')", viz.Offsets, "a-asyncio fetched 1 record."),
     ],
 )
 def test_the_views_do_not_guess_about_another_library(tmp_path, code, view, ending):

@@ -12,7 +12,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.viz import Groups, GroupView, Offsets
+from minikafka.viz import Groups, GroupView, Offsets, Overview
 from minikafka.viz.views.groups.widget import SCENES
 from minikafka.viz.views.run import duration
 from minikafka.wire.messages import consumer_protocol as protocol
@@ -20,7 +20,7 @@ from minikafka.wire.topics import partitions_of
 
 from ..first_views import click, says, steps_of
 from ..first_views import show as show
-from .log_programs import ODD, PROTOCOLS, Cook, billing, colours_of, kitchen, marked, shop, state_of
+from .log_programs import ODD, PROTOCOLS, Cook, colours_of, kitchen, marked, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
@@ -393,11 +393,41 @@ def test_a_consumer_of_aiokafka_is_drawn_by_its_fetches(tmp_path):
     bob.kill()
     sim.run(20_000)
     assert (len(read), len({*read})) == (9, 6)
-    text = Groups(sim).text()
-    assert "read 3 uncommitted records again" in text and "“read” means fetched" in text
+    assert "again" not in Groups(sim).text()
     view = Offsets(sim)
     assert sum(map(int, re.findall(r"fetched (\d+) records", view.text()))) == len(read)
     assert "moved" not in view.text() and "stopped" not in str(labels_of(view))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", ["subscribe(['meals'])", "assign([TopicPartition('meals', 0)])"])
+def test_a_library_that_fetches_twice_has_only_fetched_and_committed(tmp_path, choice):
+    pytest.importorskip("kafka", reason="needs the lab extra")
+    script = tmp_path / "cook.py"
+    script.write_text(f"""import time
+from kafka import KafkaConsumer, TopicPartition
+consumer = KafkaConsumer(group_id="g", auto_offset_reset="earliest", max_poll_records=3)
+consumer.{choice}
+consumer.poll(9_000)
+consumer.seek_to_beginning()
+while not consumer.poll(9_000):
+    pass
+consumer.commit()
+time.sleep(60)
+""")
+    sim, _ = shop(20)
+    sim.process(mk.script(script), "Ann")
+    sim.run(8_000)
+    assert len(sim.reads()) > 20
+    offsets, overview = Offsets(sim), Overview(sim)
+    views = [view for view in (offsets, Groups(sim), overview) if not view.missing]
+    told = [step for view in views for step in steps_of(view)]
+    said = " ".join(f"{step['sentence']} {step['labels']}" for step in told)
+    assert not re.search(r"\b(un)?reads?\b|again|twice|moved|skipped|polls\.", said)
+    assert "Ann-asyncio fetched 20 records." in offsets.text()
+    assert "Ann-asyncio fetches 20 next · lag 17" in labels_of(offsets)
+    assert overview.scene["curves"][0]["points"][-1][1] == 17
+    assert "lag unknown" in Offsets(sim, until_ms=sim.reads()[0]["fetched_ms"]).svg()
 
 
 LEAVERS = {
@@ -523,14 +553,40 @@ def test_a_record_has_the_colour_of_its_latest_reader():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("commits_first", "work_ms", "offsets"),
-    [(True, 200, [3, 4, 5]), (True, 0, []), (False, 200, [])],
-)
-def test_a_member_commits_and_dies_before_its_next_poll(commits_first, work_ms, offsets):
-    view = Groups(billing(commits_first, work_ms=work_ms))
-    assert marked(view, "unsure") == [(0, offset) for offset in offsets]
-    assert ("committed 3 records, and died" in view.text()) == bool(offsets)
+def test_each_member_has_its_own_repeats_and_a_seek_is_told():
+    sim, _ = shop(10)
+    configs = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+    with sim.consumer(client_id="A", **configs) as first:
+        first.subscribe("meals")
+        first.poll(9_000)
+        first.seek(("meals", 0), 4)
+        first.poll(1_000)
+        first.commit({("meals", 0): 8})
+    second = sim.consumer(client_id="B", **configs)
+    second.subscribe("meals")
+    second.poll(9_000)
+    view = Groups(sim)
+    steps = [step["sentence"] for step in steps_of(view)]
+    assert {"A moved back from offset 10 to 4.", "A read 6 uncommitted records again."} <= {*steps}
+    assert "to 4. The group read 6 uncommitted records again: A read 6 and B read 2." in view.text()
+    flag = re.search(r'<path d="M ([\d.]+) [^"]*Z" fill', view.svg())
+    label = re.search(r'<text x="([\d.]+)"[^>]*>committed 8<', view.svg())
+    assert float(label[1]) == pytest.approx(float(flag[1]), abs=1)
+
+
+@pytest.mark.slow
+def test_an_added_partition_has_no_reader_until_the_metadata_is_refreshed():
+    sim, _ = shop()
+    Cook(sim, "Ann", metadata_max_age_ms=30_000)
+    sim.run(10_000)
+    sim.admin().create_partitions({"meals": 2})
+    added = sim.now
+    sim.run(30_000)
+    view = Groups(sim)
+    (gap,) = gaps_of(view, 1)
+    assert gap == pytest.approx(sim.trace.of("partitions_assigned")[-1].time - added, abs=5_000)
+    assert f"no reader for {duration(gap)}" in labels_of(view)
+    assert f"A new partition had no reader for {duration(gap)}." in view.text()
 
 
 @pytest.mark.slow
@@ -541,7 +597,7 @@ def test_a_group_skips_records_and_another_can_be_chosen():
         consumer.subscribe("meals")
         consumer.poll(5_000)
     assert Groups(sim).note == 'Left out: group="latest".' and not marked(Groups(sim), "skipped")
-    assert "4 records skipped, never read" in labels_of(Groups(sim, group="latest"))
+    assert "4 records skipped by the group" in labels_of(Groups(sim, group="latest"))
     with pytest.raises(ValueError, match="it has earliest, latest"):
         Groups(sim, group="none")
 
@@ -581,24 +637,6 @@ def test_a_cause_that_repeats_is_told_once_and_each_hatching_is_named():
     view = Groups(sim)
     assert view.text().startswith("The group rebalanced 3 times.")
     assert re.search("no poll for up to 4 s.*no reader for up to 5 s", str(labels_of(view)))
-
-
-@pytest.mark.slow
-def test_a_commit_after_short_work_leaves_no_doubt():
-    sim, _ = shop()
-
-    async def program(app):
-        consumer = app.consumer(group_id="g", auto_offset_reset="earliest")
-        consumer.subscribe("meals")
-        await consumer.poll(9_000)
-        await app.sleep(1)
-        await consumer.commit()
-        await app.sleep(9_000)
-
-    process = sim.process(program)
-    sim.run(5_000)
-    process.kill()
-    assert "committed 6" in labels_of(Groups(sim)) and not marked(Groups(sim), "unsure")
 
 
 @pytest.mark.slow

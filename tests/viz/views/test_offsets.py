@@ -3,6 +3,7 @@
 import json
 import re
 from collections import Counter
+from functools import partial
 from random import Random
 
 import pytest
@@ -516,18 +517,19 @@ def test_thin_stripes_keep_the_number_of_each_key():
 
 
 @pytest.mark.slow
-def test_a_bill_is_a_copy_if_a_crash_explains_most_repetitions():
+def test_a_bill_after_a_second_read_is_only_called_equal():
     view = Offsets(billing(False, lambda meal: b"bill for " + meal), topic="bills")
-    assert marked(view, "copy") == [(0, 5), (0, 6)] and labels_of(view).count("×2") == 4
-    assert "2 records are in the log more than once." in view.text()
-    assert not marked(Offsets(billing(False, lambda _: b"paid")), "copy")
-    assert not marked(Offsets(kitchen("kill")), "copy")
+    assert marked(view, "equal") == [(0, 5), (0, 6)] and labels_of(view).count("=") == 4
+    assert "2 records are equal to earlier ones." in view.text()
+    assert "again" not in view.svg() and "×" not in view.svg()
+    assert len(marked(Offsets(billing(False, lambda _: b"paid", records=9)), "equal")) == 2
+    assert not marked(Offsets(kitchen("kill")), "equal")
 
 
 @pytest.mark.slow
 def test_a_committed_order_has_no_bill():
     view = Offsets(billing(True, lambda meal: b"bill for " + meal))
-    assert marked(view, "missing", "unsure") == [(0, 5)]
+    assert marked(view, "missing") == [(0, 5)]
     assert "1 record committed, but not in bills" in labels_of(view)
 
 
@@ -644,7 +646,23 @@ def test_a_filter_that_commits_last_misses_nothing():
     with relay(sim, till, "filter", count=2) as consumer:
         consumer.commit()
     till.flush()
-    assert not marked(Offsets(sim), "missing", "unsure")
+    assert not marked(Offsets(sim), "missing")
+
+
+def test_another_programs_records_are_no_output():
+    sim, _ = shop()
+
+    async def kiosk(app):
+        producer = app.producer()
+        for meal in b"tea", b"cake":
+            await producer.send("specials", meal)
+        await producer.flush()
+
+    with relay(sim, None, "cook", count=0) as consumer:
+        consumer.commit()
+        sim.process(kiosk)
+        sim.run(100)
+    assert not marked(Offsets(sim), "missing")
 
 
 def test_equal_inputs_do_not_hide_that_all_were_billed_again():
@@ -654,28 +672,38 @@ def test_equal_inputs_do_not_hide_that_all_were_billed_again():
         with relay(sim, till, name):
             till.flush()
     view = Offsets(sim, topic="bills")
-    assert marked(view, "copy") == [(0, 4), (0, 5), (0, 6), (0, 7)]
-    assert steps_of(view, 300)[-1]["labels"].count("×2") == 4
+    assert marked(view, "equal") == [(0, 4), (0, 5), (0, 6), (0, 7)]
+    assert steps_of(view, 300)[-1]["labels"].count("=") == 8
 
 
 @pytest.mark.parametrize(
-    ("jobs", "copies"),
+    ("jobs", "is_killed", "equals"),
     [
-        ("abc abc", [3, 4, 5]),
-        ("abcdefghijkc", [11]),
-        ("abca", []),
-        ("abcabc abcabc", []),
-        ("aaa aaa", []),
-        ("a a", []),
+        ("12345 456", True, [5, 6]),
+        ("123 123", True, [3, 4, 5]),
+        ("123 12", True, [3, 4]),
+        ("1213 2131", True, [4, 5, 6]),
+        ("1213 1231", True, []),
+        ("111 111", True, [3]),
+        ("123 123", False, []),
+        ("123456789a3", True, []),
     ],
 )
-def test_repeated_jobs_and_ids_are_copies_but_menus_are_not(jobs, copies):
+def test_equal_values_are_marked_only_where_a_dead_producer_has_stopped(jobs, is_killed, equals):
     sim, _ = shop(0)
-    for job in jobs.split():
-        with sim.producer(client_id="job") as producer:
-            for letter in job:
-                producer.send("meals", letter.encode())
-    assert [offset for _, offset in marked(Offsets(sim), "copy")] == copies
+
+    async def job(app, numbers):
+        producer = app.producer()
+        for number in numbers:
+            await producer.send("meals", f"bill-{number}".encode())
+        await producer.flush()
+        await app.sleep(1_000)
+
+    for numbers in jobs.split():
+        process = sim.process(partial(job, numbers=numbers), f"job-{len(sim.processes)}")
+        sim.run(500 if is_killed else 2_000)
+        process.kill()
+    assert [offset for _, offset in marked(Offsets(sim), "copy", "equal")] == equals
 
 
 def test_a_program_repeats_a_send_that_has_timed_out():
@@ -687,7 +715,9 @@ def test_a_program_repeats_a_send_that_has_timed_out():
         till.send("meals", b"tea").result()
     sim.heal()
     till.send("meals", b"tea").result()
-    assert marked(Offsets(sim), "copy") == [(0, 2)]
+    till.send("meals", b"tea").result()
+    assert marked(Offsets(sim), "equal") == [(0, 2)]
+    assert Offsets(sim).text().endswith("“tea” is equal to an earlier record.")
 
 
 def test_keys_keep_their_colours():
@@ -759,14 +789,40 @@ def test_it_shows_whether_an_aborted_record_was_read(level, caption):
     assert [each for each in labels if each.startswith("1 record aborted")] == [caption]
 
 
+def test_two_producers_with_one_name_do_not_overtake_each_other():
+    sim, _ = shop(0)
+    for linger_ms in 500, 0:
+        sim.producer(client_id="app", linger_ms=linger_ms).send("meals", b"tea")
+    sim.run(1_000)
+    assert not marked(Offsets(sim), "late")
+
+
+@pytest.mark.slow
+def test_a_commit_leaves_the_offsets_and_the_values():
+    sim, _ = shop(9, 3)
+    cook = sim.consumer(group_id="g", auto_offset_reset="earliest")
+    cook.subscribe("meals")
+    cook.poll(5_000)
+    before = Counter(labels_of(Offsets(sim)))
+    cook.commit()
+    after = Counter(labels_of(Offsets(sim)))
+    assert (
+        [after[text] for text in ("tea", "2")] == [before[text] for text in ("tea", "2")] == [6, 3]
+    )
+
+
 @pytest.mark.parametrize(
-    ("values", "is_marked"),
-    [("bill-1 bill-2 bill-3 bill-2", True), ("tea pie soup pie", False), ("20 21 22 21", False)],
+    ("partitions", "choice", "words"),
+    [
+        (2, {}, ", because the producer sticks to a partition for batch.size bytes."),
+        (2, {"partition": 1}, "."),
+        (2, {"key": b"ann"}, None),
+        (1, {}, None),
+    ],
 )
-def test_in_a_small_run_only_a_numbered_value_is_a_duplicate(values, is_marked):
-    sim = mk.Simulator(seed=1)
-    sim.broker()
-    with sim.producer() as producer:
-        for value in values.split():
-            producer.send("bills", value.encode())
-    assert ("×2" in Offsets(sim).svg()) == is_marked
+def test_it_says_that_records_without_a_key_share_a_partition(partitions, choice, words):
+    sim, till = shop(0, partitions)
+    for _ in range(3):
+        till.send("meals", b"tea", **choice).result()
+    found = re.search(r"All records without a key went to meals-\d(.*)", Offsets(sim).text())
+    assert (found and found[1]) == words

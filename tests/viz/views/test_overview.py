@@ -439,4 +439,81 @@ def test_with_acks_0_no_lost_record_is_called_acknowledged():
     broker.kill()
     sim.heal()
     sim.run(1_000)
-    assert viz.Overview(sim).text().startswith("1 record was lost.")
+    assert viz.Overview(sim).findings[1][0] == "1 record was lost."
+
+
+def test_what_still_blocks_comes_first():
+    sim, (broker,) = start(2)
+    till = sim.producer(client_id="till", transactional_id="t")
+    till.init_transactions()
+    till.begin_transaction()
+    till.send("clicks", b"tea", partition=1).result()
+    with pytest.raises(mk.KafkaError):
+        sim.producer().send("clicks", bytes(2_000_000)).result()
+    broker.kill()
+    sim.run(2_000)
+    assert [sentence for sentence, _ in viz.Overview(sim).findings[:2]] == [
+        "clicks-0 has had no working leader for 2 s, and 1 other partition has none either.",
+        "A transaction of till is still open, so read_committed cannot pass offset 0 of clicks-1.",
+    ]
+
+
+@pytest.mark.slow
+def test_exactly_once_shows_its_abort_and_neither_a_loss_nor_an_equal_record():
+    sim = filled(count=7)
+
+    async def once(app):
+        configs = {"enable_auto_commit": False, "max_poll_records": 3, "session_timeout_ms": 6_000}
+        consumer = app.consumer(group_id="g", auto_offset_reset="earliest", **configs)
+        producer = app.producer(transactional_id="once")
+        await producer.init_transactions()
+        consumer.subscribe("clicks")
+        while True:
+            if records := await consumer.poll(500):
+                async with producer.transaction(consumer):
+                    for _ in records:
+                        await app.sleep(200)
+                        await producer.send("out", b"paid")
+
+    process = sim.process(once)
+    sim.run_until(lambda: len(sim.records()) == 13)
+    process.kill()
+    process.restart()
+    sim.run(15_000)
+    overview = viz.Overview(sim)
+    assert [sentence for sentence, _ in overview.findings[:2]] == [
+        "2 records were aborted, so read_committed skips them.",
+        "Group g read 3 records again after an abort.",
+    ]
+    assert "2 aborted" in overview.svg() and "equal" not in viz.Offsets(sim).svg()
+
+
+def test_an_abort_before_any_write_is_no_failure():
+    sim, _ = start(1)
+    till = sim.producer(client_id="till", transactional_id="t")
+    till.init_transactions()
+    till.begin_transaction()
+    till.send("clicks", b"tea")
+    till.abort_transaction()
+    ((sentence, _),) = viz.Overview(sim).findings
+    assert sentence == "till aborted a transaction before 1 record was written."
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("linger_ms", range(4))
+def test_a_write_during_its_deletion_does_not_revive_a_topic(linger_ms):
+    sim = mk.Simulator(seed=1)
+    leader, *_ = sim.cluster(brokers=3, controllers=1, auto_create_topics_enable=False)
+    admin = sim.admin()
+    admin.create_topics([mk.NewTopic("old", replicas=[[1, 2, 3]])])
+    producer = sim.producer(linger_ms=linger_ms, acks=1)
+    producer.send("old", b"tea").result()
+    sim.run(1_000)
+    producer.send("old", b"cake")
+    admin.delete_topics(["old"])
+    sim.run(2_000)
+    leader.kill()
+    sim.run(20_000)
+    overview = viz.Overview(sim)
+    assert not overview.scene["topics"] and not re.search("leader|lost|sync", overview.text())
+    assert viz.Segments(sim).missing

@@ -11,6 +11,7 @@ import {
   drawCaptions,
   drawLog,
   drawMarks,
+  lineOf,
   marginOf,
   MARKER,
   marksOf,
@@ -40,7 +41,11 @@ function stateOf([, state, count], rows) {
 // The lines of text at the end of a log. Without a commit, there is no group lag.
 function tailOf(row, isNarrow) {
   const unread = row.committed < 0 && countOf(row.stripes.filter(it => it.mark === "unread"));
-  const words = row.lag ? ["group", `lag ${thousands(row.lag)}`] : unread ? [thousands(unread), "unread"] : [];
+  const words = row.lag
+    ? ["group", `lag ${thousands(row.lag)}`]
+    : unread
+      ? [thousands(unread), row.verb === "read" ? "unread" : "unfetched"]
+      : [];
   const size = row.end > row.records.length && `${sizeOf(row)} in log`;
   return isNarrow ? words : [[size, words.join(" ")].filter(Boolean).join(" · ")];
 }
@@ -127,20 +132,20 @@ function drawRow(p, at, { step, next, part }, layout) {
 }
 
 // The captions of the marks. The first log's flag has a label too, which explains the other flags.
-function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked }) {
+// In a narrow picture, the captions take their places first, and the label may find none at its flag.
+function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked, isNarrow }) {
   const yOf = at => middles[at] - tall / 2 - 3;
-  const parts = isDense ? [rows] : rows.map((row, at) => (!at || marked[at] ? [row] : []));
-  const [line] = parts.map((part, at) => drawCaptions(p, part, axis, yOf(at), memberX - 4));
-  if (p.width >= 500) p.text(0, 13, "records", "ink-2", 11);
+  const line = lineOf(p, axis, memberX - 4);
   const [{ committed, end }] = rows;
   const hasNone = end > 0 && rows.every(row => row.committed < 0);
   const words = hasNone ? "no commit yet" : `committed ${committed}`;
   const wide = textWidth(words, 11);
-  const near = line.take(axis.x(committed), wide, hasNone ? Infinity : wide * 0.7);
-  const x = near ?? line.take(axis.x(committed), wide + 28);
-  if (!x || !(hasNone || committed >= 0)) return;
-  p.text(x, yOf(0) - 7, words, "ink-2", 11, CENTRED);
-  if (!near) commitPost(p, x - wide / 2 - 5, yOf(0) - 3, yOf(0) - 19); // far from its flag, it is a legend
+  const early = !isNarrow && committed >= 0 && line.take(axis.x(committed), wide);
+  const parts = isDense ? [rows] : rows.map((row, at) => (!at || marked[at] ? [row] : []));
+  parts.forEach((part, at) => drawCaptions(p, part, axis, yOf(at), memberX - 4, at ? undefined : line));
+  if (!isNarrow) p.text(0, 13, "records", "ink-2", 11);
+  const x = early || line.take(axis.x(committed), wide, hasNone ? Infinity : wide / 2 + 2);
+  if (x && (hasNone || committed >= 0)) p.text(x, yOf(0) - 7, words, "ink-2", 11, CENTRED);
 }
 
 function pictureOf(state, width, moment, film) {

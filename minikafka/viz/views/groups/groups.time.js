@@ -22,6 +22,7 @@ export const EVENTS = {
   left: "left",
   join: "joins",
   ask: "asked to rebalance",
+  seek: "seeks",
 };
 const DEATHS = ["killed", "crashed", "cut"];
 const LINE = 14;

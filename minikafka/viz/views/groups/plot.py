@@ -9,9 +9,9 @@ from typing import NamedTuple, TypedDict
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
 from minikafka.simulator.account.members import Change, Group, Owner
-from minikafka.simulator.history import ABSENT, Partition, Timeline
+from minikafka.simulator.history import ABSENT, NOT_YET, Partition, Timeline
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.offsets.reading import Reading
+from minikafka.viz.views.offsets.reading import Reading, polled
 from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
@@ -61,11 +61,18 @@ class Plot:
             self.since = self.told[0][0].moment
         self.moves = self.moves_between(self.before, run.last)
         self.reads = [reads for each in self.readings.values() for reads in each.reads.values()]
-        latest = sorted((reads[-1] for reads in self.reads if len(reads) > 1), key=moment_of)
+        again = (it for reads in self.reads for it in polled(reads)[1:])
         self.repeats = [
-            it for it in latest if it.moment > run.before and it.consumer in group.states
+            it for it in again if it.moment > run.before and it.consumer in group.states
         ]
-        """The last read of each record that the group has read again."""
+        """Each read of a record that the group has read before."""
+        self.repeats.sort(key=moment_of)
+        self.seeks = [
+            deed
+            for deed in logs.cursors.deeds
+            if deed.kind == "seek" and deed.moment > run.before and deed.who in group.states
+            if logs.is_in(group.name, deed.who, deed.moment)
+        ]
         moments = group.rebalances()
         self.rebalances = [run.history.time_of(moment) for moment in moments if moment > run.before]
         self.is_paused = {who: Timeline(False) for who in group.states}
@@ -136,6 +143,9 @@ class Plot:
                 Span(since=time, until=self.run.until, who=name, colour=colour, lacks=lacks)
             )
 
+        unowned = self.unowned_since(partition)
+        if unowned is not None:
+            begin(self.run.history.time_of(unowned), "", "reader")
         for moment, (who, hold) in self.holders[partition]:
             now = self.run.history.time_of(moment)
             state = self.group.states[who].at(moment)
@@ -146,11 +156,14 @@ class Plot:
                     limit_ms = self.logs.setting(who, POLL_LIMIT) or DEFAULT_LIMIT_MS
                     begin(now - limit_ms * MS, who, "poll")
                 begin(now, "", "owner" if state in ("removed", "cut") and not hold else "reader")
-        if not spans:  # no member has ever taken it
-            created = first_moment(self.partitions[partition].leader)
-            formed = first_moment(self.group.generation, default=0)
-            begin(self.run.history.time_of(max(created, formed)), "", "reader")
         return [span for span in spans if span["since"] < span["until"] or span is spans[-1]]
+
+    def unowned_since(self, partition: str) -> int | None:
+        """Since when a partition has waited for its first owner. None if it has not waited."""
+        created = first_moment(self.partitions[partition].leader)
+        formed = first_moment(self.group.generation, default=0)
+        taken = first_moment(self.group.owners[partition])
+        return max(created, formed) if formed < created < taken or taken == NOT_YET else None
 
     def _holders(self, partition: str) -> Timeline[Owner]:
         """A partition's owners. One that is paused keeps the partition, but does not read it."""

@@ -13,7 +13,8 @@ from minikafka.simulator.account.waits import Wait
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
 from minikafka.viz.views.offsets.logs import stored_in
-from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_text
+from minikafka.viz.views.offsets.sentences import LARGE, MOST_READERS, skew_text, unfinished_text
+from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
 from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
 
 MOST_WORDS = 23
@@ -68,10 +69,11 @@ class Sentences:
 
     def _records(self, repeats: list[Read]) -> str:
         """After a seek, a member may also repeat committed records."""
+        count = count_records(repeats)
         for read in repeats:
             if read.offset < self.plot.committed(read.partition, read.moment):
-                return records_text(len(repeats))
-        return records_text(len(repeats), "uncommitted ")
+                return records_text(count)
+        return records_text(count, "uncommitted ")
 
     # --- steps ---
     def sharing(self, moment: int) -> str:
@@ -98,12 +100,20 @@ class Sentences:
             case "again":
                 own = [read for read in self.plot.repeats if read.consumer in clients]
                 return f"{who} read {self._records(own)} again."
+            case "seek":
+                return self._seek(last.moment)
             case "removed" if self._is_back(last):
                 who = f"the old {who}"
         sentence = BY_REASON.get(last.why, BY_KIND[last.kind])
         if len(clients) > 1:
             sentence = sentence.replace("was", "were").replace("topic", "topics")
         return sentence.format(who, last.why)
+
+    def _seek(self, moment: int) -> str:
+        """The latest one up to this moment."""
+        plot = self.plot
+        seeks = [seek for seek in plot.seeks if seek.moment <= moment]
+        return LogSentences(plot.logs, [*plot.partitions.values()]).step(seeks) if seeks else ""
 
     def _is_back(self, removal: Change) -> bool:
         state = self.group.states[removal.who]
@@ -124,7 +134,7 @@ class Sentences:
         said = (
             self._storm() if self._is_storm else self._episodes() or [self.sharing(plot.run.last)]
         )
-        said.append(self._pauses())
+        said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
         if plot.repeats:
             said.append(self._repeats())
         said.append(unfinished_text(plot.logs, plot.partitions.values(), self.group.states))
@@ -161,6 +171,15 @@ class Sentences:
             said += causes if episode is self.plot.focus else causes[:1]
             said.append(self._result(episode))
         return said
+
+    def _late_start(self) -> str:
+        """The longest time for which an added partition has had no reader."""
+        plot = self.plot
+        if not any(change.kind == "grow" for episode in plot.told for change in episode):
+            return ""
+        firsts = (plot.spans(name)[0] for name in plot.partitions if plot.unowned_since(name))
+        waits = [span["until"] - span["since"] for span in firsts]
+        return f"A new partition had no reader for {duration(max(waits))}." if waits else ""
 
     def _pauses(self) -> str:
         """Those since the group's last change."""
@@ -242,12 +261,20 @@ class Sentences:
     def _repeats(self) -> str:
         plot = self.plot
         records = self._records(plot.repeats)
-        earlier = sum(read.moment < plot.since for read in plot.repeats)
+        by_member = defaultdict(list)
+        for read in plot.repeats:
+            by_member[self.name(read.consumer)].append(read)
+        said = f"The group read {records} again"
+        if 1 < len(by_member) <= MOST_READERS:
+            shares = (f"{who} read {count_records(own)}" for who, own in by_member.items())
+            return f"{said}: {listed(shares)}."
+        lately = count_records(read for read in plot.repeats if read.moment >= plot.since)
+        earlier = count_records(plot.repeats) - lately
         if self._is_storm or not (plot.told and earlier):
-            return f"The group read {records} again."
-        if earlier < len(plot.repeats):
-            return f"The group read {records} again, {earlier} of them earlier in the run."
-        return f"The group read {records} again earlier in the run."
+            return f"{said}."
+        if lately:
+            return f"{said}, {earlier} of them earlier in the run."
+        return f"{said} earlier in the run."
 
     def waiting(self, waits: list[Wait]) -> str:
         """Who still waits. In a group that reads, it is normal that a member finds nothing new."""
@@ -302,6 +329,10 @@ class Sentences:
                 if value:
                     said.append(settings_text({name: value}))
         return ", ".join(dict.fromkeys(said))
+
+
+def count_records(reads: Iterable[Read]) -> int:
+    return len({(read.partition, read.batch, read.offset) for read in reads})
 
 
 def clients_of(changes: list[Change], kinds: Collection[str]) -> set[str]:

@@ -45,6 +45,7 @@ class OwnedRow(Row):
     hold: str
     committed: int
     lag: int
+    verb: str
 
 
 class Step(TypedDict):
@@ -147,6 +148,7 @@ class Story:
         """The changes in the span, in a list for each step."""
         latest = {read.consumer: read.moment for read in self.plot.repeats}
         changes = [Change(moment, "again", who) for who, moment in latest.items()]
+        changes += [Change(seek.moment, "seek", seek.who) for seek in self.plot.seeks]
         for change in self.group.changes:
             is_empty = change.kind == "assign" and not change.partitions
             if change.moment > self.run.before and not is_empty:
@@ -207,6 +209,7 @@ class Story:
             hold=hold,
             committed=self.plot.committed(partition, moment),
             lag=self.plot.lag(partition, moment),
+            verb=self.logs.verb_of(*self.group.states),
         )
 
 

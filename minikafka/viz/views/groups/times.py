@@ -65,6 +65,10 @@ def _events(plot: Plot) -> Iterator[Event]:
             yield Event(time=run.history.time_of(moment), kind=reason, who=name)
     for moment, who in plot.unnoticed_pauses():
         yield Event(time=run.history.time_of(moment), kind="paused", who=plot.logs.name(who))
+    for seek in plot.seeks:
+        yield Event(
+            time=run.history.time_of(seek.moment), kind="seek", who=plot.logs.name(seek.who)
+        )
     brokers = {name for each in run.history.partitions.values() for name in each.logs}
     for _, event in run.events("killed", "crashed", "paused", "stopped"):
         if event.node in brokers:

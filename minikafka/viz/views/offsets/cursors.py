@@ -2,6 +2,9 @@
 
 A *cursor* is the next offset that a program gets. Its consumer's position can be ahead of it,
 because a loop over a consumer takes many records at once, and may end after the first.
+
+If a consumer does not record its polls, its cursor is the next offset that it fetches. Its library
+may fetch a record again without any seek, so the record counts once, and the move is not told.
 """
 
 from __future__ import annotations
@@ -10,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
 from minikafka.simulator.history import ABSENT, Batch, Partition, Timeline
 from minikafka.viz.views.run import Run, moment_of
 
@@ -67,25 +69,24 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                 self._follow(deed)
 
     def _reads(self) -> Iterator[Deed]:
+        fetched: set[object] = set()
         for reads in self._account.reads.polls:
             read = reads[0]
-            yield Deed(
-                read.moment,
-                "read",
-                read.consumer,
-                read.partition,
-                first=read.offset,
-                end=reads[-1].offset + 1,
-                records=len(reads),
-                batch=read.batch,
-            )
+            end = reads[-1].offset + 1
+            deed = Deed(read.moment, "read", read.consumer, read.partition, end=end)
+            if not read.is_polled:
+                reads = [it for it in reads if (it.consumer, it.batch, it.offset) not in fetched]
+                fetched.update((it.consumer, it.batch, it.offset) for it in reads)
+            if reads:
+                yield deed._replace(first=reads[0].offset, records=len(reads), batch=reads[0].batch)
+            else:
+                yield deed._replace(kind="seek")
 
     def _positions(self, reads: list[Deed]) -> Iterator[Deed]:
         """Our consumer reports which ones it has reached by reading. A tiny one's poll shows it."""
         history = self._run.history
         reports = self._account.reports
         reached = {report.after for report in reports if report.kind == "position_reached"}
-        switches = set(self._switches())
         polled = {}
         for read in reads:
             time = history.time_of(read.moment)
@@ -95,39 +96,17 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             partition = history.partition_of(event.what)
             offset = event.what["offset"]
             poll = polled.get((event.time, who, partition, offset), -1)
-            if (event.time, who, partition.topic, partition.index) in switches:
-                kind = "switch"
-            elif moment in reached or moment <= poll:
-                kind = "reached"
-            else:
-                kind = "seek"
+            kind = "reached" if moment in reached or moment <= poll else "seek"
             yield Deed(moment, kind, who, partition, end=offset)
 
-    def _switches(self) -> Iterator[tuple[int, str, str, int]]:
-        """A script's consumers share a name, so a fetch on another connection proves no seek."""
-        channels: dict[object, object] = {}
-        for _, event in self._run.events_so_far("sent"):
-            who = event.node
-            if who not in self._unrecorded or not is_consumer_fetch(event.what.body):
-                continue
-            channel = event.what.channel
-            for key, _ in entries_of(self._run.history, event.what.body):
-                if channels.get((who, key), channel) is not channel:
-                    yield event.time, who, *key
-                channels[who, key] = channel
-
     def _endings(self) -> Iterator[Deed]:
-        """When a program ends, the simulator kills its open clients, but they have only stopped."""
-        ends = self._run.trace.of("process_ended", "process_failed")
-        exits = {(event.node, event.time) for event in ends}
-        processes = {}
+        failures = {(event.node, event.time) for event in self._run.trace.of("process_failed")}
         for moment, (time, who, kind, _, what) in enumerate(self._account.events):
-            if kind == "started":
-                processes[who] = what.get("process")
-            elif kind in ("killed", "crashed", "stopped"):
-                has_stopped = kind == "stopped" or (processes.get(who), time) in exits
+            if kind in ("killed", "crashed", "stopped"):
+                has_failed = (self._account.programs.get(who), time) in failures
+                is_killed = moment in self._account.deaths[who] and not has_failed
                 for partition in self:
-                    yield Deed(moment, STOPPED if has_stopped else KILLED, who, partition)
+                    yield Deed(moment, KILLED if is_killed else STOPPED, who, partition)
             elif kind in ("partitions_revoked", "partitions_lost"):
                 for name in self._named.keys() & what["partitions"]:
                     yield Deed(moment, STOPPED, who, self._named[name])
@@ -177,12 +156,13 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             return Cursor(deed.end if has_moved else old.next)
         if deed.kind in (KILLED, *ENDINGS.values()):
             return Cursor(old.next, deed.kind) if old.is_reading else old
-        if not old.ended and (deed.kind == "switch" or _is_gap(deed, old.next, deed.end)):
+        if not old.ended and _is_gap(deed, old.next, deed.end):
             return Cursor(deed.end)
         if deed.kind == "reached":
             return old
-        if deed.end != max(0, old.next):
-            kind = _kind_of_jump(deed, old)
+        kind = _kind_of_jump(deed, old)
+        is_known = kind != "seek" or deed.who not in self._unrecorded
+        if is_known and deed.end != max(0, old.next):
             self.deeds.append(deed._replace(kind=kind, first=old.next))
         return Cursor(deed.end)
 

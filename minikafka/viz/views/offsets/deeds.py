@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import ABSENT, Batch, Partition
-from minikafka.viz.views.offsets.copies import Copies
 from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.equals import Sent
 from minikafka.viz.views.offsets.logs import stored_in
 from minikafka.viz.views.run import Run, first_moment, moment_of
 
 
-def deeds_of(run: Run, partitions: list[Partition], copies: Copies) -> Iterator[Deed]:
+def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> Iterator[Deed]:
     writes = [*_writes(run), *_writes_of_brokers(run)]
     writes.sort(key=moment_of)
     yield from writes
-    for write, index in copies.resent:
-        deed = _append("resend", "", write.partition, write.kept[0])
-        yield deed._replace(first=deed.first + index, records=1)
+    for record in equals:
+        deed = _append("equal", "", record.write.partition, record.batch)
+        yield deed._replace(first=record.offset, records=1)
     yield from _moved_keys(run, writes)
     yield from _growth(run)
     for partition in partitions:

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, TypedDict
 
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import Batch, Log, Partition
+from minikafka.simulator.history import ABSENT, Batch, Log, Partition
 from minikafka.trace import Call
 from minikafka.viz.views.offsets.cursors import Cursors
 from minikafka.viz.views.offsets.looks import Look, Marks, Stripe, add_marks, stripes_of
@@ -27,6 +27,9 @@ MOST_NAMED = 24  # the records of a longer log are too thin for their names
 MOST_EXACT = 120  # and those of a longer one for their order, so looks.py pools them
 POOLS = 20  # in the longest log
 MOST_STEPS = 8
+
+Place = tuple[Batch | None, int]
+"""A record's batch and offset. After a truncation, the offset alone may be another record's."""
 
 
 class Stored(NamedTuple):
@@ -71,11 +74,19 @@ class Logs:
         self.cursors = Cursors(run, self.unrecorded)
         self._names = short_names(run.account)
         self.reads: dict[tuple[Partition, str, str], list[Read]] = defaultdict(list)
-        """By partition, group and consumer. A consumer is named only if it has no group."""
+        """By partition, and by group or consumer. Another library's may not show their group."""
+        self._groups: dict[str, set[str]] = defaultdict(set)  # of the unrecorded consumers
         for read in run.account.reads.all:
-            who = "" if read.group else read.consumer
-            self.reads[read.partition, read.group or "", who].append(read)
-        self.unfinished = {each.read: each for each in unfinished_in(run.account, self.cursors)}
+            if read.group and read.is_polled:
+                self.reads[read.partition, read.group, ""].append(read)
+            else:
+                self.reads[read.partition, "", read.consumer].append(read)
+            if read.group and not read.is_polled:
+                self._groups[read.consumer].add(read.group)
+        for group in run.account.groups.by_name.values():
+            for member in self.unrecorded.intersection(group.states):
+                self._groups[member].add(group.name)
+        self.unfinished = {each.read: each for each in unfinished_in(run.account)}
         self._ends = {partition: run.reach(partition) for partition in run.partitions}
 
     def name(self, client: str) -> str:
@@ -90,11 +101,8 @@ class Logs:
         for call in reversed(self._starts[client]):
             if call.after <= moment:
                 return call.what["group_id"] or None
-        groups = self.run.account.groups.by_name.values()
-        joined = [group.name for group in groups if client in group.states]
-        if len(joined) == 1 and client in self.unrecorded:
-            return joined[0]
-        return None
+        groups = self._groups[client]
+        return min(groups) if len(groups) == 1 else None
 
     def is_in(self, group: str | None, client: str, moment: int) -> bool:
         """Whether a client that has been in this group at some time is in it at this moment."""
@@ -109,7 +117,22 @@ class Logs:
         names = sorted(self.unrecorded.intersection(clients))
         if not names:
             return ""
-        return f"The polls of {listed(names, 'clients')} are not recorded, so “read” means fetched."
+        who = listed(names, "clients")
+        return f"The polls of {who} are not recorded, so only fetches and commits are shown."
+
+    def verb_of(self, *clients: str) -> str:
+        """What these consumers are known to have done with their records."""
+        return "read" if self.unrecorded.isdisjoint(clients) else "fetched"
+
+    def lag_start(self, reader: str, partition: Partition, moment: int) -> int:
+        """A consumer's position, or else its group's commit, as in Kafka's tools. May be ABSENT."""
+        if reader in self.unrecorded:
+            return partition.commits[self.group_of(reader, moment) or ""].at(moment)
+        return self.cursors[partition][reader].at(moment).next
+
+    def lag_of(self, reader: str, partition: Partition, moment: int) -> int | None:
+        start = self.lag_start(reader, partition, moment)
+        return None if start == ABSENT else max(0, self.end_for(reader, partition, moment) - start)
 
     def end_for(self, reader: str, partition: Partition, moment: int) -> int:
         """How far a consumer may read."""

@@ -28,7 +28,7 @@ import {
   strongOf,
   widest,
 } from "./offsets.logs.js";
-import { drawLag, drawReaders, NOTE } from "./offsets.readers.js";
+import { drawLag, drawReaders, endingOf, lagOf, NOTE } from "./offsets.readers.js";
 import { cross, GROUNDS, whoLook } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/log_strip/log_strip.js";
 
@@ -59,7 +59,9 @@ function layoutOf({ lanes, steps, legend, order, key }, width) {
   // Only the built-in story has a key. It keeps room for a caption, so that its buttons never move.
   const captions = rows.map(row => (key || marksOf(row).length ? CAPTION : 0));
   const below = rows.map(row => row.readers.length * line + (row.commits.length + row.losses.length) * NOTE + 10);
-  const free = height - [...captions, ...below].reduce((sum, each) => sum + each);
+  // Commits get room of their own, so that the logs look the same before and after them.
+  const commits = rows.map(row => -row.commits.length * NOTE);
+  const free = height - [...captions, ...below, ...commits].reduce((sum, each) => sum + each);
   const tall = Math.min(isLarge ? 52 : 42, free / lanes.length - numbers);
   const hasGroups = new Set(rows.flatMap(row => row.readers.map(([, , , group]) => group))).size > 1;
   // Readers have their colours only if keys and transactions have none.
@@ -90,10 +92,10 @@ const activeIn = row => row.readers.filter(([, next, ended]) => next >= 0 && !en
 
 // The wordings for the end of a dense lane.
 function tailOf(row) {
-  const lags = activeIn(row).map(([name, , , , lag, held]) => `${name}: ${held && !lag ? "held up" : `lag ${lag}`}`);
+  const lags = activeIn(row).map(reader => `${reader[0]}: ${lagOf(reader)}`);
   const losses = row.losses.map(([kind, , count]) => `${count} ${kind === "drop" ? "deleted" : "lost"}`);
   const commits = row.commits.filter(([, offset]) => offset >= 0).map(([group, at]) => `${group}: committed ${at}`);
-  const endings = row.readers.filter(([, , ended]) => ended).map(([name, at, ended]) => `${name}: ${ended} at ${at}`);
+  const endings = row.readers.filter(([, , ended]) => ended).map(reader => `${reader[0]}: ${endingOf(reader)}`);
   const facts = [...losses, ...([lags, commits].find(it => it.length) ?? endings)];
   const worst = facts.slice(0, 1);
   const brief = worst.map(it => it.split(": ").at(-1));

@@ -27,12 +27,11 @@ const MARKS = {
     words: (n, who = "the group") => [`${n} deleted before ${who} got there`, `${n} deleted unread`],
   },
   copy: { tone: "ink", words: n => [`${n} written again`] },
-  again: { tone: "ink", words: (n, _, times) => [`${n} read ${times}`, `${n} read again`] },
-  unsure: {
-    look: { stroke: "ink", ...DASHED },
+  equal: {
     tone: "ink",
-    words: n => [`${n} committed at once, then the reader died`, `${n} committed, then died`],
+    words: n => [`${n} equal to ${parseInt(n) > 1 ? "earlier ones" : "an earlier one"}`, `${n} equal`],
   },
+  again: { tone: "ink", words: (n, _, times) => [`${n} read ${times}`, `${n} read again`] },
   dirty: {
     tone: "ink",
     words: (n, who = "the group") => [`${n} aborted, but read by ${who}`, `${n} aborted, but read`],
@@ -40,7 +39,7 @@ const MARKS = {
   skipped: {
     look: { fill: "surface" },
     tone: "ink",
-    words: (n, who) => [who ? `${n} skipped by ${who}` : `${n} skipped, never read`, `${n} skipped`],
+    words: (n, who = "the group") => [`${n} skipped by ${who}`, `${n} skipped`],
   },
   open: {
     look: { stroke_width: 2.5, ...DASHED },
@@ -76,7 +75,7 @@ export function axisOf(count, left, right, most) {
 
 // Light words on a dark ground, around the point [x, y].
 function pill(p, x, y, words, fill = "ink") {
-  const wide = textWidth(words) + Math.min(14, words.length * 4);
+  const wide = Math.max(18, textWidth(words) + Math.min(14, words.length * 4));
   p.rect(x - wide / 2, y - 9, wide, 18, { rx: 6, fill });
   p.text(x, y + 4, words, "inv", 12, CENTRED);
 }
@@ -101,7 +100,7 @@ function drawStripe(p, stripe, axis, [top, tall], isSolid) {
   const isOutlined = special || !(isSolid || mark === "marker");
   const look = isOutlined ? { ...whoLook(colour), ...special, stroke_width: Math.min(1.2, wide / 4) } : solid;
   drawBox(p, stripe, [axis.x(first), top, wide, tall], { ...look, rx: 0 });
-  if (times) p.rect(axis.x(first), top, wide, tall, { fill: "ink", fill_opacity: mark === "original" ? 0.08 : 0.2 });
+  if (times) p.rect(axis.x(first), top, wide, tall, { fill: "ink", fill_opacity: MARKS[mark] ? 0.2 : 0.08 });
 }
 
 // Whether enough of a text fits into this width to mean something.
@@ -131,9 +130,10 @@ export function drawLog(p, row, axis, [top, tall], { hasName, lookAt, isSolid })
       const room = wide - gap + 1;
       const key = tall >= 32 && isLegible(record[0], room - 6) ? record[0] : null;
       const value = mark === "marker" && axis.wide < MARKER ? record[1][0].toUpperCase() : record[1];
-      const shown = [key, isLegible(value, room - 2) ? value : ""];
+      const shown = [key, isLegible(value, room - 2) ? value : key ? "…" : ""];
       recordAt(p, [x, top + tall / 2], shown, { wide: room, look: { fill: "none" } });
-      if (times && mark !== "again" && tall >= 40) pill(p, x, top + tall + 1, `×${times}`);
+      const sign = mark === "equal" || mark === "earlier" ? "=" : `×${times}`;
+      if (times && mark !== "again" && tall >= 40) pill(p, x, top + tall + 1, sign);
     }
   }
 }
@@ -173,9 +173,10 @@ export class Line {
   }
 }
 
-// What the marks of these rows mean, above `y`. Returns the line, which may have room for more.
-export function drawCaptions(p, rows, axis, y, right = p.width) {
-  const line = new Line(p.width < 500 ? 0 : axis.x(0), right);
+export const lineOf = (p, axis, right) => new Line(p.width < 500 ? 0 : axis.x(0), right);
+
+// What the marks of these rows mean, above `y`, in the free places of the `line`.
+export function drawCaptions(p, rows, axis, y, right = p.width, line = lineOf(p, axis, right)) {
   const all = rows.flatMap(layersOf);
   const marked = mark => all.filter(it => it.mark === mark);
   const isToldTwice = mark => mark === "aborted" && countOf(marked(mark)) === countOf(marked("dirty"));
@@ -203,7 +204,6 @@ export function drawCaptions(p, rows, axis, y, right = p.width) {
     if (x && tone) pill(p, x, y - 8, text, tone);
     else if (x) p.text(x, y - 3, text, "ink", 12, CENTRED);
   }
-  return line;
 }
 
 // The size of a log whose records are too thin to count.

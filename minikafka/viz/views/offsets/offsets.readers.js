@@ -30,20 +30,27 @@ class Labels {
   }
 }
 
-// A bar from `x` over what a reader can still read, and a hatch over what an open transaction holds back.
-export function drawLag(p, [, next, , , lag, held, colour], { axis, toneOf }, [x, y], thick) {
-  const end = lag ? axis.x(next + lag) : x;
-  if (lag) p.rect(x, y, Math.max(1, end - x), thick, { fill: toneOf(colour) });
-  if (held) p.hatch(end, y - 1, axis.x(next + lag + held) - end, thick + 2, "ink-2", 4);
+// A bar over a reader's lag, and a hatch over what an open transaction holds back. Its position is at `x`.
+export function drawLag(p, [, next, , , lag, held, start, , colour], { axis, toneOf }, [x, y], thick) {
+  const readable = lag ? start + lag : next;
+  const begin = start === next ? x : axis.x(start);
+  const end = lag ? axis.x(readable) : x;
+  if (lag) p.rect(begin, y, Math.max(1, end - begin), thick, { fill: toneOf(colour) });
+  if (held) p.hatch(end, y - 1, axis.x(readable + held) - end, thick + 2, "ink-2", 4);
 }
 
+// Nobody knows how far a program was if only its fetches are recorded.
+export const endingOf = ([, next, ended, , , , , verb]) => (verb === "read" ? `${ended} at ${next}` : ended);
+export const lagOf = ([, , , , lag, held]) => (held && !lag ? "held up" : lag === null ? "lag unknown" : `lag ${lag}`);
+
 function drawReader(labels, reader, short, [x, top], layout) {
-  const [name, next, ended, group, lag, held, own] = reader;
+  const [name, next, ended, group, lag, held, , verb, own] = reader;
   const { toneOf, line, isLarge } = layout;
   const y = top + line - 2;
   const colour = ended === "was killed" ? "lost-text" : ended ? "ink-2" : "ink";
-  const doing = ended ? `${ended} at ${next}` : `reads ${next} next`;
-  const states = held && !lag ? [" · held up by the open transaction", " · held up"] : [ended ? "" : ` · lag ${lag}`];
+  const doing = ended ? endingOf(reader) : `${verb === "read" ? "reads" : "fetches"} ${next} next`;
+  const states = [ended && !(held && !lag) ? "" : ` · ${lagOf(reader)}`];
+  if (held && !lag) states.unshift(" · held up by the open transaction");
   const names = [group && group !== name && layout.hasGroups ? `${name} (group ${group})` : name, name];
   straightArrow(labels.p, x, y, x, labels.ceilingAt(x) + 3, toneOf(own));
   if (!ended || held) drawLag(labels.p, reader, layout, [x, top + (isLarge ? 12 : 6)], 4);

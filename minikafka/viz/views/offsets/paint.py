@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator
 
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import NOT_YET, Partition
-from minikafka.viz.views.offsets.copies import Copies, Place
-from minikafka.viz.views.offsets.logs import Stored
+from minikafka.viz.views.offsets.equals import Sent
+from minikafka.viz.views.offsets.logs import Place, Stored
 from minikafka.viz.views.offsets.looks import Look
 from minikafka.viz.views.run import Run
 
@@ -18,9 +17,11 @@ from minikafka.viz.views.run import Run
 class Paint:
     """A picture colours either keys or transactions. Keys that never repeat stay grey."""
 
-    def __init__(self, run: Run, partitions: list[Partition], copies: Copies) -> None:
+    def __init__(self, run: Run, partitions: list[Partition], equals: dict[Sent, Sent]) -> None:
         self._run = run
-        self._copies = copies
+        self._equals: dict[Place, tuple[str, Sent | None]]
+        self._equals = {(old.batch, old.offset): ("earlier", new) for new, old in equals.items()}
+        self._equals |= {(new.batch, new.offset): ("equal", new) for new in equals}
         self.names: dict[int, str] = {}  # of the colours
         writes = [each for each in run.account.writes.all if each.partition in partitions]
         keys = Counter(bytes(it.key) for each in writes for it in each.sends if it.key)
@@ -41,28 +42,31 @@ class Paint:
 
     def look(self, record: Stored, moment: int) -> Look:
         offset, batch, state = record
-        place = (batch, offset)
+        send = self._run.account.writes.send_at(batch, offset)
         colour = 0
         if batch and self.kind == "transaction":
             colour = self._run.colours.of_transaction(batch.transaction)
-        elif self.names and (send := self._run.account.writes.send_at(batch, offset)):
+        elif self.names and send:
             colour = self._run.colours.of_key(send.key or None)
         if state:
             return Look(colour, state)
-        times = bisect_right(self._copies.moments.get(place, ()), moment)
+        copies = send.write.kept if send and send.write and send.write.is_written_twice else []
+        times = sum(copy.written <= moment for copy in copies)
         if times > 1:
-            mark = "original" if place in self._copies.originals else "copy"
-            return Look(colour, mark, times=times)
+            return Look(colour, "original" if batch is copies[0] else "copy", times=times)
+        mark, later = self._equals.get((batch, offset), ("", None))
+        if later and later.batch.written <= moment:
+            return Look(colour, mark, times=2)
         return Look(colour)
 
 
 def _overtaken(writes: list[Write]) -> Iterator[Place]:
-    """The records that have reached their log after a later one of the same producer."""
+    """The records whose retry has reached the log after a later record of the same producer."""
     earliest: dict[tuple[str, Partition], int] = {}
     for write in reversed(writes):
         for batch in write.kept[:1]:
             route = (write.producer, write.partition)
-            if batch.written > earliest.get(route, NOT_YET):
-                yield from ((batch, offset) for offset in range(batch.base, batch.end))
-            else:
+            if batch.written <= earliest.get(route, NOT_YET):
                 earliest[route] = batch.written
+            elif len(write.attempts) > 1:  # two producers may share a name
+                yield from ((batch, offset) for offset in range(batch.base, batch.end))

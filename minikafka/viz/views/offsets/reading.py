@@ -1,4 +1,7 @@
-"""What one reader has made of one partition. The members of a group count as one reader."""
+"""What one reader has made of one partition. The members of a group count as one reader.
+
+A fetch proves no read, because a library may drop its records, or its program may die first.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +10,14 @@ from collections.abc import Collection
 
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Partition, Timeline
-from minikafka.viz.views.offsets.copies import Place
 from minikafka.viz.views.offsets.cursors import Cursor
-from minikafka.viz.views.offsets.logs import Logs, Stored
+from minikafka.viz.views.offsets.logs import Logs, Place, Stored
 from minikafka.viz.views.offsets.looks import Look, Marks
 from minikafka.viz.views.run import moment_of
+
+
+def polled(reads: list[Read]) -> list[Read]:
+    return [read for read in reads if read.is_polled]
 
 
 class Reading:
@@ -32,7 +38,7 @@ class Reading:
         self._lowest = min((each for each in offsets if each != ABSENT), default=NOT_YET)
         self.reads: dict[Place, list[Read]] = defaultdict(list)
         own = [*logs.reads[partition, group or "", ""]]
-        for who in clients:  # the reads of another library may not show their group
+        for who in clients:
             reads = logs.reads[partition, "", who]
             own += (read for read in reads if logs.is_in(group, who, read.moment))
         for read in sorted(own, key=moment_of):
@@ -71,15 +77,15 @@ class Reading:
         for record in records:
             offset, batch, state = record
             reads = self.reads_of(record, moment)
-            if state == "aborted" and any(it.consumer in self._clients for it in reads):
+            got = polled(reads)
+            if state == "aborted" and any(it.consumer in self._clients for it in got):
                 looks.append((offset, Look(mark="dirty")))
-            if any(it.consumer in self._clients for it in reads[1:]):
-                looks.append((offset, Look(mark="again", times=len(reads))))
+            if any(it.consumer in self._clients for it in got[1:]):
+                looks.append((offset, Look(mark="again", times=len(got))))
             elif reads:
                 doubt = self._unfinished.get(reads[0])
                 if doubt and doubt.moment <= moment and reads[-1].consumer in self._clients:
-                    mark = "missing" if doubt.output else "unsure"
-                    looks.append((offset, Look(mark=mark, detail=doubt.output)))
+                    looks.append((offset, Look(mark="missing", detail=doubt.output)))
             elif not state and offset < position and batch and batch.written < moved:
                 looks.append((offset, Look(mark="skipped")))
             elif state == "deleted" and offset >= self._lowest and is_wanted(batch):

@@ -10,12 +10,12 @@ from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
-from minikafka.viz.views.offsets.skew import is_skewed, record_counts
+from minikafka.viz.views.offsets.skew import is_skewed, keyless_text, record_counts
 from minikafka.viz.views.run import Run, listed, paragraph
 
 MOST_READERS = 3
 MOST_WORDS = 32
-ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "resend")
+ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "equal")
 LARGE = 50  # from this many records on, a summary tells the state
 ROUTINE = ("commit", "begin")
 
@@ -29,6 +29,8 @@ class Sentences:
     def opening(self, deed: Deed) -> str:
         """The moment before the first deed. It is short, so that a click is answered at once."""
         verbs = {"write": "sends", "read": "polls", "seek": "will move"}
+        if deed.who in self.logs.unrecorded:
+            verbs["read"] = "fetches"
         if deed.kind in verbs:
             return f"{self.logs.name(deed.who)} {verbs[deed.kind]}."
         return "Nothing has changed yet."
@@ -46,13 +48,14 @@ class Sentences:
                 return f"{name} wrote {records}{self._place('to', deeds)}."
             case "repeat":
                 return f"A retry of {name} wrote {records} again."
-            case "resend":
-                verb = "is" if len(deeds) == 1 else "are"
-                return f"{records} {verb} in the log more than once."
+            case "equal" if len(deeds) == 1:
+                return f"{records} is equal to an earlier record."
+            case "equal":
+                return f"{records} are equal to earlier ones."
             case "mark":
                 return f"A transaction ended. Its {who} marker takes an offset."
             case "read":
-                return f"{name} read {records}{self._place('from', deeds)}."
+                return f"{name} {self.logs.verb_of(who)} {records}{self._place('from', deeds)}."
             case "begin" if first == ABSENT:
                 return f"{name} began at offset {end}{where}."
             case "begin":
@@ -98,7 +101,7 @@ class Sentences:
             place = self._place("of", [deed]) or " of the log"
             lesson = f"It gets the next offset, {deed.first}."
             return f"{name} has added {record} at the end{place}. {lesson}"
-        if deed.kind == "read" and deed.records == 1:
+        if deed.kind == "read" and deed.records == 1 and deed.who not in self.logs.unrecorded:
             lesson = f"The record stays in the log; only {name}’s position has moved."
             return f"{name} has read {record} at offset {deed.first}. {lesson}"
         if deed.kind == "seek" and deed.end < deed.first:
@@ -108,7 +111,7 @@ class Sentences:
 
     def summary(self, deeds: list[Deed], notable: list[Deed], readers: set[str]) -> str:
         """The totals, and then as many notable deeds as fit, in the order of time."""
-        said = list(self._totals(deeds))
+        said = [*self._totals(deeds), keyless_text(self.run, self.partitions)]
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
             notable = [deed for deed in notable if deed.kind not in ROUTINE]
@@ -137,7 +140,7 @@ class Sentences:
         for partition in self.partitions:
             for who, cursor in self.logs.cursors[partition].items():
                 if who in readers and cursor.last.is_reading:
-                    lags[who] += max(0, self.logs.end_for(who, partition, last) - cursor.last.next)
+                    lags[who] += self.logs.lag_of(who, partition, last) or 0
         for who, lag in (+lags).most_common(1):
             return f"{self.logs.name(who)} has a lag of {lag}."
         return ""
@@ -156,12 +159,13 @@ class Sentences:
             if deed.kind == "read":
                 reads[deed.who] += deed.records
         if len(reads) > MOST_READERS:
-            yield f"{len(reads)} consumers read {records_text(reads.total())} in all."
+            verb = self.logs.verb_of(*reads)
+            yield f"{len(reads)} consumers {verb} {records_text(reads.total())} in all."
         elif reads:
             parts = []
             for who, count in reads.items():
-                verb = "fetched" if who in self.logs.unrecorded else "read"
-                parts.append(f"{self.logs.name(who)} {verb} {records_text(count)}")
+                name = self.logs.name(who)
+                parts.append(f"{name} {self.logs.verb_of(who)} {records_text(count)}")
             yield f"{listed(parts)}."
 
     def _fact(self, deeds: list[Deed]) -> str:
@@ -205,8 +209,7 @@ def unfinished_text(logs: Logs, partitions: Collection[Partition], readers: Coll
         if read.partition in partitions and read.consumer in readers and moment > logs.run.before:
             counts[logs.name(read.consumer), output] += 1
     for (who, output), count in counts.most_common(1):
-        rest = f" that did not reach {output}" if output else ", and died before its next poll"
-        return f"{who} committed {records_text(count)}{rest}."
+        return f"{who} committed {records_text(count)} that did not reach {output}."
     return ""
 
 

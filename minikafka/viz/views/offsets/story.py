@@ -8,9 +8,9 @@ from typing import NotRequired, TypedDict
 
 from minikafka.simulator.history import Partition
 from minikafka.viz.views.offsets.choice import Choice
-from minikafka.viz.views.offsets.copies import Copies
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.deeds import deeds_of
+from minikafka.viz.views.offsets.equals import equals_in
 from minikafka.viz.views.offsets.logs import (
     MOST_PARTITIONS,
     Lane,
@@ -37,7 +37,7 @@ from minikafka.viz.views.waiting import empty_text, waits_text
 
 MOST_IN_ORDER = 40
 NOTABLE = (
-    "lose", "miss", "drop", "repeat", "resend", "rekey", "delete", "compact",
+    "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
     "reset", "seek", "grow", "commit", "begin",
 )  # fmt: skip
 """The kinds of deed that the last sentence may mention, the most surprising first."""
@@ -81,8 +81,8 @@ class Story:
         self.say = Sentences(self.logs, self.partitions)
         self.deeds: list[Deed] = []
         self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
-        copies = Copies(run.account)
-        deeds = [*deeds_of(run, self.partitions, copies), *self.logs.cursors.deeds]
+        equals = equals_in(run.account)
+        deeds = [*deeds_of(run, self.partitions, equals), *self.logs.cursors.deeds]
         for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
             if deed.partition not in self.history or deed.moment > run.last:
                 continue
@@ -92,7 +92,7 @@ class Story:
         self.notable = [deed for deed in reversed(self.deeds) if deed.kind in NOTABLE]
         self.notable.sort(key=lambda deed: NOTABLE.index(deed.kind))
         self.tracks = self._choose_tracks()
-        self.paint = Paint(run, list(self.tracks), copies)
+        self.paint = Paint(run, list(self.tracks), equals)
         self.order = self._order()
         series = list(self._series())
         chosen = chosen_steps([_subject_of(deeds[0]) for deeds in series])
@@ -108,7 +108,7 @@ class Story:
     # --- steps ---
     def _series(self) -> Iterator[list[Deed]]:
         """Neighbouring deeds of one kind and one actor make one step, if a lane shows any."""
-        acts = [deed for deed in self.deeds if deed.kind != "resend"]  # each is a write too
+        acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
         for _, neighbours in groupby(acts, key=_subject_of):
             deeds = list(neighbours)
             if any(deed.partition in self.tracks for deed in deeds):

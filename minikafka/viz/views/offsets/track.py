@@ -18,7 +18,8 @@ from minikafka.viz.views.run import first_moment
 
 class ReadRow(Row):
     readers: list[list[str | int | None]]
-    """Name, cursor, ending, group and lag, what an open transaction holds back, and the colour."""
+    """Name, cursor, ending, group and lag, what an open transaction holds back, the offset from
+    which the lag counts, the verb, and the colour."""
     commits: list[list[str | int]]  # a group and its offset
     losses: list[list[str | int]]  # the kind, the first offset and the number of records
     writers: list[str]
@@ -104,7 +105,6 @@ class Track:
         offset, ended = self.cursors[name].at(moment)
         log = self.partition.log_at(moment)
         end = self.logs.end_for(name, self.partition, moment)
-        lag = max(0, end - offset)
         group = self.logs.group_of(name, moment)
         seen = self.cursors[name].since(moment) if ended else moment
         held = max(0, log.high_watermark.at(seen) - end)
@@ -113,7 +113,9 @@ class Track:
             offset,
             ended,
             group,
-            lag,
+            self.logs.lag_of(name, self.partition, moment),
             held,
+            self.logs.lag_start(name, self.partition, moment),
+            self.logs.verb_of(name),
             self.run.colours.of_reader(name),
         ]

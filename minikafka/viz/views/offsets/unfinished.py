@@ -1,8 +1,7 @@
-"""The records that a consumer has committed, although its work on them may not be done.
+"""The records that a consumer has committed, although its program has not passed them on.
 
-A trace does not show a program's work, so it must show that the commit came first. Either the
-program has passed values on to another topic after their commit, and the last ones are not there.
-Or it has asked for the commit at the very time of its last poll, and has died.
+A trace does not show a program's work, unless that is to send each value to another topic. If it
+has sent some after their commit, and has then ended, the missing ones will never follow.
 """
 
 from __future__ import annotations
@@ -14,8 +13,6 @@ from typing import NamedTuple
 from minikafka.simulator.account import Account
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import in_order
-from minikafka.viz.views.offsets.cursors import KILLED, Cursors
-from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 
 MOST_COMPARED = 500
 
@@ -23,29 +20,16 @@ MOST_COMPARED = 500
 class Unfinished(NamedTuple):
     moment: int  # the consumer's end
     read: Read
-    output: str  # the topic that lacks its value, if one does
+    output: str  # the topic that lacks its value
 
 
-def unfinished_in(account: Account, cursors: Cursors) -> Iterator[Unfinished]:
+def unfinished_in(account: Account) -> Iterator[Unfinished]:
     for moment, reads, count in _last_polls(account):
-        if not _is_committed(reads[-1], moment):
-            continue
-        output, doubted = _output_of(account, reads[-MOST_COMPARED:], count)
-        if not output and _commits_at_once(account, reads[-1]):
-            doubted = reads[-count:]
-        for read in doubted:
-            if read.partition in cursors and _is_committed(read, moment):
-                cursor = cursors[read.partition][read.consumer].at(moment)
-                if output or cursor.ended == KILLED:
+        if _is_committed(reads[-1], moment):
+            output, missing = _output_of(account, reads[-MOST_COMPARED:], count, moment)
+            for read in missing:
+                if _is_committed(read, moment):
                     yield Unfinished(moment, read, output)
-
-
-def _commits_at_once(account: Account, read: Read) -> bool:
-    """A send at the same time may have been the work."""
-    events = account.events[read.moment + 1 : account.history.moment_at(read.time_us) + 1]
-    sent = {(it.node, type(it.what.body)) for it in events if it.kind == "sent"}
-    sends = (send.sent_us for send in account.writes.sends)
-    return (read.consumer, OffsetCommitRequest) in sent and read.time_us not in sends
 
 
 def _is_committed(read: Read, moment: int) -> bool:
@@ -72,12 +56,17 @@ def _last_polls(account: Account) -> Iterator[tuple[int, list[Read], int]]:
                 yield moment, reads, times.count(times[-1])
 
 
-def _output_of(account: Account, reads: list[Read], last_count: int) -> tuple[str, list[Read]]:
+def _output_of(
+    account: Account, reads: list[Read], last_count: int, end: int
+) -> tuple[str, list[Read]]:
     """The topic to which a program passes its values on, and the last reads that it lacks."""
     inputs = {read.partition.topic for read in reads}
     outputs: dict[str, dict[bytes, int]] = defaultdict(dict)  # when each value was first sent
+    program = account.programs.get(reads[0].consumer)
     for write in account.writes.all:
-        if write.partition.topic not in inputs and write.kept and write.opened >= reads[0].moment:
+        is_own = account.programs.get(write.producer) == program
+        is_output = write.partition.topic not in inputs and write.kept
+        if is_own and is_output and reads[0].moment <= write.opened <= end:
             for send in write.sends:
                 outputs[send.topic].setdefault(bytes(send.value or b""), write.opened)
     sends = [account.writes.send_at(read.batch, read.offset) for read in reads]

@@ -1,8 +1,12 @@
-"""What is worth a closer look in a run, with the call that draws it. The worst comes first."""
+"""What is worth a closer look in a run, with the call that draws it.
+
+What still blocks the run comes first, and then the worst of what has happened.
+"""
 
 from __future__ import annotations
 
 import json
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
@@ -10,7 +14,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from minikafka.node import MS
-from minikafka.simulator.account.fates import fate_of
+from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
@@ -19,7 +23,7 @@ from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.overview.faults import spoken
 from minikafka.viz.views.overview.readers import Reader
-from minikafka.viz.views.run import counted, duration
+from minikafka.viz.views.run import counted, duration, moment_of
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
@@ -63,11 +67,14 @@ class Findings:
     def __iter__(self) -> Iterator[Finding]:
         """Each kind has its turn before any kind has a second one."""
         kinds = [
+            self._quorum(),
+            self._vacancies(),
+            self._open_transactions(),
             self._losses(),
             self._crashes(),
             self._failures(),
             self._duplicates(),
-            self._quorum(),
+            self._aborts(),
             self._waits(is_usual=False),
             self._skips(),
             self._repeats(),
@@ -93,7 +100,8 @@ class Findings:
             batches = counted(len(writes), "batch")
             yield Finding(f"{records} written in {batches}.", self._batching())
         for reader in self.readers:
-            count = sum(len(poll) for polls in reader.polls.values() for poll in polls)
+            reads = (it for polls in reader.polls.values() for poll in polls for it in poll)
+            count = len({(read.batch, read.offset) for read in reads})
             yield self._about_reader(reader, f"has {reader.verb} {counted(count, 'record')}")
         if not writes:
             voters = {event.node for event in self.run.trace.of("quorum_role")}
@@ -113,11 +121,13 @@ class Findings:
     def _failures(self) -> Iterator[Finding]:
         errors: Counter[tuple[str, str]] = Counter()
         for send in self.sends:
-            if error := send.write.error if send.write else send.error:
+            error = send.write.error if send.write else send.error
+            if error and not is_undone(send):
                 errors[send.producer, error] += 1
         for (node, error), count in errors.most_common():
             yield self._about_producer(node, f"gave up on {counted(count, 'record')}: {error}")
-        for node, count in Counter(send.producer for send in self.fates["dropped"]).items():
+        dropped = Counter(send.producer for send in self.fates["dropped"] if not is_undone(send))
+        for node, count in dropped.items():
             yield self._about_producer(node, f"ended before {records_were(count)} written")
 
     def _duplicates(self) -> Iterator[Finding]:
@@ -138,9 +148,30 @@ class Findings:
             yield self._about_producer(node, f"waited up to {duration(wait)} {goal}")
 
     def _removals(self) -> Iterator[Finding]:
-        for fate in "aborted", "deleted":
-            if sends := self.fates[fate]:
-                yield Finding(f"{records_were(len(sends))} {fate}.", self._at("Offsets", sends))
+        if sends := self.fates["deleted"]:
+            yield Finding(f"{records_were(len(sends))} deleted.", self._at("Offsets", sends))
+
+    def _aborts(self) -> Iterator[Finding]:
+        if sends := self.fates["aborted"]:
+            fact = f"{records_were(len(sends))} aborted"
+            sentence = f"{fact}, so read_committed skips {'them' if sends[1:] else 'it'}."
+            yield Finding(sentence, self._at("Offsets", sends))
+        elif sends := list(filter(is_undone, self.sends)):
+            verb = "died in" if sends[0] in self.fates["dropped"] else "aborted"
+            words = f"{verb} a transaction before {records_were(len(sends))} written"
+            yield self._about_producer(sends[0].producer, words)
+
+    def _open_transactions(self) -> Iterator[Finding]:
+        told = set()
+        for send in self.sends:
+            write = send.write
+            if not write or write.transaction != "open" or send.producer in told:
+                continue
+            for offset in offsets_of(send, self.run.last)[:1]:
+                told.add(send.producer)
+                fact = f"A transaction of {self.name(send.producer)} is still open"
+                effect = f"read_committed cannot pass offset {offset} of {write.partition.name}"
+                yield Finding(f"{fact}, so {effect}.", self._in("Offsets", write.partition))
 
     def _skews(self) -> Iterator[Finding]:
         counts = record_counts(self.run)
@@ -194,14 +225,20 @@ class Findings:
                 yield self._about_reader(reader, words)
 
     def _repeats(self) -> Iterator[Finding]:
+        """After an abort, reading the input again is what exactly once requires."""
+        aborts = sorted(send.write.opened for send in self.sends if send.write and is_undone(send))
         for reader in self.readers:
-            if count := sum(map(reader.repeats_in, reader.cursors)):
-                finding = self._about_reader(
-                    reader, f"{reader.verb} {counted(count, 'record')} again"
-                )
-                if reader.group in self.run.account.groups.by_name:
-                    finding = finding._replace(call=self._groups(reader.name))
-                yield finding
+            repeats = [reads for each in reader.cursors for reads in reader.repeats_in(each)]
+            if not repeats:
+                continue
+            words = f"read {counted(len(repeats), 'record')} again"
+            pairs = (pair for reads in repeats for pair in pairwise(map(moment_of, reads)))
+            if all(bisect_left(aborts, old) < bisect_left(aborts, new) for old, new in pairs):
+                words += " after an abort"
+            finding = self._about_reader(reader, words)
+            if reader.group in self.run.account.groups.by_name:
+                finding = finding._replace(call=self._groups(reader.name))
+            yield finding
 
     def _lags(self) -> Iterator[Finding]:
         for reader in self.readers:
@@ -231,28 +268,44 @@ class Findings:
         if has_led and len(roles) > 1 and "Leader" not in roles.values():
             yield Finding("The controllers have no leader.", call_of("Election"))
 
+    def _vacancies(self) -> Iterator[Finding]:
+        """The partition that has had no leader for the longest time."""
+        outages = self.outages.by_partition
+        partitions = [each for each in self.run.partitions if self._is_vacant(each)]
+        if partitions:
+            first = min(partitions, key=lambda each: outages[each][-1][0])
+            length = self.run.until - outages[first][-1][0]
+            sentence = f"{first.name} has no working leader"
+            if length >= MS:
+                sentence = f"{first.name} has had no working leader for {duration(length)}"
+            if others := len(partitions) - 1:
+                verb = "have" if others > 1 else "has"
+                sentence += f", and {counted(others, 'other partition')} {verb} none either"
+            yield self._about_leader(first, sentence)
+
+    def _is_vacant(self, partition: Partition) -> bool:
+        return self.outages.lacks_leader(partition, self.run.last)
+
     def _failovers(self) -> Iterator[Finding]:
-        """An outage that still lasts comes before the longest one."""
+        """The longest outage that has ended."""
         outages = [
-            (until == self.run.until, until - since, partition)
+            (until - since, partition)
             for partition in self.run.partitions
             for since, until in self.outages.by_partition[partition]
-            if until - since >= MS
+            if until - since >= MS and (until < self.run.until or not self._is_vacant(partition))
         ]
         if not outages:
             if moved := sum(map(has_moved, self.run.partitions)):
                 sentence = f"{counted(moved, 'partition')} got a new leader."
                 yield Finding(sentence, call_of("Failover"))
             return
-        is_open, length, partition = max(outages, key=itemgetter(0, 1))
-        verb = "has had" if is_open else "had"
-        sentence = f"{partition.name} {verb} no working leader for {duration(length)}"
-        if others := {each for _, _, each in outages} - {partition}:
+        length, partition = max(outages, key=itemgetter(0))
+        sentence = f"{partition.name} had no working leader for {duration(length)}"
+        if others := {each for _, each in outages} - {partition}:
             sentence += f", and {counted(len(others), 'other partition')} had an outage too"
         elif len(outages) > 1:
             sentence += f", in one of {len(outages)} outages"
-        call = self._in("Failover", partition) if len(partition.logs) > 1 else ""
-        yield Finding(f"{sentence}.", call)
+        yield self._about_leader(partition, sentence)
 
     def _replicas(self) -> Iterator[Finding]:
         for partition in self.run.partitions:
@@ -293,6 +346,10 @@ class Findings:
             return call_of("Offsets")
         return call_of("Batching", client=self.name(node) if node and len(producers) > 1 else None)
 
+    def _about_leader(self, partition: Partition, sentence: str) -> Finding:
+        call = self._in("Failover", partition) if len(partition.logs) > 1 else ""
+        return Finding(f"{sentence}.", call)
+
     def _about_producer(self, node: str, words: str) -> Finding:
         return Finding(f"{self.name(node)} {words}.", self._batching(node))
 
@@ -301,6 +358,15 @@ class Findings:
         if reader.group:
             return Finding(f"Group {reader.name} {words}.", call_of("Offsets", group=name))
         return Finding(f"{reader.name} {words}.", call_of("Offsets", client=name))
+
+
+def is_undone(send: Send) -> bool:
+    """Whether it belongs to a transaction that was aborted, or whose producer has died."""
+    write = send.write
+    if write is None or not (write.transaction or (send.settings or {}).get("transactional_id")):
+        return False
+    is_given_up = write.outcome == "dropped" or write.error == "INVALID_TXN_STATE"
+    return write.transaction == "aborted" or is_given_up
 
 
 def partitions_of(sends: list[Send]) -> Counter[Partition]:
@@ -314,6 +380,6 @@ def has_moved(partition: Partition) -> bool:
 
 def out_of_sync(partition: Partition) -> list[str]:
     """A broker from which the partition has been moved away has no log any more."""
-    isr = partition.isr.last
+    isr = partition.isr.last if partition.leader.last else []  # it may have been deleted
     holders = [broker for broker in partition.replicas if partition.logs[broker].end.last >= 0]
     return [broker for broker in holders if isr and broker not in isr]

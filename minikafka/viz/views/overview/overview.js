@@ -34,23 +34,25 @@ function drawHeading(p, title, signs) {
 
 // ---- partitions --------------------------------------------------------------------------------
 
+const countOf = ranges => ranges.reduce((sum, [from, to]) => sum + to - from, 0);
 const dot = (p, colour, x, y, radius = 5) => p.circle(x, y, radius, { fill: whoLook(colour).stroke });
 
 // The words behind a bar, as [text, colour]. The lags have the order of the strips. A phone has room for one.
-function wordsOf({ start, end, records, lost, twice, strips }, isNarrow) {
+function wordsOf({ start, end, records, lost, twice, aborted, strips }, isNarrow) {
   const lags = strips.filter(({ lag }) => lag).map(({ lag }) => thousands(lag));
   const repeats = Math.max(0, ...strips.map(strip => strip.repeats));
   const unit = isNarrow ? "" : ` record${records === 1 ? "" : "s"}`;
   const offsets = isNarrow || records === end - start ? "" : ` in ${thousands(end - start)} offsets`;
   const words = [[thousands(records) + unit + offsets, "ink-2"]];
   if (lost) words.push([`${thousands(lost)} lost`, "lost-text"]);
+  if (aborted.length) words.push([`${thousands(countOf(aborted))} aborted`, "ink"]);
   if (lags.length) words.push([`lag ${lags.join(" / ")}`, "ink"]);
   if (twice) words.push([`${thousands(twice)} written twice`, "ink"]);
   if (repeats) words.push([`${thousands(repeats)} read again`, "ink"]);
   return isNarrow ? [words[1] ?? words[0]] : words.slice(0, 4);
 }
 
-function drawBar(p, { start, end, lost, strips }, x, top, tall) {
+function drawBar(p, { start, end, lost, aborted, strips }, x, top, tall) {
   const box = (from, to, look, y = top, height = tall) =>
     p.rect(x(from), y, Math.max(1, x(to) - x(from)), height, { rx: 3, ...look });
   const each = tall / strips.length;
@@ -62,6 +64,7 @@ function drawBar(p, { start, end, lost, strips }, x, top, tall) {
     for (const [from, to, by] of spans) box(from, to, { ...whoLook(by), stroke_width: 1 }, y, each);
     if (position >= 0) dot(p, colour, x(Math.min(position, end + lost)), y + each / 2, Math.min(5, each / 2 + 0.5));
   });
+  for (const [from, to] of aborted) p.line(x(from), top + tall, x(to), top, { stroke: "ink-2" });
   if (start) bracket(p, x(start), top - 1, top + tall + 1);
   if (x(start) - x(0) > 60 && tall >= 14)
     p.text(x(start) - 8, top + tall / 2 + 4, "deleted", "ink-2", 11, { text_anchor: "end" });
@@ -88,12 +91,12 @@ function drawTopics(p, topics) {
   const scale = Math.max(10, p.width - left - Math.max(...all.map(wordsWide))) / longest;
   const x = offset => left + offset * scale;
   const share = Math.min(26, (BARS_PX - 20 * topics.length) / all.length);
-  for (const { name, readers, bars } of topics) {
+  for (const { name, verb, readers, bars } of topics) {
     const pitch = Math.max(share, LINE / bars.length);
     const gap = pitch / 4;
     const signs = readers.map(([who, colour]) => [who, (...place) => dot(p, colour, ...place)]);
     const labelled = labelledOf(bars, pitch);
-    drawHeading(p, signs.length ? `${name}, read by` : name, signs);
+    drawHeading(p, signs.length ? `${name}, ${verb} by` : name, signs);
     p.height += Math.max(0, 8 - pitch / 2); // a label is taller than a thin bar
     bars.forEach((bar, i) => {
       const y = p.height + pitch / 2 + 4;
@@ -154,7 +157,7 @@ function curveLook({ colour, isPrelude }, i) {
 
 function drawPlot(p, scene) {
   const { since, until, measure, faults, rebalances } = scene;
-  const prelude = scene.prelude.map(curve => ({ ...curve, name: "log end, before any reader", isPrelude: true }));
+  const prelude = scene.prelude.map(curve => ({ ...curve, name: "log end, until a lag is known", isPrelude: true }));
   const curves = [...scene.curves, ...prelude];
   const most = Math.max(...curves.flatMap(({ points }) => points.map(([, value]) => value)));
   if (since === until || !(most || faults.length)) return;

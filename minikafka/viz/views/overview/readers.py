@@ -3,6 +3,9 @@
 The lag is the high watermark minus the position. While no member reads a partition, the group's
 committed offset takes the place of the position, because the next owner will begin there. Without
 a commit, `auto.offset.reset` decides where it will begin.
+
+If a consumer does not record its polls, its position is unknown. The lag then counts only from a
+commit, as in Kafka's tools.
 """
 
 from __future__ import annotations
@@ -17,7 +20,8 @@ from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.viz.views.offsets.cursors import STOPPED, Cursor
 from minikafka.viz.views.offsets.logs import Logs, Stored
-from minikafka.viz.views.offsets.reading import Reading
+from minikafka.viz.views.offsets.reading import Reading, polled
+from minikafka.viz.views.run import first_moment
 
 END = NOT_YET - 1
 
@@ -31,8 +35,7 @@ class Reader:
         self._reset = logs.setting(node, "auto_offset_reset")  # None for another library
         self.group = group
         self.name = group or logs.name(node)
-        self.verb = "fetched" if node in logs.unrecorded else "read"
-        self.began = logs.run.last
+        self.began = logs.run.last  # its lag is known from then on
         self.cursors: dict[Partition, Timeline[tuple[str, Cursor]]] = {}  # with their consumers
         self.polls: dict[Partition, list[list[Read]]] = defaultdict(list)
 
@@ -42,21 +45,19 @@ class Reader:
         if not cursor.ended or timeline.last[0] == node:
             timeline.set(moment, (node, cursor))
 
+    @property
+    def verb(self) -> str:
+        return self._logs.verb_of(*self.consumers_of([*self.cursors]))
+
     def position(self, partition: Partition, moment: int) -> int:
-        """ABSENT if it will not go on reading, like a closed consumer without a group."""
-        timeline = self.cursors[partition]
-        _, cursor = timeline.at(moment)
-        if not cursor.ended:
+        """ABSENT if it is unknown, or if a consumer without a group has been closed."""
+        node, cursor = self.cursors[partition].at(moment)
+        if not cursor.ended and node not in self._logs.unrecorded:
             return cursor.next
-        if not self.group:
-            return ABSENT
-        commits = partition.commits[self.group]
+        commits = partition.commits[self.group or ""]
         if commits.since(moment) >= 0:  # it is ABSENT again if the group has been deleted
             return commits.at(moment)
-        if self._reset is None:
-            _, first = timeline.at(-1)
-            return first.next
-        return 0 if self._reset == "earliest" else ABSENT
+        return 0 if self.group and self._reset == "earliest" else ABSENT
 
     def lag_in(self, partition: Partition, moment: int) -> int:
         position = self.position(partition, moment)
@@ -65,10 +66,13 @@ class Reader:
         log = partition.log_at(moment)
         return max(0, log.high_watermark.at(moment) - max(position, log.start.at(moment)))
 
-    def repeats_in(self, partition: Partition) -> int:
-        """How many records it has read more than once."""
-        reads = Counter((it.batch, it.offset) for poll in self.polls[partition] for it in poll)
-        return sum(count > 1 for count in reads.values())
+    def repeats_in(self, partition: Partition) -> list[list[Read]]:
+        """The reads of each record that it has read more than once."""
+        by_record = defaultdict(list)
+        for poll in self.polls[partition]:
+            for read in polled(poll):
+                by_record[read.batch, read.offset].append(read)
+        return [reads for reads in by_record.values() if len(reads) > 1]
 
     def missed_in(self, partition: Partition, records: list[Stored]) -> Counter[str]:
         """How many of the log's records `Offsets` marks as skipped or expired."""
@@ -155,4 +159,8 @@ def readers_of(logs: Logs) -> list[Reader]:
         read = poll[0]
         if read.partition in logs.cursors:
             reader_of(read.consumer, read.moment).polls[read.partition].append(poll)
+    for reader in readers.values():
+        if logs.unrecorded.issuperset(reader.consumers_of(run.partitions)):
+            commits = (first_moment(each.commits[reader.group or ""]) for each in reader.cursors)
+            reader.began = max(reader.began, min(commits, default=NOT_YET))
     return sorted(readers.values(), key=lambda it: (-it.lag.last, not it.group, -it.peak[1]))

@@ -39,11 +39,13 @@ class Bar(TypedDict):
     records: int
     lost: int
     twice: int
+    aborted: list[tuple[int, int]]  # ranges of offsets
     strips: list[Strip]
 
 
 class Topic(TypedDict):
     name: str
+    verb: str
     readers: list[tuple[str, int]]  # with their colours
     bars: list[Bar]
 
@@ -80,7 +82,8 @@ def scene_of(findings: Findings) -> tuple[Scene, str]:
     for reader in readers:
         if group := run.account.groups.by_name.get(reader.group or ""):
             rebalances += map(run.history.time_of, group.rebalances())
-    began = min((run.history.time_of(reader.began) for reader in readers), default=0)
+    measured = [reader for reader in readers if reader.began <= run.last]
+    began = min((run.history.time_of(reader.began) for reader in measured), default=0)
     first_sent = min([began, *(it.sent_us for it in findings.sends if it.sent_us is not None)])
     is_late = began - first_sent > (run.until - first_sent) * LATE
     since = min([first_sent if is_late else began, *rebalances, *(it.since for it in faults)])
@@ -90,8 +93,8 @@ def scene_of(findings: Findings) -> tuple[Scene, str]:
         since=since,
         until=run.until,
         topics=[_topic(findings, partitions, readers) for partitions in topics],
-        measure="lag" if readers else "log end",
-        curves=[_lag(run, reader, samples) for reader in readers] or [_growth(run, samples)],
+        measure="lag" if measured else "log end",
+        curves=[_lag(run, reader, samples) for reader in measured] or [_growth(run, samples)],
         prelude=[_growth(run, [it for it in samples if it[0] <= began])] if is_late else [],
         faults=faults,
         rebalances=sorted(rebalances),
@@ -115,7 +118,9 @@ def _topic(findings: Findings, partitions: list[Partition], readers: list[Reader
             names[findings.run.colours.of_reader(node)].append(name)
     legend = [(listed(alike, "consumers"), colour) for colour, alike in names.items()]
     bars = [_bar(findings, partition, readers) for partition in partitions]
-    return Topic(name=partitions[0].topic, readers=legend, bars=bars)
+    is_polled = all(reader.verb == "read" for reader in readers if reader.consumers_of(partitions))
+    verb = "read" if is_polled else "fetched"
+    return Topic(name=partitions[0].topic, verb=verb, readers=legend, bars=bars)
 
 
 def _bar(findings: Findings, partition: Partition, readers: list[Reader]) -> Bar:
@@ -123,14 +128,17 @@ def _bar(findings: Findings, partition: Partition, readers: list[Reader]) -> Bar
     last = findings.run.last
     log = partition.log_at(last)
     has_leader = not findings.outages.lacks_leader(partition, last)
+    batches = list(batches_with_records(log, range(log.start.last, log.end.last)))
+    aborted = (each for each in dict.fromkeys(batches) if log.marker_of(each, last) == "abort")
     return Bar(
         index=partition.index,
         leader=spoken(partition.leader.last) if has_leader else "",
         start=log.start.last,
         end=log.end.last,
-        records=sum(1 for _ in batches_with_records(log, range(log.start.last, log.end.last))),
+        records=len(batches),
         lost=partitions_of(findings.fates["lost"])[partition],
         twice=partitions_of(findings.fates["written twice"])[partition],
+        aborted=[(max(each.base, log.start.last), each.end) for each in aborted],
         strips=[_strip(it, partition, last, colours) for it in readers if partition in it.cursors],
     )
 
@@ -156,7 +164,7 @@ def _strip(reader: Reader, partition: Partition, last: int, colours: Colours) ->
         position=cursor.next if cursor.is_reading else ABSENT,
         colour=colours.of_reader(node),
         lag=reader.lag_in(partition, last),
-        repeats=reader.repeats_in(partition),
+        repeats=len(reader.repeats_in(partition)),
         spans=spans,
     )
 
