@@ -19,7 +19,6 @@ from minikafka.wire.topics import partitions_of
 
 from ..first_views import click, says, steps_of
 from ..first_views import show as show
-from . import replicated
 from .timed_runs import RandomStory, billing, messages, shop
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
@@ -28,6 +27,11 @@ on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 def labels_of(view):
     steps_of(view, 300)
     return steps_of(view)[-1]["labels"]
+
+
+def bar_labels(view):
+    bars = [bar for fetch in view.scene["fetches"] for bar in fetch["bars"]]
+    return {bar["label"] for bar in bars if not bar["count"]}
 
 
 # --- the built-in story ---
@@ -187,6 +191,7 @@ def test_aborted_records_do_not_wait_for_poll():
         assert len([*consumer]) == 2
     view = Fetching(sim)
     assert "got 2 records" in view.text() and labels_of(view)
+    assert bar_labels(view) == {"aborted", "abort marker", "commit marker"}
     assert not re.search("poll|no answer|early", view.text())
     assert Batching(sim).text().startswith("4 records were sent in 4 batches")
 
@@ -195,7 +200,8 @@ def test_a_consumer_that_records_no_calls():
     sim = billing(8, work_ms=20, max_poll_records=3)
     sim.trace.calls.clear()
     said = Fetching(sim).text()
-    assert "got 8 records" in said and "poll()" not in said and "does not record its polls" in said
+    assert "fetched 8 records" in said and "does not record its polls" in said
+    assert "poll()" not in said
 
 
 @pytest.mark.slow
@@ -225,7 +231,7 @@ def test_random_stories(kafka, seed):
     total, reasons, count = view.scene["total"], Counter(), 0
     for event in messages(trace, "delivered", "FetchResponse"):
         sent, body = trace.events[event.cause], event.what.body
-        if (event.node, sent.node) != ("billing", view.scene["broker"]):
+        if event.node != "billing" or sent.node not in view.scene["brokers"]:
             continue
         parts = partitions_of(body).values()
         data = b"".join(each.records or b"" for each in parts)
@@ -235,6 +241,9 @@ def test_random_stories(kafka, seed):
             reasons["time"] += waited_ms >= story.fetching["fetch_max_wait_ms"]
             reasons["empty"] += not data
         reasons["all"] += 1
+    if view.scene["has_other_brokers"] and len(view.scene["brokers"]) > 1:
+        assert total["fetches"] <= reasons["all"] and labels_of(view)
+        return
     assert total["reasons"].get("time", 0) == reasons["time"] and total["empty"] == reasons["empty"]
     assert "early" not in total["reasons"] and "jumped" not in view.text()
     if reasons["all"]:
@@ -244,17 +253,77 @@ def test_random_stories(kafka, seed):
     assert labels_of(view)
 
 
-def test_reading_does_not_begin_again_at_a_new_leader():
-    sim, till, leader, *_ = replicated.started()
+def failover(fault, partitions=1, count=1):
+    """Broker 2 takes over partition 0 from broker 1. Each gets `count` records for it."""
+    sim = mk.Simulator(seed=1)
+    leader, *others = sim.cluster(brokers=3, controllers=1)
+    replicas = [[1, 2, 3], [2, 3, 1], [3, 1, 2]][:partitions]
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=replicas)])
+    till = sim.producer()
     consumer = sim.consumer(auto_offset_reset="earliest")
-    consumer.assign([("orders", 0)])
-    assert consumer.poll(5_000)
-    leader.kill()
-    for value in b"cake", b"pie":
-        till.send("orders", value).result()
-        assert consumer.poll(5_000)
-    text = Fetching(sim).text()
-    assert "got 2 records from broker-" in text and "began" not in text
+    consumer.assign([("orders", index) for index in range(partitions)])
+
+    def sell():
+        for index in [*range(partitions)] * count:
+            till.send("orders", b"tea", partition=index).result()
+            assert consumer.poll(40_000)
+        consumer.poll(100)
+
+    sell()
+    if fault == "cut":
+        for name in "consumer-1", "producer-1", *(host.name for host in others):
+            sim.cut(leader.name, name)
+    elif fault == "reassign":
+        sim.admin().reassign_partitions({("orders", 0): [2, 3]})
+        consumer.poll(1_500)
+    else:
+        getattr(leader, fault)()
+    sell()
+    return sim
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("partitions", [1, 3])
+@pytest.mark.parametrize("fault", ["kill", "pause", "cut", "close", "reassign"])
+def test_it_follows_a_consumer_to_the_new_leader(fault, partitions):
+    sim = failover(fault, partitions)
+    for view in Fetching(sim), Fetching(sim, topic="orders", partition=0):
+        assert "It fetched from broker-1, and then from broker-2." in view.text()
+        assert "broker-1 → broker-2" in labels_of(view) and "began" not in view.text()
+        assert partitions > 1 or "got 2 records" in view.text()
+    assert not view.note
+
+
+@pytest.mark.slow
+def test_the_advice_leads_to_the_fetches_that_are_left_out():
+    sim = failover("kill", partitions=3)
+    assert 'topic="orders", partition=1 draws those for orders-1.' in Fetching(sim).note
+    view = Fetching(sim, topic="orders", partition=1)
+    assert view.scene["brokers"] == ["broker-2"] and not view.note
+
+
+@pytest.mark.slow
+def test_a_large_run_enlarges_the_change_of_the_leader():
+    view = Fetching(failover("kill", count=30))
+    assert {"60 records in 60 fetches", "broker-1 → broker-2"} <= {*labels_of(view)}
+
+
+@pytest.mark.slow
+def test_a_batch_that_compaction_has_emptied_is_not_called_aborted():
+    sim = mk.Simulator(seed=13)
+    sim.broker()
+    configs = {"cleanup.policy": "compact", "segment.ms": 1_000, "min.cleanable.dirty.ratio": 0.1}
+    sim.admin().create_topics([mk.NewTopic("users", configs=configs)])
+    producer = sim.producer()
+    for key in b"ann", b"bob", b"ann", b"cy", b"bob", b"ann", b"dee":
+        producer.send("users", b"Seoul", key=key)
+        sim.run(6_000)
+    sim.run(30_000)
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("users", 0)])
+    while consumer.poll(2_000):
+        pass
+    assert bar_labels(Fetching(sim)) == {"emptied by compaction"}
 
 
 def test_an_open_transaction_has_no_bytes_for_a_read_committed_fetch():

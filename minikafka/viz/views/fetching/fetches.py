@@ -41,6 +41,7 @@ class Piece(NamedTuple):
     size_bytes: int
     offsets: Sequence[int]  # of the records that a poll can return
     batch: Batch | None
+    label: str  # why it has no such records, if that is known
 
 
 @dataclass(eq=False)
@@ -84,6 +85,7 @@ class Fetches:
     def __init__(self, run: Run) -> None:
         self.found: list[Fetch] = []
         self._history = run.history
+        self._account = run.account
         self._starts = starts_of(run, "max_poll_records")
         self._open: dict[Exchange, Fetch] = {}
         self._sessions: dict[tuple[str, str], Entries] = defaultdict(dict)
@@ -173,7 +175,9 @@ class Fetches:
             latest[key] = fetch
             if before and before.back:
                 end = before.ends.get(key, before.asked[key].fetch_offset)
-                if end != entry.fetch_offset and before.refused in (None, end):
+                # Another library may fetch records again, although its program sees no jump.
+                is_seek = before.refused is None and bool(settings)
+                if end != entry.fetch_offset and (is_seek or before.refused == end):
                     before.jump = {"time": time, "from": end, "to": entry.fetch_offset}
 
     def _asked_by(self, request: Request) -> Entries:
@@ -223,7 +227,8 @@ class Fetches:
             time = self._readable_at(log, batch, moment) if batch else fetch.since
             first = bisect_left(offsets, header.base_offset)
             end = bisect_left(offsets, header.next_offset)
-            fetch.pieces.append(Piece(time, header.size_bytes, offsets[first:end], batch))
+            label = self._label(fetch, batch) if header.record_count else "emptied by compaction"
+            fetch.pieces.append(Piece(time, header.size_bytes, offsets[first:end], batch, label))
             fetch.ends[key] = header.next_offset
             used_bytes += header.size_bytes
         following = log.batch_with(fetch.ends.get(key, -1), moment)
@@ -246,9 +251,18 @@ class Fetches:
                 end = log.stable_at(moment)
             while offset < end and (batch := log.batch_with(offset, moment)):
                 time = self._readable_at(log, batch, moment)
-                offsets = () if batch.marker else range(offset, batch.end)
-                fetch.pieces.append(Piece(time, batch.size_bytes, offsets, batch))
+                label = self._label(fetch, batch)
+                offsets = () if label else range(offset, batch.end)
+                fetch.pieces.append(Piece(time, batch.size_bytes, offsets, batch, label))
                 offset = batch.end
+
+    def _label(self, fetch: Fetch, batch: Batch | None) -> str:
+        if batch and batch.marker:
+            return f"{batch.marker} marker"
+        if not batch or not fetch.request.isolation_level:
+            return ""
+        write = self._account.writes.by_batch.get(batch)
+        return "aborted" if write and write.transaction == "aborted" else ""
 
     def _readable_at(self, log: Log, batch: Batch, moment: int) -> int:
         passed = bisect_left(range(moment), batch.end, batch.written, key=log.high_watermark.at)

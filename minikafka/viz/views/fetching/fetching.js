@@ -31,16 +31,33 @@ const bytesIn = bars => sum(bars.map(({ size }) => size));
 const enoughText = least => (least > 1 ? `enough: ${bytesText(least)}` : "");
 const isEmpty = ({ bars, error, back }) => !bars.length && !error && back !== null;
 const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
+const verbOf = ({ has_polls }) => (has_polls ? "got" : "fetched");
+
+// Each change of the broker, with the first fetch that goes to the new one.
+const movesOf = ({ fetches }) =>
+  fetches.slice(1).flatMap(({ broker: to, since: time }, i) => {
+    const from = fetches[i].broker;
+    return from === to ? [] : [{ from, to, time }];
+  });
+
+// When the consumer gives up on the broker of an outage.
+const leavingOf = (scene, { since }) => movesOf(scene).find(({ time }) => time > since)?.time ?? scene.until;
+
+function routeText([first, ...later]) {
+  if (later.length > 2) return `It changed its broker ${later.length} times, and ended at ${later.at(-1)}.`;
+  return later.length && `It fetched ${listed([`from ${first}`, ...later.map(name => `then from ${name}`)])}.`;
+}
 
 function summaryOf(scene) {
-  const { total, fetches, start, broker, has_other_brokers, least, newest: last } = scene;
+  const { total, fetches, start, brokers, has_other_brokers, has_polls, least, newest: last } = scene;
   const { records, reasons, empty, lost, longest, held, unpolled } = total;
   const who = count => (total.fetches === 1 ? "it" : thousands(count));
   const deeds = Object.keys(REASONS).flatMap(key => (reasons[key] ? [`${who(reasons[key])} ${REASONS[key][1]}`] : []));
   const reset = fetches.find(({ jump, reason }) => jump && reason === "range")?.jump;
   const jump = !reset && fetches.find(({ jump }) => jump)?.jump;
   const news = [
-    start && `Reading began at offset ${start}.`,
+    start && `${has_polls ? "Reading" : "Fetching"} began at offset ${start}.`,
+    routeText(brokers),
     reset && `Offset ${reset.from} was out of range, so it moved to ${reset.to}.`,
     jump && `The fetches jumped from offset ${jump.from} to ${jump.to}.`,
     outageText(scene),
@@ -51,18 +68,22 @@ function summaryOf(scene) {
       ? `poll() has not returned ${counted(unpolled, "record")}.`
       : held >= HELD_US && `Records waited up to ${waitText(held)} for poll().`,
   ].filter(Boolean);
-  const from = has_other_brokers ? ` from ${broker}` : "";
+  const from = has_other_brokers && brokers.length === 1 ? ` from ${brokers[0]}` : "";
   if (!total.fetches) return [`No fetch has come back${from} in this time.`, ...news].join(" ");
   const usual = [
     empty && `${thousands(empty)} came back empty.`,
     longest !== null && `The longest wait of a record was ${longest < 500 ? "under 1 ms" : waitText(longest)}.`,
   ].filter(Boolean);
   const why = reset || deeds.length + 2 * news.length > 5 ? "" : `: ${listed(deeds)}`;
-  const got = `The consumer got ${counted(records, "record")}${from} with ${counted(total.fetches, "fetch")}${why}.`;
+  const some =
+    has_other_brokers && !from ? `${thousands(total.fetches)} of its fetches` : counted(total.fetches, "fetch");
+  const got = `The consumer ${verbOf(scene)} ${counted(records, "record")}${from} with ${some}${why}.`;
   return [got, ...(news.length ? news : usual)].join(" ");
 }
 
-function* eventsOf({ fetches, least }) {
+function* eventsOf(scene) {
+  const { fetches, least } = scene;
+  for (const { to, time } of movesOf(scene)) yield [time, `move ${to}`, `The consumer now fetches from ${to}.`];
   for (const fetch of fetches) {
     const { since, until, back, reason, error, refused, jump, records, bars, polls, offset } = fetch;
     const some = counted(records, "record");
@@ -99,7 +120,7 @@ function scaleFor(scene, width) {
     fetch.until ?? fetch.done,
     busy[i + 1]?.until ?? (isHeld(fetch) && fetch.done),
   ]);
-  const [wait] = outagesIn(scene).map(({ since, until }) => [since, until ?? scene.until]);
+  const [wait] = outagesIn(scene).map(it => [it.since, Math.min(it.until ?? Infinity, leavingOf(scene, it))]);
   const times = busy.flatMap(timesOf).concat(wait ?? []);
   const left = leftOf(width, [scene.client, enoughText(scene.least)]);
   return scaleOf(scene, [left, width - 14], { times, spans, keptUs: 1e3, wait });
@@ -127,14 +148,14 @@ function drawFetch({ p, x, put, now, top, floor, perByte, scene, last }, fetch, 
   const within = (from, to, y, wordings) => put(to - 5, y, wordings, "ink", { align: 1, room: to - from - 9 });
   p.rect(left, top, right - left, floor - top, { rx: 2, fill: "read-soft", stroke: "read" });
   let y = floor;
-  for (const { time, size, count, records } of bars) {
+  for (const { time, size, count, label, records } of bars) {
     const tall = size * perByte;
     const from = Math.max(left, Math.min(x(time), right - THIN));
     y -= tall;
     p.rect(from, y, right - from, tall, tall < 12 ? { fill: "write", opacity: 0.7 } : BATCH);
     const isOnLine = scene.least > 1 && Math.abs(floor - scene.least * perByte - y - tall / 2) < 8;
     if (tall < 12 || isOnLine) continue;
-    const amount = count === 1 ? "" : count ? counted(count, "record") : "a marker, or aborted";
+    const amount = count === 1 ? "" : count ? counted(count, "record") : label;
     const text = records?.map(recordText).join(", ");
     const name = text && text !== last.text ? text : amount;
     const wait = waitText(until - time);
@@ -204,12 +225,18 @@ function drawHeld({ p, x, put, now, scene, last }, { back, done, records, polls 
 function drawArrivals({ p, x, put, now, scene }, y) {
   const times = scene.dots.filter(time => time >= scene.since);
   const room = Math.min(p.width, ...times.map(x)) - x.left - 10;
-  const start = scene.start && `reading begins at offset ${scene.start}`;
+  const start = scene.start && `${scene.has_polls ? "reading" : "fetching"} begins at offset ${scene.start}`;
   const older =
     times.length < scene.dots.length ? [joined("already in the log", start), "already in the log", "older"] : [start];
   put(x.left, y + 4, older, "write-text", { size: 12, bold: Boolean(start), room });
   const radius = times.length > p.width / 32 ? 3 : 7;
   for (const time of times) if (time <= now) p.circle(x(time), y, radius, { fill: "write", stroke: "surface" });
+}
+
+// A post where the consumer turns to another broker.
+function drawMove({ p, x, put, top, floor }, { from, to, time }) {
+  p.line(x(time), top - 20, x(time), floor, { stroke: "rule", stroke_width: 1.5, stroke_dasharray: "5 3" });
+  put(x(time), top - 24, [`${from} → ${to}`, `→ ${to}`], "rule-text", { size: 12, bold: 1, align: 0.5, from: x.left });
 }
 
 function pictureOf({ scene }, width, { time: now, step, part }) {
@@ -226,7 +253,8 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
     BAR / Math.min(most, ...bars.map(({ size }) => size)),
   );
   const dotsY = scene.strip ? STRIP_TALL + 14 : 12;
-  const top = dotsY + 27;
+  const moves = movesOf(scene);
+  const top = dotsY + (moves.length ? 47 : 27);
   const floor = top + (isStory ? 116 : Math.max(least > 1 ? 64 : 44, most * perByte + 6));
   const axisY = floor + (hasPile ? 138 : 66);
   const frame = { p, x, put, heading, now, scene, top, floor, perByte, last: {} };
@@ -239,14 +267,20 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
   if (strip) drawStrip(frame, [`${counted(total.records, "record")} in ${all}`, all], "read");
   heading(dotsY + 5, "records");
   heading(floor - 18, !strip && counted(begun.length, "fetch"), "fetches");
-  name(floor - 3, isStory ? "broker" : scene.broker);
+  name(floor - 3, isStory ? "broker" : moves.length ? "brokers" : fetches[0].broker);
   name(floor + 22, isStory ? "consumer" : scene.client);
   if (hasPile) {
     name(floor + 97, "its memory");
     name(floor + 120, "program");
   }
   drawAxis(frame, axisY);
-  p.group(() => drawOutages(frame, () => [top - 17, floor - top + 17]));
+  p.group(() => {
+    for (const outage of scene.outages) {
+      const part = { now: Math.min(now, leavingOf(scene, outage)), scene: { ...scene, outages: [outage] } };
+      drawOutages({ ...frame, ...part }, () => [top - 17, floor - top + 17]);
+    }
+    for (const move of moves) if (move.time <= now) drawMove(frame, move);
+  });
   p.group(() => begun.forEach((fetch, i) => drawFetch(frame, fetch, i)));
   if (least > 1) {
     const y = floor - least * perByte;
@@ -261,7 +295,7 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
   });
   p.group(() => drawCaptions(frame, returns, floor + 27, captionOf));
   const isWhole = !strip && !scene.has_other_brokers && now >= scene.until;
-  if (isWhole && !isStory) name(floor + 37, `got ${thousands(total.records)}`);
+  if (isWhole && !isStory) name(floor + 37, `${verbOf(scene)} ${thousands(total.records)}`);
   if (hasPile) p.group(() => ended.forEach(fetch => fetch.polls && drawHeld(frame, fetch, floor + 102)));
   drawArrivals(frame, dotsY);
   const waiting = begun.find(({ since, until }) => now < Math.min(until ?? Infinity, since + scene.wait));

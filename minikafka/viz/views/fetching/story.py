@@ -1,17 +1,23 @@
-"""Chooses one consumer's fetches from one broker, and makes the `Scene` that fetching.js draws."""
+"""Chooses some of one consumer's fetches, and makes the `Scene` that fetching.js draws.
+
+A consumer fetches from several brokers at once, but the picture has only one row. It therefore
+shows a *route*: the fetches from the broker that serves one partition, whichever that is.
+"""
 
 from __future__ import annotations
 
 from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from itertools import groupby
 from math import ceil
 from typing import NotRequired, TypedDict
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
+from minikafka.simulator.history import Key, Timeline
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
-from minikafka.viz.views.run import Missing, Run, Texts, counted, id_of, settings_text
+from minikafka.viz.views.run import Missing, Run, Texts, id_of, settings_text
 from minikafka.viz.views.timing import (
     MOST_DOTS,
     Choice,
@@ -38,6 +44,7 @@ class Bar(TypedDict):
     time: int
     size: int
     count: int
+    label: NotRequired[str]  # what it holds instead of records
     records: NotRequired[list[Texts]]
 
 
@@ -48,6 +55,7 @@ class Poll(TypedDict):
 
 
 class DrawnFetch(TypedDict):
+    broker: str
     since: int
     until: int | None
     back: int | None
@@ -79,9 +87,10 @@ class Total(TypedDict):
 class Scene(TypedDict):
     since: int
     until: int
-    broker: str
+    brokers: list[str]  # of all fetches, in turn
     client: str
     has_other_brokers: bool
+    has_polls: bool
     least: int  # fetch.min.bytes
     wait: int  # fetch.max.wait.ms
     start: int
@@ -102,22 +111,26 @@ class Story:
         self.is_built_in = is_built_in
         every = Fetches(run).found
         self.choice = Choice(run, client, "max_poll_records", {each.consumer for each in every})
-        links = _links(run, every)
-        chosen = [link for link in links if link[0].consumer in self.choice.nodes]
+        keys = _chosen_keys(run, every)
+        senders = _by_sender(run, every, keys)
+        chosen = [fetches for fetches in senders if fetches[0].consumer in self.choice.nodes]
         if not chosen:
             who = "No consumer has" if client is None else f"{escaped(client)} has not"
             where = "this part of the run" if every or run.has_span else "this run"
             raise Missing(empty_text(run, "fetches", f"{who} fetched in {where}."))
-        self.fetches = max(chosen, key=_interest)
-        first = self.fetches[0]
-        self.first = first
-        self.outages = outages(run, {first.broker})
+        routes = [route for fetches in chosen for route in _routes(fetches, keys)]
+        route = max(routes, key=_interest)
+        self.first = route[0]
+        self.fetches = _without_next_fetch(run, route)
+        own = next(fetches for fetches in chosen if self.first in fetches)
+        others = set(own).difference(route)
+        self.other_keys = sorted({key for fetch in others for key in fetch.asked} & keys)
+        self.outages = list(_outages_on(run, self.fetches))
         self.drawn = _worth_drawing(self.fetches, self.outages)
         self.request = self.drawn[0].request
         self.clients = None if client is None else self.choice.nodes
         self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
-        self.own_links = [link for link in links if link[0].sender == first.sender]
-        self.consumers = {link[0].sender: link[0].consumer for link in links}
+        self.consumers = [fetches[0].consumer for fetches in senders]
 
     def scene(self) -> Scene:
         fetches = [self._draw(fetch) for fetch in self.drawn]
@@ -129,9 +142,10 @@ class Story:
         return Scene(
             since=self.drawn[0].since,
             until=until,
-            broker=self.first.broker,
+            brokers=_brokers_of(self.fetches),
             client=escaped(self.choice.names[self.first.consumer]),
-            has_other_brokers=len(self.own_links) > 1,
+            has_other_brokers=bool(self.other_keys),
+            has_polls=bool(self.first.settings) or self.is_built_in,
             least=self.request.min_bytes,
             wait=self.request.max_wait_ms * MS,
             start=self._start(),
@@ -166,7 +180,8 @@ class Story:
         if len(names) > 3:
             names = [f"{names[0]} and {len(names) - 1} more"]
         client = id_of(self.first.consumer, given)
-        return escaped(f"{client} reads {', '.join(names)}: {settings_text(shown)}")
+        verb = "reads" if given else "fetches"
+        return escaped(f"{client} {verb} {', '.join(names)}: {settings_text(shown)}")
 
     def notes(self) -> Iterator[str]:
         drawn = self.drawn
@@ -181,19 +196,24 @@ class Story:
         if self.request.isolation_level:
             yield "Bytes count only after open transactions end."
         if not self.first.settings and not self.is_built_in:
-            yield "This consumer does not record its polls."
-        if others := len(self.own_links) - 1:
-            yield f"topic= and partition= draw its fetches from {counted(others, 'other broker')}."
-        yield self.choice.note("consumer", self.first.consumer, [*self.consumers.values()])
+            yield "This consumer does not record its polls. Each fetched record counts once."
+        if self.other_keys:
+            yield self._other_route()
+        yield self.choice.note("consumer", self.first.consumer, self.consumers)
+
+    def _other_route(self) -> str:
+        topic, index = self.other_keys[0]
+        choice = f'topic="{topic}", partition={index}'
+        if len(self.consumers) > 1:
+            choice = f'client="{self.choice.names[self.first.consumer]}", {choice}'
+        advice = f" {choice} draws those for {topic}-{index}." if self.run.partitions else ""
+        return escaped(f"Some of its fetches are left out.{advice}")
 
     def _start(self) -> int:
         """The offset at which reading began, or 0 if these fetches do not show it."""
         key, *others = self.keys
         if others or self.run.since or self.first.refused is not None:
             return 0
-        for fetches in self.own_links:
-            if any(fetch.sent < self.first.sent and key in fetch.asked for fetch in fetches):
-                return 0
         return int(self.first.asked[key].fetch_offset)
 
     def _has_looked_up(self) -> bool:
@@ -213,6 +233,7 @@ class Story:
             times.append(fetch.replaced or self.run.until)
         entry, *others = fetch.asked.values()
         return DrawnFetch(
+            broker=fetch.broker,
             since=fetch.since,
             until=fetch.until,
             back=fetch.back,
@@ -235,41 +256,76 @@ class Story:
         return [self._bar(pieces[start : start + step]) for start in starts]
 
     def _bar(self, pieces: list[Piece]) -> Bar:
-        time, _, offsets, batch = pieces[-1]
+        time, _, offsets, batch, label = pieces[-1]
         count = sum(len(piece.offsets) for piece in pieces)
         size_bytes = sum(piece.size_bytes for piece in pieces)
         bar = Bar(time=time, size=size_bytes, count=count)
+        if not count and all(piece.label == label for piece in pieces):
+            bar["label"] = label
         if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_built_in:
             records = [record for record in batch.records if record.offset in offsets]
             bar["records"] = list(map(unpadded_texts, records))
         return bar
 
 
-def _links(run: Run, every: list[Fetch]) -> list[list[Fetch]]:
-    """The fetches in the chosen part, in a list for each consumer and broker."""
-    keys = {(partition.topic, partition.index) for partition in run.partitions}
-    if not keys:  # the tiny Kafka's only copy of a log has no event until it gets a record
-        keys = {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
-    links = defaultdict(list)
+def _chosen_keys(run: Run, every: list[Fetch]) -> set[Key]:
+    if run.partitions:
+        return {(partition.topic, partition.index) for partition in run.partitions}
+    # The tiny Kafka's only copy of a log has no event until it gets a record.
+    return {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
+
+
+def _by_sender(run: Run, every: list[Fetch], keys: set[Key]) -> list[list[Fetch]]:
+    """The fetches in the chosen part, in a list for each consumer."""
+    senders = defaultdict(list)
     for fetch in every:
         last = max(fetch.polls, default=fetch.until or run.until)
         if last >= run.since and keys.intersection(fetch.asked):
-            links[fetch.sender, fetch.broker].append(fetch)
-    for fetches in links.values():  # a consumer has nearly always just sent its next fetch
-        newest = fetches[-1]
-        is_idle = newest.reason in ("waiting", "closed") and not newest.pieces
-        is_stuck = not newest.until and run.until - newest.since > newest.request.max_wait_ms * MS
-        if len(fetches) > 1 and is_idle and not is_stuck:
-            fetches.pop()
-    return list(links.values())
+            senders[fetch.sender].append(fetch)
+    return list(senders.values())
+
+
+def _routes(fetches: list[Fetch], keys: set[Key]) -> Iterator[list[Fetch]]:
+    """Partitions that always have the same broker share a route."""
+    brokers: dict[Key, Timeline[str]] = {}
+    for number, fetch in enumerate(fetches):
+        for key in fetch.asked:
+            if key in keys:
+                brokers.setdefault(key, Timeline(fetch.broker)).set(number, fetch.broker)
+    different = {(broker.at(0), *broker): broker for broker in brokers.values()}
+    for broker in different.values():
+        yield [fetch for number, fetch in enumerate(fetches) if fetch.broker == broker.at(number)]
+
+
+def _without_next_fetch(run: Run, route: list[Fetch]) -> list[Fetch]:
+    """A consumer has nearly always just sent its next fetch to the same broker."""
+    *earlier, newest = route
+    is_idle = newest.reason in ("waiting", "closed") and not newest.pieces
+    is_stuck = not newest.until and run.until - newest.since > newest.request.max_wait_ms * MS
+    is_usual = earlier and earlier[-1].broker == newest.broker and is_idle and not is_stuck
+    return earlier if is_usual else route
+
+
+def _brokers_of(fetches: list[Fetch]) -> list[str]:
+    return [broker for broker, _ in groupby(fetch.broker for fetch in fetches)]
+
+
+def _outages_on(run: Run, route: list[Fetch]) -> Iterator[Outage]:
+    """The outages that begin while the consumer uses their broker."""
+    times = [fetch.since for fetch in route]
+    for outage in outages(run, {fetch.broker for fetch in route}):
+        latest = route[max(0, bisect(times, outage["since"]) - 1)]
+        if latest.broker == outage["broker"]:
+            yield outage
 
 
 def _has_reset(fetches: list[Fetch]) -> bool:
     return any(fetch.reason == "range" for fetch in fetches)
 
 
-def _interest(fetches: list[Fetch]) -> tuple[bool, int]:
-    return _has_reset(fetches), sum(fetch.records for fetch in fetches)
+def _interest(fetches: list[Fetch]) -> tuple[bool, bool, int]:
+    has_moved = len(_brokers_of(fetches)) > 1
+    return _has_reset(fetches), has_moved, sum(fetch.records for fetch in fetches)
 
 
 def _kind_of(fetch: Fetch) -> str:
@@ -279,15 +335,18 @@ def _kind_of(fetch: Fetch) -> str:
 
 
 def _worth_drawing(fetches: list[Fetch], down: list[Outage]) -> list[Fetch]:
-    """All fetches if they fit, or else those around the first failure, outage or record."""
+    """All fetches if they fit, or else those around a new leader, failure, outage or record."""
     failed = [number for number, fetch in enumerate(fetches) if _kind_of(fetch) == "failed"]
     times = [fetch.since for fetch in fetches]
     stalled = [bisect(times, each["since"]) - 1 for each in down if each["since"] >= times[0]]
     busy = [number for number, fetch in enumerate(fetches) if fetch.pieces]
     if len(fetches) <= MOST_FETCHES and len(busy) <= MOST_BUSY:
         return fetches
-    main = min(failed or stalled or busy, default=0)
-    first = max(0, min(main - 1, len(fetches) - ENLARGED))
+    first = min(failed or stalled or busy, default=0) - 1
+    moved = [number for number, fetch in enumerate(fetches) if fetch.broker != fetches[0].broker]
+    if moved and not _has_reset(fetches):
+        first = moved[0] - ENLARGED // 2
+    first = max(0, min(first, len(fetches) - ENLARGED))
     return fetches[first : first + ENLARGED]
 
 
@@ -314,6 +373,9 @@ def _total(fetches: list[Fetch]) -> Total:
     first = fetches[0]
     has_backlog = any(piece.time < first.since for fetch in back for piece in fetch.pieces)
     records = sum(fetch.records for fetch in back)
+    if not first.settings:  # a library may drop records, and fetch them again
+        pieces = [piece for fetch in back for piece in fetch.pieces]
+        records = len({(piece.batch, offset) for piece in pieces for offset in piece.offsets})
     polled = sum(fetch.polls.total() for fetch in back)
     return Total(
         records=records,

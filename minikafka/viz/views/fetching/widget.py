@@ -28,10 +28,11 @@ class Fetching(TimedView, files="fetching"):
         consumer.poll(1_000)
         Fetching(sim)
 
-    It draws one consumer's fetches from one broker: those with a reset, or else with the most
-    records. `client` chooses a consumer by its name or id. `topic`, `partition`, `since_ms` and
-    `until_ms` choose a part of the run. A fetch is always drawn with all its partitions, because
-    their bytes count together.
+    It draws one consumer's fetches from one broker at a time, and follows a partition to its new
+    leader. It prefers fetches with a reset, then with a new leader, and then with the most records.
+    `client` chooses a consumer by its name or id. `topic`, `partition`, `since_ms` and `until_ms`
+    choose a part of the run. A fetch is always drawn with all its partitions, because their bytes
+    count together.
 
     `Fetching()` plays twelve records of 200 bytes, and `knobs["a"]` follows its sliders. `kafka` is
     a package such as `minikafka.tiny`, whose broker and clients then make the run.
