@@ -11,7 +11,7 @@ import { CENTRED } from "./view.shapes.js";
 import { deletedOf, hasReplica, lagOf, named, partingOf, stretchesAt } from "./three_logs.steps.js";
 
 const TALL = 28;
-const THINNEST = 4;
+export const THINNEST = 4;
 const LOST = { fill: "lost" };
 const MISSED = { fill: "commit-soft", stroke: "commit" };
 // Each kind of part has a look, a colour for its words, and wordings. Later kinds are drawn over earlier ones.

@@ -377,6 +377,20 @@ def test_epochs_are_drawn_only_while_two_logs_differ():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("count", [1, 99])
+def test_logs_do_not_differ_if_a_retry_has_written_the_same_records(count):
+    sim, till, leader, *followers = replicated.started()
+    sell(sim, till, count)
+    for each in followers:
+        sim.cut(leader.name, each.name)
+    till.send("orders", b"cake")
+    sim.run(100)
+    leader.kill()
+    till.flush()
+    assert not re.search("differ|epoch", " ".join(last_labels(sim)))
+
+
+@pytest.mark.slow
 def test_a_retry_has_its_sequence_number_or_is_marked_as_a_repeat():
     once = last_labels(replicated.retried(is_idempotent=True))
     twice = last_labels(replicated.retried(is_idempotent=False))

@@ -8,7 +8,7 @@ import { ribbon, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
 import { rowsUpTo, valueAt } from "../../instruments/theatre/theatre.state.js";
 import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
-import { drawAxis, drawDeletion } from "../three_logs.bars.js";
+import { drawAxis, drawDeletion, THINNEST } from "../three_logs.bars.js";
 import { drawProducer } from "../three_logs.producer.js";
 import {
   capital,
@@ -222,12 +222,29 @@ function drawRacks(p, right) {
   }
 }
 
-// A bar has no names, so the end of the leader's log counts too if another log goes on beyond it.
-function firstPartingOf({ run, moment, brokers, leader, isToScale }) {
+// The first offset at which a row looks different from the leader's. Another epoch alone is not enough, because a
+// retry often writes the same records at the same offsets.
+function firstPartingOf(p) {
+  const offsetOf = p.isToScale ? partingOfBar : partingOfCells;
+  return Math.min(...p.brokers.map(name => offsetOf(p, name)));
+}
+
+function partingOfCells({ run, moment, leader }, name) {
+  const first = partingOf(run, name, moment);
+  const lookOf = ({ record, write }) => JSON.stringify([record, run.writes[write]?.lost < moment]);
+  const leaders = cellsAt(run, leader, moment).filter(cell => cell.offset >= first);
+  const differs = cell => leaders.some(each => each.offset === cell.offset && lookOf(each) !== lookOf(cell));
+  return cellsAt(run, name, moment).find(differs)?.offset ?? Infinity;
+}
+
+// A bar has no names, so it must show a loss, or go on beyond the leader's end.
+function partingOfBar({ run, moment, leader, cell }, name) {
+  if (isUnknown(run, leader, moment)) return Infinity;
   const end = valueAt(run.ends[leader], moment);
-  const goesOn = name => stretchesAt(run, name, moment).some(each => each.end > end);
-  const isShort = isToScale && !isUnknown(run, leader, moment) && brokers.some(goesOn);
-  return Math.min(isShort ? end : Infinity, ...brokers.map(name => partingOf(run, name, moment)));
+  const first = Math.min(end, partingOf(run, name, moment));
+  const isLost = each => each.lost && each.lost < moment && each.end > first;
+  const goesOn = each => (each.end - end) * cell >= THINNEST;
+  return stretchesAt(run, name, moment).some(each => isLost(each) || goesOn(each)) ? first : Infinity;
 }
 
 // The offset from which the logs differ, and the epoch that each has there.
