@@ -147,7 +147,7 @@ def test_random_sliders_and_drags(kafka, seed):
             if closed.what["reason"] == "full":
                 deeds["became full"] += 1
             elif closed.time - opened.time > linger_us:
-                deeds["waited longer than linger.ms"] += 1
+                deeds["waited for an earlier request"] += 1
             else:
                 assert closed.time - opened.time == linger_us
                 deeds["waited for linger.ms" if linger_us else "left at once"] += 1
@@ -373,6 +373,42 @@ def test_a_tiny_producer_flushes():
     producer.send(b"tea")
     producer.flush()
     assert "left on a flush" in Batching(sim).text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("linger_ms", [1, 50])
+def test_a_batch_is_not_late_or_early_if_its_linger_ms_is_unknown(linger_ms):
+    sim = mk.Simulator(seed=4)
+    sim.broker()
+    producer = tiny.Producer(sim, sim.address(), "orders", linger_ms=20, acks=1)
+    producer.linger_ms = linger_ms
+    producer.send(b"tea")
+    sim.run(100)
+    assert "it left for an unknown reason" in Batching(sim).text()
+
+
+@pytest.mark.slow
+def test_a_tiny_batch_that_waits_for_a_response_is_not_late():
+    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=4_000))
+    sim.broker()
+    producer = tiny.Producer(sim, sim.address(), "orders", linger_ms=0, acks=1)
+    for pause_ms in 100, 3, 100:
+        producer.send(b"tea")
+        sim.run(pause_ms)
+    assert "1 batch waited for an earlier request" in Batching(sim).text()
+
+
+@pytest.mark.slow
+def test_a_batch_that_travels_alone_has_not_left_with_another():
+    class Hasty(tiny.Producer):
+        def ready_at(self, batch):
+            return batch.opened_at
+
+    sim = mk.Simulator(seed=4)
+    sim.broker()
+    Hasty(sim, sim.address(), "orders", linger_ms=50, acks=1).send(b"tea")
+    sim.run(100)
+    assert "it left for an unknown reason" in Batching(sim).text()
 
 
 @pytest.mark.slow

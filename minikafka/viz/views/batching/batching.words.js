@@ -26,7 +26,7 @@ const REASONS = {
   late: ["late", "waited longer than linger.ms", " later than linger.ms"],
   early: ["early", "left before linger.ms was over", " before linger.ms is over"],
 };
-export const wordsFor = reason => REASONS[reason] ?? ["", "left for another reason", ""];
+export const wordsFor = reason => REASONS[reason] ?? ["", "left for an unknown reason", ""];
 export const BLOCKS = { memory: "buffer.memory is full", metadata: "it has not found the partition" };
 
 // What keeps a batch that is ready, if that is known.

@@ -13,6 +13,7 @@ from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.viz.views.batching.senders import Block, Sender, is_in_trouble
 from minikafka.viz.views.run import Run, Texts
 from minikafka.viz.views.timing import MOST_DOTS, Outage, Strip, outages, strip_of, unpadded_texts
+from minikafka.wire.messages.produce import ProduceResponse
 
 MOST_BATCHES = 12
 MOST_LANES = 4
@@ -228,8 +229,13 @@ def _linger_us(write: Write) -> int:
     return int((write.sends[0].settings or {})["linger_ms"] * MS)
 
 
+def _has_fixed_settings(write: Write) -> bool:
+    """Only the engine's producer has. A program may change a tiny one's at any time."""
+    return "bootstrap_servers" in (write.sends[0].settings or {})
+
+
 def _obstacle(run: Run, write: Write) -> str:
-    """What has kept a batch that was ready, or "". It is "late" if that is not known."""
+    """What has kept a batch that was ready, or ""."""
     obstacle = OBSTACLES.get(write.waited_for or "", "")
     if not write.attempts or (write.reason == "full" and obstacle not in USUAL_OBSTACLES):
         return obstacle
@@ -237,7 +243,13 @@ def _obstacle(run: Run, write: Write) -> str:
     has_mostly_lingered = obstacle in USUAL_OBSTACLES and late_us < _linger_us(write)
     if late_us <= SLACK_US or has_mostly_lingered:
         return ""
-    return obstacle or "late"
+    if obstacle or _has_fixed_settings(write):
+        return obstacle or "late"
+    events = run.trace.events  # a tiny producer does not report its wait for a response
+    cause = events[events[write.attempts[0].left].cause]
+    return (
+        "flight" if cause.kind == "delivered" and type(cause.what.body) is ProduceResponse else ""
+    )
 
 
 def _reason(run: Run, write: Write) -> str:
@@ -248,10 +260,16 @@ def _reason(run: Run, write: Write) -> str:
     obstacle = _obstacle(run, write)
     if obstacle and reason != "full":
         return obstacle
+    request = run.trace.events[write.attempts[0].left].what.body
+    if reason == "request" and len(run.history.produced(request)) == 1:
+        return "unknown"  # a tiny producer gives this reason whenever a batch leaves sooner
     if reason != "linger":
         return reason
-    if _wait_us(run, write) < _linger_us(write):  # a learner's function has decided so
-        return "early"
+    late_us = _wait_us(run, write) - _linger_us(write)
+    if late_us < 0:  # a learner's function has decided so
+        return "early" if _has_fixed_settings(write) else "unknown"
+    if late_us > SLACK_US and not write.waited_for:
+        return "unknown"
     return "linger" if _linger_us(write) else "once"
 
 

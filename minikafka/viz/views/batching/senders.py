@@ -82,10 +82,12 @@ def senders_of(run: Run, topic: str | None, wanted: set[str]) -> list[Sender]:
     active = [each for each in senders if each.writes or each.troubles]
     if any(each.node in wanted for each in active):
         return active
-    if any(call.kind == "send" and call.node in wanted for call in run.trace.calls):
+    unknown = {send.producer for send in run.account.writes.sends if send.settings is None}
+    known = wanted - unknown
+    if any(call.kind == "send" and call.node in known for call in run.trace.calls):
         raise Missing("No record was sent in this part of the run. Choose another part.")
-    if any(send.producer in wanted for send in run.account.writes.sends):
-        raise Missing("This run's producer does not record its sends. Use sim.producer().")
+    if wanted & unknown:
+        raise Missing("This producer does not record its sends or settings. Use sim.producer().")
     if run.account.writes.sends:
         raise Missing("This producer has not sent a record.")
     raise Missing(empty_text(run, "sends", "No record has left a producer yet."))
