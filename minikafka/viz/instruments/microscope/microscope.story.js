@@ -232,7 +232,7 @@ export function batchWords(side, batch) {
   const parts = [
     `${side.label}, batch ${batch.index + 1}: ${whichRecords(batch.first, batch.count)}, ${sizeText(batch.size)}${wire}.`,
     isAtOnce(batch)
-      ? "Closed at once because linger.ms is 0."
+      ? "Closed at once."
       : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${CLOSE_REASONS[batch.why] ?? batch.why}.`,
   ];
   if (waited > 100) parts.push(`Waited ${ms(waited)} for a slot.`);

@@ -284,7 +284,7 @@ function* partitionLooks(state, partition) {
       ([at, idea, text]) => idea === "write" && at <= time && time < at + RECENT_US && text.includes(` ${name} `),
     )
   )
-    yield [5, leader, `${name} has a duplicate.`, "The same batch arrived twice, and the producer is not idempotent."];
+    yield [5, leader, `${name} has a duplicate.`, "The same batch arrived twice, and both copies were written."];
   if (slow.length)
     yield [
       3,
