@@ -109,6 +109,7 @@ class _Row:
     every: range = range(0)  # the offsets to align; this log's by default
     states: dict[int, str] = field(default_factory=dict)  # of the transactional offsets
     has_signs: bool = False  # whether each offset has a column for its state
+    groups: Sequence[str] = ()  # the readers of which only the committed offset is known
 
     def __post_init__(self) -> None:
         self.every = range(self.log_start, self.log_end)
@@ -155,6 +156,7 @@ def _of_lane(lane: Lane, moment: int, marks: Sequence[str] = ()) -> _Row:
     note += f"  {', '.join(marks)}" if marks else ""
     start, end = lane.log_start.at(moment) or 0, lane.log_end.at(moment) or 0
     row = _Row(lane.name, start, end, sorted(alive), readers, note)
+    row.groups = [escaped(name) for name in lane.groups if name in readers]
     row.high_watermark = lane.high_watermark.at(moment) or 0
     row.states, stable = states_at(lane.transactions, moment, row.high_watermark)
     if lane.transactions:
@@ -191,7 +193,8 @@ def _drawing(rows: list[_Row]) -> Text:
         for name, at in row.readers.items():
             pointer = " " * _column(columns, at) + "^"
             lag = "" if row.high_watermark is None else f", lag {max(0, row.high_watermark - at)}"
-            lines.append(f"{'  ' + name:<{indent + brokers}}{pointer:<{room}}next {at}{lag}")
+            kind = "committed" if name in row.groups else "next"
+            lines.append(f"{'  ' + name:<{indent + brokers}}{pointer:<{room}}{kind} {at}{lag}")
     lines.append(" " * (indent + brokers) + _legend(rows))
     if any(row.states for row in rows):
         signs = "? open   + committed   x aborted   C, A markers   LSO last stable offset"
@@ -205,8 +208,10 @@ def _legend(rows: list[_Row]) -> str:
         marks.append("/ next file")
     if any(row.high_watermark is not None for row in rows):
         marks.append("| high watermark")
-    if any(row.readers for row in rows):
+    if any(len(row.readers) > len(row.groups) for row in rows):
         marks.append("^ next to be read")
+    if any(row.groups for row in rows):
+        marks.append("^ a group’s committed offset")
     return "   ".join(marks)
 
 

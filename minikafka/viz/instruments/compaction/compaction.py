@@ -12,6 +12,7 @@ from typing import Any
 
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
+from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.history import Log, records_of
 from minikafka.trace import Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
@@ -163,7 +164,8 @@ class _Replay:
         read = [fetched[at] for at in sorted(fetched) if before <= at < offset]
         self.positions[consumer] = offset
         self.tables.setdefault(consumer, {}).update((each.key, each.value) for each in read)
-        return f"{consumer} reads {', '.join(map(_pair, read))}." if read else ""
+        verb = "has fetched" if is_library(consumer) else "reads"
+        return f"{consumer} {verb} {', '.join(map(_pair, read))}." if read else ""
 
     def _frame(self, event: Event, text: str) -> dict[str, Any]:
         log, now = self.log, self.moment

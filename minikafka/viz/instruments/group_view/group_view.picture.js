@@ -75,11 +75,9 @@ function activityOf(lane, member, time) {
   if (state === "removed") return ["is out of the group", "is out"];
   if (gap) return [`polled ${inSeconds(time - gap[0])} ago`, "is busy"];
   if (state === "joining")
-    return owned.length
-      ? [`rejoins, ${reads}`, "rejoins and reads", "rejoins"]
-      : ["is waiting for the others", "waits"];
+    return owned.length ? [`rejoins, ${reads}`, "rejoins"] : ["is waiting for the others", "waits"];
   return owned.length
-    ? [reads, `owns ${plural(owned.length, "partition")}`, "is reading"]
+    ? [reads, `owns ${plural(owned.length, "partition")}`, `owns ${owned.length}`]
     : ["has no partition", "is idle"];
 }
 

@@ -95,6 +95,8 @@ class Lane:
     batches: Batches = field(default_factory=Batches)
     segments: Segments = field(default_factory=Segments)
     readers: dict[str, Steps] = field(default_factory=dict)
+    # The readers that are groups, because only the commits of their members are known.
+    groups: list[str] = field(default_factory=list)
     # moment of a truncation -> the log end offset before it
     cut: dict[int, int] = field(default_factory=dict)
     # moments at which the broker went down (DOWN), was paused (PAUSED) and came back (UP)

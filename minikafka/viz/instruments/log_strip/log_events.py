@@ -1,6 +1,7 @@
 """Turns the events of a trace into the columns of log_columns.py.
 
 The logs and the requests come from the run's account. This file chooses the moments and the words.
+Another library does not record its polls, so the pointer is at its group's committed offset.
 
 Not done: time index entries. Most are written along with offset index entries, the others when a
 file is closed, and no event reports them.
@@ -10,6 +11,7 @@ Not done: records appended without a produce request in the trace show their off
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Collection
 from functools import cached_property
 from typing import Any
@@ -17,9 +19,10 @@ from typing import Any
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
 from minikafka.node import Channel, Request
 from minikafka.record.records import Record
-from minikafka.simulator.account import account_of
+from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.sends import Attempt, Send
-from minikafka.simulator.history import Log
+from minikafka.simulator.history import Log, Partition
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import LIFE, Index
 from minikafka.viz.instruments.log_strip.log_columns import (
@@ -69,6 +72,16 @@ def tell(
     return _Builder(trace, topics, index or Index(trace)).build()
 
 
+def library_groups(account: Account) -> list[tuple[str, str, Partition]]:
+    """Each consumer of another library, with a group and a partition for which it has fetched."""
+    partitions = account.history.partitions.values()
+    if not any(is_library(name) for partition in partitions for name in partition.positions):
+        return []  # this saves the time that finding the reads takes
+    reads = (read for read in account.reads.all if not read.is_polled)
+    found = ((read.consumer, read.group, read.partition) for read in reads if read.group)
+    return list(dict.fromkeys(found))
+
+
 def _is_shown(topic: str, topics: list[str] | None) -> bool:
     return topic in topics if topics is not None else not topic.startswith("__")
 
@@ -98,11 +111,17 @@ class _Builder:
     def build(self) -> LogColumns:
         self._make_lanes()
         self._note_first_asked()
+        commits: dict[int, dict[tuple[str, Partition], int]] = defaultdict(dict)
+        for _, group, partition in library_groups(self.account):
+            for ident, offset in partition.commits[group]:
+                commits[ident][group, partition] = offset
         for ident, event in enumerate(self.trace):
             self.ident = ident
             for each in event, *self.history.implied.get(ident, ()):
                 if handler := getattr(self, f"on_{each.kind}", None):
                     handler(ident, each)
+            for (group, partition), offset in commits.get(ident, {}).items():
+                self._commit(event, group, partition, offset)
         self.logs.keys = self._hashed_keys()
         for lane in self.logs.lanes:
             self._copy_log(lane)
@@ -496,20 +515,37 @@ class _Builder:
         if found is None:
             return
         index, lane = found
+        offset = what["offset"]
+        if is_library(event.node):
+            self.moment(event, index, f"{event.node} fetches {lane.name} from offset {offset}")
+            return
         steps = lane.readers.setdefault(event.node, Steps())
-        offset, before = what["offset"], steps.last
+        before = steps.last
         if steps.value and offset == before:
             return
         if steps.value and offset > before:
             text = f"{event.node} moves on from offset {before} to offset {offset} of {lane.name}"
         else:
             text = f"{event.node} will read offset {offset} of {lane.name} next"
-        moment = self.moment(event, index, text)
-        steps.set(moment, offset)
-        if lane.is_replica:  # previously it may have read from another broker
-            for other in self.logs.lanes:
-                if other is not lane and other.name == lane.name and event.node in other.readers:
-                    other.readers[event.node].set(moment, ABSENT)
+        self._point(lane, event.node, self.moment(event, index, text), offset)
+
+    def _commit(self, event: Event, group: str, partition: Partition, offset: int) -> None:
+        leader = partition.leader.at(self.ident)
+        index = self.lanes.get((leader, partition.topic, partition.index))
+        if index is None or offset == ABSENT:
+            return
+        lane = self.logs.lanes[index]
+        name = f"group {group}"
+        if name not in lane.groups:
+            lane.groups.append(name)
+        text = f"{name} commits offset {offset} of {lane.name}"
+        self._point(lane, name, self.moment(event._replace(kind="position"), index, text), offset)
+
+    def _point(self, lane: Lane, reader: str, moment: int, offset: int) -> None:
+        lane.readers.setdefault(reader, Steps()).set(moment, offset)
+        for other in self.logs.lanes:  # previously it may have read from another broker
+            if other is not lane and other.name == lane.name and reader in other.readers:
+                other.readers[reader].set(moment, ABSENT)
 
 
 # -- columns ------------------------------------------------------------------------

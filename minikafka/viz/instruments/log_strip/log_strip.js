@@ -329,7 +329,9 @@ class LogStrip extends Player {
       p.path(["M", 4, 18, "V", 2, "H", 22, "L", 26, 6.5, "L", 22, 11, "H", 4], { stroke: "ink", stroke_width: 1.4 }),
     );
     if (lanes.some(lane => lane.batches.indexed.includes(true))) add("index entry", p => pin(p, 15, 3, 14));
-    if (lanes.some(lane => Object.keys(lane.readers).length)) add("a consumer’s next offset", p => pointer(p, 15, 5));
+    if (lanes.some(lane => Object.keys(lane.readers).length > lane.groups.length))
+      add("a consumer’s next offset", p => pointer(p, 15, 5));
+    if (lanes.some(lane => lane.groups.length)) add("a group’s committed offset", p => pointer(p, 15, 5));
     if (lanes.some(lane => lane.epoch.value.length))
       add("partition leader and its epoch", p => {
         crown(p, 7, 9);

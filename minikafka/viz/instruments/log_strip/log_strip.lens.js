@@ -142,7 +142,11 @@ export class Lens {
       const x = this.x(offset) + cell / 2,
         who = names.join(", ");
       const verb = names.length > 1 ? "read" : "reads";
-      const wordings = [`${who} ${verb} offset ${whole(offset)} next`, who];
+      const isCommit = names.some(name => this.lane.groups.includes(name));
+      const wordings = [
+        `${who} ${isCommit ? `at offset ${whole(offset)}` : `${verb} offset ${whole(offset)} next`}`,
+        who,
+      ];
       const after = i + 1 < inside.length ? this.x(inside[i + 1]) + cell / 2 - 8 : this.layout.width;
       pointer(this.picture, x, y);
       const right = fitting(wordings, after - x - 9, 11, true);

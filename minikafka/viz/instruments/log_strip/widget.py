@@ -147,10 +147,11 @@ def _lags(story: LogColumns) -> Iterator[LookFor]:
         if position.at(story.last) is not None
     ]
     for lag, name, offset, lane in sorted(readers, key=lambda reader: -reader[0]):
+        kind = "committed" if name in lane.groups else "next"
         yield (
             f"{lane.name} lag",
             f"{name} ends with a lag of {lag}.",
-            f"Its next offset in {lane.name} is {offset}, and the high watermark is "
+            f"Its {kind} offset in {lane.name} is {offset}, and the high watermark is "
             f"{lane.high_watermark.last}.",
         )
 

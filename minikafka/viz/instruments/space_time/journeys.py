@@ -30,6 +30,7 @@ from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
+from minikafka.simulator.account.clients import is_library
 from minikafka.trace import NO_CAUSE, Event, Trace, message_to_json
 from minikafka.viz.index import FOLLOWER_FETCH, IN_TRANSIT, LOST, QUORUM_FETCH, Index, api_of
 from minikafka.viz.instruments.space_time.frames import MAX_BYTES, Frame, Frames
@@ -531,6 +532,13 @@ def _log_event_handler(
     return take
 
 
+def _position(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
+    if not is_library(event.node):  # only its fetches are known, and their arrows have the offset
+        _log_event_handler("position", "next {offset}", "position", "read")(
+            self, ident, event, what
+        )
+
+
 def _crashed(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
     self.end_all(event)
     title = "is killed" if event.kind == "killed" else "crashes"
@@ -566,7 +574,7 @@ _HANDLERS: dict[str, Callable[[_StoryBuilder, int, Event, Fields], None]] = {
     "completed": _completed,
     "append": _log_event_handler("log", "LEO {end}", "append", "write"),
     "high_watermark": _log_event_handler("log", "HW {offset}", "high_watermark", "commit"),
-    "position": _log_event_handler("position", "next {offset}", "position", "read"),
+    "position": _position,
     "crashed": _crashed,
     "killed": _crashed,
     "paused": _named("paused", "is paused", "lost"),

@@ -24,8 +24,10 @@ from typing import Any, NamedTuple
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account import account_of
+from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.outages import Outages, seconds_in
+from minikafka.simulator.history import Timeline
 from minikafka.simulator.losses import Tally, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.index import (
@@ -39,7 +41,7 @@ from minikafka.viz.index import (
     Index,
 )
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.instruments.log_strip.log_events import library_groups, tell
 from minikafka.viz.instruments.space_time.journeys import SETUP_APIS, idea_of, words_of
 from minikafka.viz.instruments.theatre.backlogs import Row as Row
 from minikafka.viz.instruments.theatre.backlogs import pending, unread
@@ -88,7 +90,10 @@ class Price(NamedTuple):
     duplicates: int = 0
     """Records that are in a log twice, because their batch arrived twice."""
     unread_s: float = 0.0
-    """The longest time that a record was in the log before a consumer read it."""
+    """The longest time that a record was in the log before a consumer polled it.
+
+    For another library, whose polls are not recorded, the time ends with the fetch.
+    """
 
 
 @dataclass
@@ -115,6 +120,8 @@ class Scene:
     targets: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
     # by client and partition: [time, the broker that gets its requests]
     positions: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
+    commits: dict[str, dict[str, list[Row]]] = field(default_factory=dict)
+    # by consumer of another library, whose positions are only those of its fetches
     groups: dict[str, list[Row]] = field(default_factory=dict)
     # by consumer: [time, generation, partitions, group]
     acknowledged: list[Row] = field(default_factory=list)
@@ -259,13 +266,24 @@ class _SceneBuilder:
                 time = self._history.time_of(copy.appended)
                 replica.appends.append([time, copy.batch.base, copy.batch.end, copy.batch.epoch])
             self.scene.replicas.append(replica)
-            for reader, steps in lane.readers.items():
-                places = self.scene.positions.setdefault(self._node(reader), {})
-                found = [row for row in rows(steps) if row[1] >= 0]
-                places[lane.name] = sorted([*places.get(lane.name, []), *found])
         for time, kind, text in zip(times, story.moments.kind, story.moments.text, strict=True):
             if kind in LOG_BEATS:
                 self._beat(time, LOG_BEATS[kind], text)
+
+    def _read_positions(self) -> None:
+        def rows(offsets: Timeline[int]) -> list[Row]:
+            return [[self._history.time_of(at), offset] for at, offset in offsets if offset >= 0]
+
+        for name, partition in self._partitions.items():
+            for reader, offsets in partition.positions.items():
+                node = self._node(reader)
+                places = self.scene.positions.setdefault(node, {})
+                places[name] = sorted([*places.get(name, []), *rows(offsets)])
+                if is_library(reader):
+                    self.scene.commits[node] = {}
+        for reader, group, partition in library_groups(self._account):
+            commits = self.scene.commits.setdefault(self._node(reader), {})
+            commits[partition.name] = rows(partition.commits[group])
 
     def _beat(self, time: int, idea: str, text: str) -> None:
         self.scene.beats.append([time, idea, text])
@@ -382,6 +400,7 @@ class _SceneBuilder:
             for group in self._account.groups.by_name.values():
                 self._read_members(group, reporting)
         readers = {self._node(event.node) for event in self._trace.of("position")}
+        self._read_positions()
         scene.consumers = sorted({*readers, *scene.groups})
         scene.unread = unread(self._account) if readers else []
 
@@ -411,8 +430,8 @@ class _SceneBuilder:
         time, _, owned, group = row
         insort(self.scene.groups.setdefault(consumer, []), row, key=lambda each: each[0])
         if is_new:
-            words = f"{consumer} reads {len(owned)} partition{'s' * (len(owned) != 1)}"
-            self._beat(time, "read", f"{words} for the group {group}")
+            words = f"{consumer} owns {len(owned)} partition{'s' * (len(owned) != 1)}"
+            self._beat(time, "read", f"{words} in the group {group}")
 
     # --- messages ---
     def _server(self, message: Request | Response) -> str:

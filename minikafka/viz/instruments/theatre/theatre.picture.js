@@ -679,13 +679,16 @@ function producerLine(state, client, name, { noun }) {
   return { batches, colour: "lost-text", words: [`${name}: no leader for ${records}`, `${name}: no leader`] };
 }
 
+// The polls of another library are not recorded, so its lag counts from the commit.
 function consumerLine(state, client, name, { noun }) {
-  const position = valueAt(state.scene.positions[client]?.[name], state.time, null),
-    partition = state.partitions.find(each => each.name === name);
-  if (noun === "order") return { words: [`has read ${plural(position ?? 0, noun)}`] };
+  const commits = state.scene.commits[client];
+  const position = valueAt((commits ?? state.scene.positions[client])?.[name], state.time, null);
+  const partition = state.partitions.find(each => each.name === name);
+  if (noun === "order") return { words: [`has ${commits ? "committed" : "read"} ${plural(position ?? 0, noun)}`] };
   if (position === null) return { words: [name] };
   const lag = (partition?.replicas[partition.leader]?.high ?? 0) - position;
-  return { words: [`${name}: position ${position}${lag > 0 ? `, lag ${lag}` : ""}`, `${name} at ${position}`] };
+  const place = `${name}: ${commits ? "commit" : "position"} ${position}`;
+  return { words: [`${place}${lag > 0 ? `, lag ${lag}` : ""}`, commits ? place : `${name} at ${position}`] };
 }
 
 // A delayed message waits before the middle of its link. A dropped one ends there with a cross.

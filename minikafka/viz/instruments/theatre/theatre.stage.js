@@ -187,8 +187,9 @@ class View {
     isOpen,
     noun,
   }) {
-    const { producers, consumers, programs } = this.scene,
+    const { producers, consumers, programs, commits } = this.scene,
       hasPrograms = Object.keys(programs).length > 0;
+    const unreadWords = Object.keys(commits).length ? "longest wait for a consumer" : "longest unread";
     this.tally.textContent =
       producers.length && hasLeaders && (lost || !(hasPrograms || isOpen))
         ? `${plural(lost, noun === "order" ? noun : `${counted} record`)} lost${soFar}`
@@ -200,7 +201,7 @@ class View {
         producers.length && numeral(`${lost}`, ` lost${soFar}`, `of ${thousands(acknowledged)} ${counted}`),
         hasLeaders && numeral(hasBegun ? leaderless : "–", "s", "without a leader"),
         producers.length && !hasPrograms && numeral(`${duplicates}`, "", "written twice"),
-        consumers.length && numeral(unread, "s", "longest unread"),
+        consumers.length && numeral(unread, "s", unreadWords),
       ].filter(Boolean),
     );
   }
