@@ -1,7 +1,7 @@
 """Reads the loop from which the user's code is calling a client, for endless.py.
 
-From the calls alone, `while True` looks just like a loop that ends after a virtual day. If the
-source is not available, both answers here are False.
+Only a loop in which no time passes is judged by its source. If the source is not available, the
+answers about it are False.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import re
 import sys
 from contextlib import suppress
 from functools import lru_cache
+from traceback import walk_stack
 from types import CodeType, FrameType
 
 from minikafka.origins import package_of
@@ -21,22 +22,41 @@ ONLY_WAITS = re.compile(
     r"while (True|1|not \(?(\w+ := )?[\w.]+\.(poll|done|assignment)\([^()]*\)+):"
 )
 MAY_END = re.compile(r"\b(break|return|raise|assert|yield|await|exit)\b|\.(now|send|run|wakeup)\b")
+CALLED = re.compile(r"([\w\])]+)\(")
 SLEEPS = re.compile(r"(\btime\.|\s)sleep\(")
 
 
+def call_site() -> tuple[object, object]:
+    """The caller's stack as a key, and its code objects. Keep these, so that their ids stay unique.
+
+    The key has ids and not file names, because a cell that runs again has the same name.
+    """
+    stack = list(walk_stack(_caller()))
+    key = tuple((id(frame.f_code), line) for frame, line in stack)
+    return key, [frame.f_code for frame, _ in stack]
+
+
+def loop_calls_helper() -> bool:
+    """Whether it calls a function that may end it."""
+    return not {"poll", "done", "assignment", "sleep", "print"}.issuperset(CALLED.findall(_loop()))
+
+
 def loop_only_waits() -> bool:
-    """Whether it is `while True` or `while not consumer.poll()`, and has no other way to end."""
-    frame = _caller()
-    loop = _loop_at(frame.f_code, frame.f_lineno)
+    """Whether it is `while True` or `while not consumer.poll()`, and shows no other way to end."""
+    loop = _loop()
     return bool(ONLY_WAITS.match(loop)) and not MAY_END.search(loop)
 
 
 def loop_sleeps() -> bool:
     """Whether it calls `time.sleep`."""
-    frame = _caller()
-    if "sleep" not in frame.f_code.co_names:  # this spares most callers the parsing
+    if "sleep" not in _caller().f_code.co_names:  # this spares most callers the parsing
         return False
-    return bool(SLEEPS.search(_loop_at(frame.f_code, frame.f_lineno)))
+    return bool(SLEEPS.search(_loop()))
+
+
+def _loop() -> str:
+    frame = _caller()
+    return _loop_at(frame.f_code, frame.f_lineno)
 
 
 def _caller() -> FrameType:

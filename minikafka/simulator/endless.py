@@ -3,20 +3,24 @@
       while not consumer.poll():     no time passes: a warning, and then its polls begin to wait
       while not future.done():       no time passes: Deadlock
       for record in consumer:        no record comes: Deadlock if none can come, or else a warning
-      while True: consumer.poll(500) the same, but only a warning if the loop has a way to end
+      while True: consumer.poll(500) a warning, and Deadlock only after MOST_STEPS
 
 On a real broker, such a loop waits idly. Here it would keep a core busy, and fill the trace. All
 limits are counts or virtual times, so a seed still repeats.
+
+No call says that a loop has ended. So a poll belongs to a loop by its *site*, which is the line
+that calls it and the lines that have called that line.
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from math import inf
 from typing import Any
 
 from minikafka.node import MS, Node
-from minikafka.simulator.callers import loop_only_waits, loop_sleeps
+from minikafka.simulator.callers import call_site, loop_calls_helper, loop_only_waits, loop_sleeps
 from minikafka.trace import warn_caller
 
 FEW_CALLS = 10
@@ -25,6 +29,9 @@ MANY_CALLS = 10_000
 """After this many, any loop does."""
 PATIENCE_US = 600_000 * MS
 """Twice the longest default timeout that can hold back a record, max.poll.interval.ms."""
+MOST_STEPS = 1_000_000
+"""The limit for polls without a record. Each event in them is a step, and so is each poll, because
+it may cause no event. An idle day on one broker has up to 700,000 events."""
 
 STANDS_STILL = "virtual time passes only in a call that waits, and not in time.sleep"
 POLL = f"{STANDS_STILL}. Give poll a timeout: consumer.poll(timeout_ms=1_000)"
@@ -37,7 +44,11 @@ ITERATION = (
     "`for record in consumer` never ends by itself. Leave it with `break`, or create the consumer "
     "with consumer_timeout_ms=10_000, so that it ends after 10 s without a record"
 )
-LOOP = "To stop when no more come, write `while records := consumer.poll(timeout_ms=10_000)`"
+LOOP = (
+    "To stop when no more come, write `while records := consumer.poll(timeout_ms=10_000)`. "
+    "To wait for a long time, use sim.run or one long poll"
+)
+STOP = "If its loop never ends, press the stop button or Ctrl-C."
 NO_RECORD = (
     ". If you have expected a first record by now, check the topic's name. Also, a new consumer "
     "skips the earlier records unless it has auto_offset_reset='earliest'"
@@ -63,7 +74,27 @@ def longest_timeout_ms(node: Node) -> float:
 
 
 def _is_endless(repeats: int) -> bool:
-    return repeats >= MANY_CALLS or (repeats == FEW_CALLS and loop_only_waits())
+    if repeats == FEW_CALLS:
+        return loop_only_waits() and not loop_calls_helper()
+    return repeats >= MANY_CALLS
+
+
+class Idleness:
+    """What the current loop's polls have done since the last record.
+
+    A simulator's consumers share it, because one loop may poll several of them.
+    """
+
+    def __init__(self) -> None:
+        self.sites: dict[object, object] = {}  # a poll from any other site begins a new loop
+        self.has_warned = False
+        self.clear()
+
+    def clear(self) -> None:
+        self.polls = 0  # only those that have waited
+        self.steps = 0
+        self.waited_us = 0
+        self.quiet_us = 0  # the last part of that time, in which nobody could have sent a record
 
 
 class LoopGuard:
@@ -77,13 +108,14 @@ class LoopGuard:
         self._repeats: Counter[object] = Counter()
         self._sent_at = -1
         self._has_sent_twice = False  # at one instant
-        self._spin_ms = 0  # how long a poll without a timeout waits, once its loop is endless
+        self._idle: Idleness = sim.idleness
         self._has_read = False
-        self._iterating_since = self._poll_began = 0
+        self._iterating_since = 0
+        self._polled_at = 0  # when the last poll has ended
         self._instant_polls = 0  # the empty polls since time has last passed
-        self._empty_polls = 0  # those that have waited since the last record
-        self._idle_us = 0  # how long they have waited
-        self._quiet_us = 0  # the last part of that time, in which nobody could have sent a record
+        self._busy_site: object = None  # polls from here wait, although they have no timeout
+        self._busy_ms = 0  # for at least this time
+        self._is_endless = False  # whether the loop at that site counts as endless
 
     def on_send(self) -> None:
         sim = self._sim
@@ -107,54 +139,91 @@ class LoopGuard:
 
     def on_iteration(self) -> None:
         self._iterating_since = self._sim.now
-        self._forget_idleness()
+        self._idle.clear()
 
-    def before_poll(self, timeout_ms: float) -> float:
-        """Returns the timeout to use. That of an endless loop grows, so that it needs few polls."""
-        if self._poll_began < self._sim.now:
-            self._poll_began = self._sim.now
+    def poll(self, poll: Callable[[float], int], timeout_ms: float, is_iterating: bool) -> int:
+        """Call `poll`, which counts its records. `is_iterating` is for a `for` without an end."""
+        sim, idle = self._sim, self._idle
+        if self._polled_at < sim.now:  # time has passed outside of the polls, so no loop is busy
+            self._busy_site = None
             self._instant_polls = 0
-        if self._spin_ms and timeout_ms * MS < 1:
-            return max(self._spin_ms, self._idle_us / MS / 100)
-        if self._empty_polls > 5 * MANY_CALLS and self._quiet_us and loop_only_waits():
-            return max(timeout_ms, self._idle_us / MS / 100)
-        return timeout_ms
-
-    def after_poll(self, count: int, *, is_iterating: bool = False) -> None:
-        """A poll has found `count` records. `is_iterating` is for a `for` loop without an end."""
-        sim = self._sim
-        waited_us = sim.now - self._poll_began
+        site = None if is_iterating else self._enter_loop()
+        is_endless = is_iterating
+        if timeout_ms * MS < 1 and site == self._busy_site:
+            timeout_ms = self._busy_ms
+            is_endless = self._is_endless
+            if is_endless:  # the timeout grows, so that the loop needs few polls
+                timeout_ms = max(timeout_ms, idle.waited_us / MS / 100)
+        began, events = sim.now, sim.count
+        count = poll(timeout_ms)
+        self._polled_at = sim.now
+        if sim.now > began:
+            self._instant_polls = 0
         if count:
             self._has_read = True
-            self._forget_idleness()
-        elif waited_us:
-            self._on_idle(waited_us, is_iterating)
+            idle.clear()
+            if is_iterating and sim.now - self._iterating_since > PATIENCE_US:
+                self._warn("is still in its loop after 10 virtual minutes:", ITERATION)
+        elif sim.now > began:
+            idle.steps += 1 + sim.count - events
+            self._on_idle(sim.now - began, is_iterating, is_endless)
         else:
-            self._instant_polls += 1
-            if self._instant_polls == FEW_CALLS or (self._instant_polls == 2 and loop_sleeps()):
-                self._warn("keeps polling at one instant, because", POLL)
-            if _is_endless(self._count_repeats("poll")):
-                self._spin_ms = 60_000 if loop_sleeps() else 1  # it would sleep after each poll
-        if is_iterating and count and sim.now - self._iterating_since > PATIENCE_US:
-            self._warn("is still in its loop after 10 virtual minutes:", ITERATION)
+            self._on_instant_poll(site)
+        return count
 
-    def _on_idle(self, waited_us: int, is_iterating: bool) -> None:
-        self._empty_polls += 1
-        self._idle_us += waited_us
-        self._quiet_us = 0 if self._sim.has_plans() else self._quiet_us + waited_us
-        is_long = self._idle_us >= PATIENCE_US
-        if self._empty_polls < (FEW_CALLS if is_long else 5 * MANY_CALLS):
+    def _enter_loop(self) -> object:
+        """Returns the site of this poll. The limit is checked first, so one long poll may end."""
+        idle = self._idle
+        site, codes = call_site()
+        if site not in idle.sites:
+            idle.sites[site] = codes
+            idle.has_warned = False
+            idle.clear()
+            self._repeats.clear()
+        if idle.steps >= MOST_STEPS:
+            self._stop(f"its loop has reached the limit of {MOST_STEPS:,} events and polls", LOOP)
+        return site
+
+    def _on_instant_poll(self, site: object) -> None:
+        self._instant_polls += 1
+        if self._instant_polls == FEW_CALLS or (self._instant_polls == 2 and loop_sleeps()):
+            self._warn("keeps polling at one instant, because", POLL)
+        repeats = self._count_repeats("poll")
+        if _is_endless(repeats):
+            self._busy_site = site
+            self._busy_ms = 60_000 if loop_sleeps() else 1  # it would sleep after each poll
+            self._is_endless = True
+        elif repeats == FEW_CALLS and loop_sleeps() and loop_only_waits():
+            self._busy_site = site  # a helper may end it, but MANY_CALLS sleeps can take hours
+            self._busy_ms = 1_000
+            self._is_endless = False
+
+    def _on_idle(self, waited_us: int, is_iterating: bool, is_endless: bool) -> None:
+        sim, idle = self._sim, self._idle
+        idle.polls += 1
+        idle.waited_us += waited_us
+        idle.quiet_us = idle.quiet_us + waited_us if is_endless and not sim.has_plans() else 0
+        if idle.polls < (FEW_CALLS if idle.waited_us >= PATIENCE_US else 5 * MANY_CALLS):
             return
-        idle = f"has got no record for {self._idle_us / 1e6:,.0f} virtual seconds"
-        advice = (ITERATION if is_iterating else LOOP) + ("" if self._has_read else NO_RECORD)
-        patience_us = max(PATIENCE_US, 2 * self._sim.longest_timeout_ms * MS)
-        if self._quiet_us >= patience_us and (is_iterating or self._spin_ms or loop_only_waits()):
-            self._forget_idleness()
-            raise Deadlock(f"{self._name} {idle}, and nothing is scheduled to send one. {advice}")
-        self._warn(f"{idle}.", advice)
+        if idle.quiet_us >= max(PATIENCE_US, 2 * sim.longest_timeout_ms * MS):
+            self._stop("nothing is scheduled to send one", ITERATION if is_iterating else LOOP)
+        if is_iterating:
+            self._warn(f"{self._no_record()}.", self._advice(ITERATION))
+        elif not idle.has_warned and sim.warns_of_loops:
+            idle.has_warned = True
+            warn_caller(f"{self._name} {self._no_record()}. {STOP} {self._advice(LOOP)}")
 
-    def _forget_idleness(self) -> None:
-        self._empty_polls = self._idle_us = self._quiet_us = 0
+    def _stop(self, reason: str, advice: str) -> None:
+        problem = f"{self._name} {self._no_record()}, and {reason}"
+        self._busy_site = None
+        self._idle.clear()
+        raise Deadlock(f"{problem}. {self._advice(advice)}")
+
+    def _no_record(self) -> str:
+        return f"has got no record for {self._idle.waited_us / 1e6:,.0f} virtual seconds"
+
+    def _advice(self, advice: str) -> str:
+        return advice if self._has_read else advice + NO_RECORD
 
     def _count_repeats(self, subject: object) -> int:
         """How often the user has asked about this while nothing has happened."""

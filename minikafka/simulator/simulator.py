@@ -58,6 +58,7 @@ from minikafka.simulator.arrivals import Arrivals
 from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.endless import Deadlock as Deadlock
+from minikafka.simulator.endless import Idleness
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
@@ -189,6 +190,7 @@ class Simulator(Transport):
         self.is_advancing = False  # whether `run_until` is in progress
         self.sends = 0  # the calls of `Producer.send`, which may cause no event yet
         self.longest_timeout_ms = 0.0  # that the user has set for any node (endless.py)
+        self.idleness = Idleness()
         self.is_interrupted = False
         """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
         self.visitors: dict[str, Any] = {}

@@ -1,12 +1,14 @@
 """A beginner's loop works, or says what to write instead. A loop that ends is left alone."""
 
 import time
+from contextlib import suppress
 from time import sleep as nap
 from unittest.mock import patch
 
 import pytest
 
 import minikafka as mk
+from minikafka.simulator import endless
 from minikafka.simulator.simulator import Deadlock
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
@@ -19,6 +21,11 @@ def sim():
     sim.broker()
     sim.producer().send("orders", b"tea").result()
     return sim
+
+
+@pytest.fixture
+def low_limit(monkeypatch):
+    monkeypatch.setattr(endless, "MOST_STEPS", 200)
 
 
 def reader(sim, start="earliest", **configs):
@@ -111,10 +118,95 @@ def test_a_long_wait_with_an_end_gets_no_warning(sim):
     assert not consumer.poll(70 * MINUTE_MS)
 
 
-def test_idle_polls_with_a_timeout_get_only_a_warning(sim):
+def test_each_loop_with_a_timeout_gets_one_warning_and_runs_to_its_end(sim):
+    consumers = [reader(sim, "latest"), reader(sim, "latest")]
+    began = sim.now
+    rounds = iter(range(15))
+    with pytest.warns(UserWarning, match="600 virtual.*stop button.*while records :=") as warned:
+        with suppress(StopIteration):
+            while True:
+                next(rounds)
+                consumers[0].poll(MINUTE_MS)
+        assert not any(each.poll(MINUTE_MS) for each in consumers * 10)
+    assert len(warned) == 2
+    assert sim.now - began == 35 * MINUTE_MS * 1_000
+
+
+@pytest.mark.parametrize("trace", [True, False])
+@pytest.mark.parametrize("timeout_ms", [0.001, 500])
+def test_idle_polls_are_stopped_at_the_limit(trace, timeout_ms, low_limit):
+    sim = mk.Simulator(seed=7, trace=trace)
+    sim.broker()
+    sim.producer().send("orders", b"tea").result()
+    consumers = [reader(sim, "latest"), reader(sim, "latest")]
+    began, events, polls = sim.now, sim.count, 0
+    with pytest.raises(Deadlock, match=r"limit of 200 events and polls.*while records :="):
+        while True:
+            consumers[polls % 2].poll(timeout_ms)
+            polls += 1
+    assert 200 <= polls + sim.count - events < 220
+    assert sim.now - began == polls * timeout_ms * 1_000
+
+
+@pytest.mark.slow
+def test_the_limit_counts_only_the_polls_of_one_loop_since_a_record(sim, low_limit):
+    spare, busy, producer = reader(sim, "latest"), reader(sim), sim.producer()
+    spare.pause(spare.assignment())
+    for _ in range(2):
+        spare.poll(1)
+        sim.run(20 * MINUTE_MS)
+    for _ in range(2):  # like a cell that runs again
+        exec("for _ in range(150): spare.poll(1)")
+    for _ in range(3):
+        producer.send("orders", b"tea")
+        assert busy.poll(1_000)
+        assert not any(spare.poll(1) for _ in range(150))
+    spare.poll(20 * MINUTE_MS)
+    spare.poll(1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["record", "break", KeyError, KeyboardInterrupt, Deadlock])
+def test_a_busy_loop_does_not_change_later_polls(sim, end, monkeypatch):
+    monkeypatch.setattr(endless, "MANY_CALLS", 30)
+    consumer = reader(sim, "earliest" if end == "record" else "latest")
+    began = sim.now
+
+    def poll():
+        return consumer.poll()
+
+    with pytest.warns(UserWarning), suppress(KeyError, KeyboardInterrupt, Deadlock):
+        while not poll():
+            if sim.now > began and end == "break":
+                break
+            if sim.now > began and end in (KeyError, KeyboardInterrupt):
+                raise end
+    ended = sim.now
+    assert ended > began
+    poll()
+    for _ in range(20):
+        poll()
+    assert sim.now == ended
+
+
+@pytest.mark.slow
+def test_a_helper_may_end_a_loop_without_a_timeout(sim):
     consumer = reader(sim, "latest")
-    with pytest.warns(UserWarning, match="no record for 600 virtual seconds"):
-        assert not any(consumer.poll(MINUTE_MS) for _ in range(30))
+    future = sim.producer().send("other", b"tea")
+    tries = iter(range(100))
+    with pytest.warns(UserWarning), pytest.raises(StopIteration):
+        while not future.done():
+            next(tries)
+    tries = iter(range(2_000))
+    with pytest.warns(UserWarning), pytest.raises(StopIteration):
+        while not consumer.poll():
+            next(tries)
+    tries = iter(range(700))
+    with pytest.warns(UserWarning, match="no record"), pytest.raises(StopIteration):
+        while not consumer.poll():
+            time.sleep(0)
+            next(tries)
+    assert future.done()  # the polls of the sleeping loop have waited
 
 
 def test_a_wait_without_a_timeout_gets_a_warning(sim):
@@ -158,18 +250,6 @@ def test_a_loop_that_only_waits_ends(sim):
     with pytest.raises(Deadlock, match=r"future\.result\(\)"):
         while not future.done():
             time.sleep(0.001)
-    with pytest.raises(Deadlock, match="while records :="):
-        while True:
-            consumer.poll(MINUTE_MS)
-
-
-def test_a_loop_with_a_way_out_is_not_ended(sim):
-    consumer, rounds = reader(sim), 0
-    with pytest.warns(UserWarning, match="no record"):
-        while True:
-            consumer.poll(MINUTE_MS)
-            if (rounds := rounds + 1) == 30:
-                break
 
 
 def test_polls_without_a_timeout_get_an_assignment(sim):

@@ -483,10 +483,9 @@ class Consumer(Lookups):
         return self._take(self._blocking_poll(milliseconds(timeout_ms)))
 
     def _blocking_poll(self, timeout_ms: float, is_iterating: bool = False) -> int:
-        if (guard := self._guard) is None:
+        if self._guard is None:
             return finish(self._poll(timeout_ms))
-        count = finish(self._poll(guard.before_poll(timeout_ms)))
-        guard.after_poll(count, is_iterating=is_iterating)
+        count: int = self._guard.poll(lambda ms: finish(self._poll(ms)), timeout_ms, is_iterating)
         return count
 
     def _take(self, count: int) -> list[ConsumerRecord]:
