@@ -8,7 +8,8 @@ part. **more** opens the instrument in parentheses.
 - `Segments` (`SegmentBrowser`): the log that has lost the most, or else has the most files. All
   its files are on a ruler, and up to 4 have a row.
 - `Batching` (`SpaceTime`): a producer in trouble, or else the busiest. 12 batches are enlarged.
-- `Fetching` (`SpaceTime`): one consumer's fetches from one broker. Of many, a few are enlarged.
+- `Fetching` (`SpaceTime`): one consumer's fetches, from one broker at a time. Of many, a few are
+  enlarged.
 - `Groups` (`GroupView`): the group with the most changes; 24 partitions and 12 members.
 - `Replication` (`Theatre`): the first refused or lost write, or the one at a change of the ISR, or
   else the last. If the run has gone on after it, the picture has the last state.
