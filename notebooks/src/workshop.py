@@ -186,8 +186,8 @@ check("workshop.read", sim)
 # ask them to wait for the next slide. Give them 7 minutes.
 #
 # With the answer, the program prints "3 b'pie'" last, and the check says "Billing has read 4
-# orders". A real consumer polls in an endless loop, but here that gives an error, because nothing
-# else would ever run.
+# orders". A real consumer polls in an endless loop, but here that only gives a warning, because
+# nothing else would ever run. The stop button ends it.
 #
 # *The extra:* with `max_poll_records`, the picture says "lag 1". A second poll gets the pie.
 # </details>
@@ -677,9 +677,8 @@ check("workshop.safe", sim)
 # minimum of 2, the cake is acknowledged "but lost", because that minimum applies only to
 # `acks="all"`.
 #
-# With the answer, the check says "Billing got every order". The picture says "logs differ", because
-# the cake was written twice: once to the dead broker, and again by the producer's retry to the new
-# leader. An *epoch* numbers the leaders.
+# With the answer, the check says "Billing got every order". The dead broker has the cake too, and
+# the producer's retry has written it to the new leader.
 #
 # *The extra:* with a minimum of 3, the check says "too few copies are left", so one dead broker
 # stops the shop.

@@ -5,7 +5,7 @@
 An offset alone does not name a record, because the log may be truncated between the fetch and the
 poll. A read therefore has the batch that was in the broker's log when the response left.
 
-Another library does not record its polls, so a record counts as read when its response arrives.
+Another library does not record its polls, so its `Read` says only that a response has arrived.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from minikafka.wire.types import uuid_text
 
 @dataclass(slots=True, eq=False)
 class Read:
-    """A record that a program has got."""
+    """A record that a program has got, or that another library has fetched."""
 
     consumer: str
     group: str | None

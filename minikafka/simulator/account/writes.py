@@ -110,6 +110,9 @@ class Writes:
                 carried[key] = write, write.attempts[-1]
                 if write.is_foreign and write.acks == 0:  # it may close before its "left" event
                     self._producers.finish(write, "acknowledged", moment)
+        for write, _ in carried.values():  # a tiny producer says this whenever a batch leaves early
+            if write.reason == "request" and len(carried) == len(write.attempts) == 1:
+                write.reason = None
         return carried
 
     def _foreign_write(self, moment: int, producer: str, key: Key, data: Any) -> Write | None:

@@ -247,22 +247,18 @@ def _obstacle(run: Run, write: Write) -> str:
         return obstacle or "late"
     events = run.trace.events  # a tiny producer does not report its wait for a response
     cause = events[events[write.attempts[0].left].cause]
-    return (
-        "flight" if cause.kind == "delivered" and type(cause.what.body) is ProduceResponse else ""
-    )
+    is_response = cause.kind == "delivered" and type(cause.what.body) is ProduceResponse
+    return "flight" if is_response else ""
 
 
 def _reason(run: Run, write: Write) -> str:
     """The label for what the producer has said. batching.words.js has the words for each."""
-    reason = write.reason or ""
+    reason = write.reason or ("unknown" if write.attempts else "")
     if not write.attempts or reason == "split":
         return reason
     obstacle = _obstacle(run, write)
     if obstacle and reason != "full":
         return obstacle
-    request = run.trace.events[write.attempts[0].left].what.body
-    if reason == "request" and len(run.history.produced(request)) == 1:
-        return "unknown"  # a tiny producer gives this reason whenever a batch leaves sooner
     if reason != "linger":
         return reason
     late_us = _wait_us(run, write) - _linger_us(write)
