@@ -43,7 +43,7 @@ def words_of(drawing):
             "def almost",
             r"slow down .*\n1.773 s: kill broker-1\n(?s:.*)“tea 1” is lost",
         ),
-        ("12", "def at_least_once", "2 records are in the log more than once"),
+        ("12", "def at_least_once", "2 records are equal to earlier ones"),
         (
             "12",
             "def audit",

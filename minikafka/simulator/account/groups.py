@@ -82,13 +82,15 @@ class Groups:
         member = self._member(message.channel.client, request.group_id)
         if request.NAME == "JoinGroup":
             member.note_detail(moment, "joining")
-            self._on_join(moment, member, request.reason)
+            self._on_join(moment, member, request.member_id, request.reason)
         elif request.NAME == HEARTBEAT and request.member_epoch == 0:
             member.note_detail(moment, "heartbeat", why="join")
-            self._on_join(moment, member, reason=None)
+            self._on_join(moment, member, request.member_id, reason=None)
         elif request.NAME in ("Heartbeat", HEARTBEAT):
             member.note_detail(moment, "heartbeat")
         leaving = _leaving_ids(request)
+        if any(member.maybe_drop_share(moment, member_id) for member_id in leaving):
+            return
         if member.id in leaving:
             self._leave(moment, member)
         elif not leaving:
@@ -104,12 +106,12 @@ class Groups:
         awaited.pop(member_id, None)
         group.awaited.set(moment, next(iter(awaited.values()), ""))
 
-    def _on_join(self, moment: int, member: Member, reason: str | None) -> None:
+    def _on_join(self, moment: int, member: Member, member_id: str, reason: str | None) -> None:
         if not member.is_present:
             member.join(moment)
         elif not member.phase:
-            if "cooperative" not in member.group.assignor:
-                member.revoke(moment, member.partitions())
+            if "cooperative" not in member.group.assignor and member_id in member.shares:
+                member.set_share(moment, member_id, [])
         elif reason and not reason.startswith(ROUTINE):
             member.ask(moment)
 
@@ -134,7 +136,7 @@ class Groups:
             old = set(member.partitions())
             new = _partitions_in(response.assignment)
             added = [name for name in new if name not in old]
-            member.revoke(moment, old.difference(new))
+            member.set_share(moment, request.member_id, new)
             member.assign(moment, added)
 
     def _on_generation(self, moment: int, coordinator: str, group: Group, response: Any) -> None:
@@ -235,6 +237,8 @@ class Groups:
         if member is None:
             return
         self._stop_awaiting(moment, member.group, member_id)
+        if member.maybe_drop_share(moment, member_id):
+            return
         has_asked = self._outcomes.leavers.get(member_id) == member.name
         is_unaware = member.is_present and member.id == member_id
         if has_asked and not is_unaware and "timeout" not in why:

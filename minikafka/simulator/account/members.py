@@ -5,7 +5,8 @@
 An episode begins with a cause, when the group is at rest. Its last assignment ends it. A dead
 member still owns its partitions until the group removes it, but nobody reads them.
 
-A member has the name of its client's node, and a partition has a name such as "orders-0".
+A member has the name of its client's node, and a partition has a name such as "orders-0". The
+consumers of one script share a node, so they count as one member, which has all their partitions.
 """
 
 from __future__ import annotations
@@ -90,6 +91,7 @@ class Member:
         self.name = name
         self.state = Timeline("")
         self.id = ""  # its current member id
+        self.shares: dict[str, list[str]] = {}  # the partitions of each of another library's ids
         self.phase = ""  # only our own consumer reports one
         self.changed = 0  # the moment of its latest change
         self._last_end = ""
@@ -104,6 +106,7 @@ class Member:
 
     def join(self, moment: int) -> None:
         self.id = ""
+        self.shares.clear()
         self.state.set(moment, "joining")
         self.group.states[self.name] = self.state
         self._note(moment, "join")
@@ -130,6 +133,20 @@ class Member:
         if owned:
             self.hold(moment, owned, "")
             self._note(moment, "revoke", owned)
+
+    def set_share(self, moment: int, member_id: str, partitions: list[str]) -> None:
+        self.shares[member_id] = partitions
+        kept = {name for share in self.shares.values() for name in share}
+        self.revoke(moment, set(self.partitions()) - kept)
+
+    def maybe_drop_share(self, moment: int, member_id: str) -> bool:
+        """Let one consumer of a script go, if another one stays."""
+        if not self.is_present or member_id not in self.shares or len(self.shares) == 1:
+            return False
+        self.set_share(moment, member_id, [])
+        del self.shares[member_id]
+        self.id = next(reversed(self.shares))
+        return True
 
     def end(self, moment: int, how: str, why: str = "") -> None:
         if self.is_present:

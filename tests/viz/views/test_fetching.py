@@ -449,3 +449,18 @@ def test_a_fetch_at_a_paused_broker_is_drawn(poll_ms, heading):
 @pytest.mark.slow
 def test_many_bytes_have_a_fitting_unit():
     assert "enough: 1.0 MB" in labels_of(Fetching(billing(1, fetch_min_bytes=1_000_000)))
+
+
+def test_records_that_were_fetched_again_are_not_said_to_be_unreturned():
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    with sim.producer() as producer:
+        for value in b"tea", b"cake", b"soup":
+            producer.send("orders", value)
+    consumer = sim.consumer(auto_offset_reset="earliest", max_poll_records=2)
+    consumer.assign([("orders", 0)])
+    consumer.poll(1_000)
+    assert "poll() has not returned 1 record." in Fetching(sim).text()
+    consumer.seek(("orders", 0), 1)
+    assert len(consumer.poll(1_000)) == 2
+    assert "poll() had not returned 1 record until a later fetch." in Fetching(sim).text()

@@ -262,6 +262,7 @@ def test_a_deleted_topic_is_a_cause():
         sim.run(ms)
         view = Groups(sim)
         assert "The topic meals was deleted." in view.text() and labels_of(view)
+        assert not gaps_of(view, 0, since=9e6)
 
 
 def test_it_says_what_is_missing():
@@ -428,6 +429,28 @@ time.sleep(60)
     assert "Ann-asyncio fetches 20 next · lag 17" in labels_of(offsets)
     assert overview.scene["curves"][0]["points"][-1][1] == 17
     assert "lag unknown" in Offsets(sim, until_ms=sim.reads()[0]["fetched_ms"]).svg()
+
+
+@pytest.mark.slow
+def test_the_members_in_one_script_share_a_box_and_leave_no_partition_without_a_reader(tmp_path):
+    pytest.importorskip("aiokafka", reason="needs the lab extra")
+    script = tmp_path / "cooks.py"
+    script.write_text("""import asyncio
+from aiokafka import AIOKafkaConsumer
+async def cook(seconds):
+    async with AIOKafkaConsumer("meals", group_id="kitchen"):
+        await asyncio.sleep(seconds)
+async def main():
+    await asyncio.gather(cook(20), cook(100), cook(100))
+asyncio.run(main())
+""")
+    sim, _ = shop(0, 3)
+    sim.process(mk.script(script), "cooks")
+    for _ in range(2):
+        sim.run(15_000)
+        view = Groups(sim)
+        assert view.film["steps"][-1]["members"] == [["cooks-asyncio", "member", 3, 1]]
+        assert all(gap < 4e6 for index in range(3) for gap in gaps_of(view, index))
 
 
 LEAVERS = {

@@ -649,6 +649,40 @@ def test_a_filter_that_commits_last_misses_nothing():
     assert not marked(Offsets(sim), "missing")
 
 
+def test_a_filter_that_commits_first_and_ends_misses_nothing():
+    sim, till = shop()
+    with relay(sim, till, "filter", count=0) as consumer:
+        consumer.commit()
+        for meal in b"tea", b"cake":
+            till.send("alerts", meal).result()
+    assert not marked(Offsets(sim), "missing")
+
+
+@pytest.mark.parametrize("uncommitted", [0, 1])
+def test_what_was_sent_before_a_commit_explains_no_equal_record(uncommitted):
+    sim, till = shop()
+    with relay(sim, till, "A", count=0) as consumer:
+        for done in range(3 + uncommitted):
+            consumer.commit({("meals", 0): done})
+            till.send("bills", b"paid").result()
+        if not uncommitted:
+            consumer.commit({("meals", 0): 3})
+    with relay(sim, till, "B", count=0):
+        for _ in range(3):
+            till.send("bills", b"paid").result()
+    assert len(marked(Offsets(sim), "equal")) == uncommitted
+
+
+def test_a_seek_in_two_partitions_is_told_for_both():
+    sim, _ = shop(4, 2)
+    cook = sim.consumer(client_id="cook", auto_offset_reset="earliest")
+    cook.assign(cook.partitions_for("meals"))
+    cook.poll(1_000)
+    cook.seek_to_beginning()
+    cook.poll(1_000)
+    assert "cook moved back in 2 partitions." in Offsets(sim).text()
+
+
 def test_another_programs_records_are_no_output():
     sim, _ = shop()
 
@@ -658,7 +692,7 @@ def test_another_programs_records_are_no_output():
             await producer.send("specials", meal)
         await producer.flush()
 
-    with relay(sim, None, "cook", count=0) as consumer:
+    with reader(sim, "cook", 3, group_id="g") as consumer:
         consumer.commit()
         sim.process(kiosk)
         sim.run(100)
@@ -823,6 +857,7 @@ def test_a_commit_leaves_the_offsets_and_the_values():
 def test_it_says_that_records_without_a_key_share_a_partition(partitions, choice, words):
     sim, till = shop(0, partitions)
     for _ in range(3):
-        till.send("meals", b"tea", **choice).result()
+        till.send("meals", b"tea", **choice)
+    till.flush()
     found = re.search(r"All records without a key went to meals-\d(.*)", Offsets(sim).text())
     assert (found and found[1]) == words

@@ -65,7 +65,7 @@ function summaryOf(scene) {
     last.until === null && `A fetch still waits, with ${thousands(bytesIn(last.bars))} of ${counted(least, "byte")}.`,
     last.reason === "waiting" && last.until !== null && "An answer is on its way.",
     unpolled
-      ? `poll() has not returned ${counted(unpolled, "record")}.`
+      ? `poll() ${total.are_refetched ? "had" : "has"} not returned ${counted(unpolled, "record")}${total.are_refetched ? " until a later fetch" : ""}.`
       : held >= HELD_US && `Records waited up to ${waitText(held)} for poll().`,
   ].filter(Boolean);
   const from = has_other_brokers && brokers.length === 1 ? ` from ${brokers[0]}` : "";

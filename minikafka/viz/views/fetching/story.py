@@ -82,6 +82,7 @@ class Total(TypedDict):
     longest: int | None  # wait of a record at the broker
     held: int  # the longest wait for a poll
     unpolled: int
+    are_refetched: bool  # poll has returned all of those from other fetches
 
 
 class Scene(TypedDict):
@@ -154,7 +155,7 @@ class Story:
             dots=[piece.time for fetch in self.drawn for piece in fetch.pieces[::stride]],
             strip=strip if len(fetches) < len(marks) else None,
             outages=self.outages,
-            total=_total(self.fetches),
+            total=_total(self.run, self.fetches),
             waits="" if self.is_built_in else waits_text(self.run, "fetches", self.clients),
         )
 
@@ -361,7 +362,7 @@ def _polls(fetch: Fetch) -> list[Poll]:
     return polls[::-step][::-1]
 
 
-def _total(fetches: list[Fetch]) -> Total:
+def _total(run: Run, fetches: list[Fetch]) -> Total:
     back = []
     at_broker = []
     in_consumer = []
@@ -373,9 +374,11 @@ def _total(fetches: list[Fetch]) -> Total:
     first = fetches[0]
     has_backlog = any(piece.time < first.since for fetch in back for piece in fetch.pieces)
     records = sum(fetch.records for fetch in back)
+    pieces = [piece for fetch in back for piece in fetch.pieces]
+    different = {(piece.batch, offset) for piece in pieces for offset in piece.offsets}
     if not first.settings:  # a library may drop records, and fetch them again
-        pieces = [piece for fetch in back for piece in fetch.pieces]
-        records = len({(piece.batch, offset) for piece in pieces for offset in piece.offsets})
+        records = len(different)
+    reads = (read for read in run.account.reads.all if read.consumer == first.consumer)
     polled = sum(fetch.polls.total() for fetch in back)
     return Total(
         records=records,
@@ -386,4 +389,5 @@ def _total(fetches: list[Fetch]) -> Total:
         longest=None if has_backlog else max(at_broker, default=None),
         held=max(in_consumer, default=0),
         unpolled=max(0, records - polled) if first.settings else 0,
+        are_refetched=different <= {(it.batch, it.offset) for it in reads},
     )

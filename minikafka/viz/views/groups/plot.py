@@ -132,16 +132,19 @@ class Plot:
         Then it is only certain that the partition has lacked an owner.
         """
         spans: list[Span] = []
+        end = self.run.until
+        leader = self.partitions[partition].leader
+        if not leader.at(self.run.last) and leader.since(self.run.last) > 0:  # it was deleted
+            end = self.run.history.time_of(leader.since(self.run.last))
 
         def begin(time: int, who: str, lacks: str) -> None:
+            time = min(time, end)
             if spans:
                 time = max(time, spans[-1]["since"])
                 spans[-1]["until"] = time
             name = self.logs.name(who)
             colour = self.run.colours.of_reader(who)
-            spans.append(
-                Span(since=time, until=self.run.until, who=name, colour=colour, lacks=lacks)
-            )
+            spans.append(Span(since=time, until=end, who=name, colour=colour, lacks=lacks))
 
         unowned = self.unowned_since(partition)
         if unowned is not None:

@@ -110,10 +110,11 @@ class Sentences:
         return sentence.format(who, last.why)
 
     def _seek(self, moment: int) -> str:
-        """The latest one up to this moment."""
+        """The seeks of the member that has made the latest one up to this moment."""
         plot = self.plot
         seeks = [seek for seek in plot.seeks if seek.moment <= moment]
-        return LogSentences(plot.logs, [*plot.partitions.values()]).step(seeks) if seeks else ""
+        own = [seek for seek in seeks if seek.who == seeks[-1].who]
+        return LogSentences(plot.logs, [*plot.partitions.values()]).step(own) if own else ""
 
     def _is_back(self, removal: Change) -> bool:
         state = self.group.states[removal.who]

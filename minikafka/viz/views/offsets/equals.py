@@ -4,7 +4,8 @@ A shop may sell tea twice, so equal records prove nothing, and a picture says on
 equal. It does so in the three cases in which a program may have repeated its work:
 
       a failed send    the log has the record anyway, and an equal one follows
-      a second read    a record was sent after the first read, and an equal one after the second
+      a second read    a record was sent after the first read and the last commit, and an equal one
+                       after the second read
       a death          a new producer begins with the records with which a dead one has ended
 
 A producer that commits offsets in its transactions repeats nothing, so it is left out.
@@ -23,7 +24,9 @@ from minikafka.simulator.account.fates import offsets_of
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.history import Batch
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
+from minikafka.wire.topics import partitions_of
 
 
 class Sent(NamedTuple):
@@ -83,13 +86,34 @@ def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tupl
         program = account.programs.get(record.write.producer)
         outputs[program][record.topic].append(record)
     inputs = {(read.group or read.consumer, read.partition.topic) for read in account.reads.all}
+    commits = _commit_times(account)
     for first, second in _second_reads(account):
+        since_us = first.time_us
+        if second.offset >= second.partition.commits[second.group or ""].at(second.moment):
+            own = commits[first.consumer]
+            count = bisect_left(own, second.time_us)
+            since_us = max([since_us, *own[count - 1 : count]])
         for topic, sent in outputs[account.programs.get(first.consumer)].items():
             if (first.group or first.consumer, topic) not in inputs:
-                begin = bisect_left(sent, first.time_us, key=itemgetter(0))
+                begin = bisect_left(sent, since_us, key=itemgetter(0))
                 end = bisect_left(sent, second.time_us, key=itemgetter(0))
                 yield from ((record, second.time_us) for record in sent[begin:end])
                 del sent[begin:end]
+
+
+def _commit_times(account: Account) -> dict[str, list[int]]:
+    """When each consumer has asked for a commit that has succeeded."""
+    asked = {}
+    times = defaultdict(list)
+    for time, _, kind, _, what in account.events:
+        body = what.body if kind == "sent" else None
+        if isinstance(body, OffsetCommitRequest):
+            asked[what.channel, what.correlation_id] = time
+        elif isinstance(body, OffsetCommitResponse):
+            has_failed = any(result.error_code for result in partitions_of(body).values())
+            if not has_failed:
+                times[what.channel.client].append(asked[what.channel, what.correlation_id])
+    return times
 
 
 def _second_reads(account: Account) -> Iterator[tuple[Read, Read]]:

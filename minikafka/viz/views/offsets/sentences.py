@@ -10,7 +10,7 @@ from minikafka.simulator.history import ABSENT, Partition
 from minikafka.viz.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
-from minikafka.viz.views.offsets.skew import is_skewed, keyless_text, record_counts
+from minikafka.viz.views.offsets.skew import is_skewed, record_counts
 from minikafka.viz.views.run import Run, listed, paragraph
 
 MOST_READERS = 3
@@ -60,6 +60,9 @@ class Sentences:
                 return f"{name} began at offset {end}{where}."
             case "begin":
                 return f"{name} began again at offset {end}{where}."
+            case "seek" if is_spread:
+                way = "back" if all(deed.end < deed.first for deed in deeds) else "its position"
+                return f"{name} moved {way}{everywhere}."
             case "seek":
                 way = "back" if end < first else "on"
                 return f"{name} moved {way} from offset {first} to {end}{where}."
@@ -111,7 +114,7 @@ class Sentences:
 
     def summary(self, deeds: list[Deed], notable: list[Deed], readers: set[str]) -> str:
         """The totals, and then as many notable deeds as fit, in the order of time."""
-        said = [*self._totals(deeds), keyless_text(self.run, self.partitions)]
+        said = list(self._totals(deeds))
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
             notable = [deed for deed in notable if deed.kind not in ROUTINE]

@@ -22,6 +22,7 @@ from minikafka.viz.views.offsets.logs import (
 )
 from minikafka.viz.views.offsets.paint import Paint
 from minikafka.viz.views.offsets.sentences import MOST_READERS, ROUTINE, Sentences
+from minikafka.viz.views.offsets.skew import keyless_text
 from minikafka.viz.views.offsets.track import ReadRow, Track
 from minikafka.viz.views.run import (
     Missing,
@@ -119,9 +120,10 @@ class Story:
         if series:
             first = series[0][0]
             yield self._step(first.moment - 1, [], self.say.opening(first))
+        keyless = keyless_text(self.run, self.partitions) if self.deeds else ""
         if len(self.deeds) == 1:
             lesson = self.say.lesson(self.deeds[0])
-            yield self._step(last, self.deeds, self._ending(lesson))
+            yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
         ends = [deeds[0].moment - 1 for deeds in series[1:]]
         ends.append(last)
@@ -132,7 +134,7 @@ class Story:
         summary = self.say.summary(self.deeds, self.notable, self.choice.readers)
         if self.order and summary:
             summary += " The records were not read in the order of sending."
-        yield self._step(last, [], self._ending(summary))
+        yield self._step(last, [], self._ending(paragraph(summary, keyless)))
 
     def _step(self, moment: int, deeds: list[Deed], sentence: str) -> Step:
         rows = [track.row(moment, deeds, self.paint) for track in self.tracks.values()]

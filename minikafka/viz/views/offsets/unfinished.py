@@ -1,7 +1,8 @@
 """The records that a consumer has committed, although its program has not passed them on.
 
 A trace does not show a program's work, unless that is to send each value to another topic. If it
-has sent some after their commit, and has then ended, the missing ones will never follow.
+has sent some after their commit, and has then ended, the missing ones will never follow. A filter
+can look the same, so the program must have died, or have passed on all of an earlier poll.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ class Unfinished(NamedTuple):
 
 def unfinished_in(account: Account) -> Iterator[Unfinished]:
     for moment, reads, count in _last_polls(account):
-        if _is_committed(reads[-1], moment):
+        has_died = moment in account.deaths[reads[0].consumer]
+        if (has_died or count < len(reads)) and _is_committed(reads[-1], moment):
             output, missing = _output_of(account, reads[-MOST_COMPARED:], count, moment)
             for read in missing:
                 if _is_committed(read, moment):
