@@ -2,7 +2,8 @@
 
 A leader does not work while it is down, paused or isolated. An isolated one still gets requests
 from clients, but cannot replicate their records. After a restart, it has to be elected again,
-unless it is the only replica.
+unless it is the only replica. The same holds once the controller has chosen nobody in its place, or
+a broker that does not run.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ class Outages:
         partitions = [each for each in history.all_partitions() if each.name[:2] != "__"]
         self.by_partition: dict[Partition, list[list[int]]] = {each: [] for each in partitions}
         takeovers = {moment for each in partitions for moment in each.takeovers}
+        takeovers.update(moment for each in partitions for moment, _ in each.elected)
         were_out: list[Partition] = []
         for moment, event in enumerate(trace):
             if event.kind not in CHANGES and moment not in takeovers:
@@ -64,6 +66,10 @@ class Outages:
             return True
         if not leader or len(partition.logs) == 1:
             return False
+        elected = partition.elected.at(moment)
+        is_deposed = partition.elected.since(moment) >= 0 and not elected
+        if is_deposed or self._states.get(elected, "started") != "started":
+            return True
         return partition.has_restarted.at(moment) or self._is_isolated(leader)
 
     def _is_isolated(self, leader: str) -> bool:

@@ -38,7 +38,6 @@ class Story:
         self.polled = []
         self.aborted = set()
         self.repairs = {}
-        self.faults = {}
         self.members = []
         self.acks = "all" if self.is_safe else random.choice(self.all_acks)
         self.is_idempotent = self.is_safe or (self.acks == "all" and random.random() < 0.5)
@@ -119,10 +118,9 @@ class Story:
     def strike(self, broker):
         if broker.name in self.repairs:
             self.repairs.pop(broker.name)()
-            self.faults.pop(broker)
             return
         faults = ["kill", "pause", "mute", "isolate", "kill" if self.is_safe else "crash"]
-        fault = self.faults[broker] = self.random.choice(faults)
+        fault = self.random.choice(faults)
         if fault == "mute":
             self.sim.cut(broker.name, "shop", both_ways=False)
         elif fault == "isolate":
@@ -137,7 +135,6 @@ class Story:
     def repair(self):
         while self.repairs:
             self.repairs.popitem()[1]()
-        self.faults.clear()
         self.sim.heal()
 
     def send_some(self):
@@ -164,11 +161,13 @@ class Story:
         """The broker that believes to lead the latest epoch, if it runs and is not isolated."""
         nodes = {it: getattr(it.node, "broker", it.node) for it in self.brokers}
         replicas = {it: node.is_open and node.replicas.find(*place) for it, node in nodes.items()}
-        leaders = [it for it, replica in replicas.items() if replica and replica.leadership]
-        leader = max(leaders, key=lambda it: replicas[it].leader_epoch, default=None)
-        fault = self.faults.get(leader)
-        is_alone = sum(map(bool, replicas.values())) == 1
-        return leader if fault in (None, "mute") or (fault == "isolate" and is_alone) else None
+        epoch = max((it.leader_epoch for it in replicas.values() if it), default=0)
+        for broker, replica in replicas.items():
+            if replica and replica.leadership and replica.leader_epoch == epoch:
+                links = {(broker.name, it.name) for it in self.nodes if it is not broker}
+                is_isolated = links and links <= self.sim.network.held.keys()
+                return broker if broker.alive and not (broker.is_paused or is_isolated) else None
+        return None
 
     def values_on(self, broker, place):
         folder = "{}-{}".format(*place)

@@ -114,7 +114,7 @@ def check_reading_views(story, views, texts):
         assert count_in("group read # again", texts["Groups"]) == again
     if len(story.brokers) == 1 and not views["Fetching"].missing:
         name = re.match(r"\w+", views["Fetching"].settings)[0]
-        got = count_in("got # with", texts["Fetching"])
+        got = count_in("(?:got|fetched) # with", texts["Fetching"])
         unreturned = count_in("not returned #", texts["Fetching"])
         returned = sum(read[0] == name for read in story.reads)
         if story.is_foreign:  # the fetches also count what it has dropped in a rebalance
@@ -228,3 +228,8 @@ def test_a_story_that_ends_unhealthy(seed):
     assert not re.search("has (had )?no working leader|still open", " ".join(sentences))
     for view in views.values():
         view.close()
+
+
+@pytest.mark.slow
+def test_a_story_that_ends_with_a_deposed_leader_and_no_successor():
+    test_a_story_that_ends_unhealthy(120)

@@ -262,7 +262,15 @@ def test_a_deleted_topic_is_a_cause():
         sim.run(ms)
         view = Groups(sim)
         assert "The topic meals was deleted." in view.text() and labels_of(view)
-        assert not gaps_of(view, 0, since=9e6)
+
+
+def test_a_deleted_partition_lacks_no_reader():
+    sim, _ = shop()
+    Cook(sim, "Ann", allow_auto_create_topics=False, metadata_max_age_ms=1_000)
+    sim.run(5_000)
+    sim.admin().delete_topics(["meals"])
+    sim.run(9_000)
+    assert "no reader" not in Groups(sim).svg()
 
 
 def test_it_says_what_is_missing():
