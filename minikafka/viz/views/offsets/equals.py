@@ -43,7 +43,8 @@ class Sent(NamedTuple):
 def equals_in(account: Account) -> dict[Sent, Sent]:
     """Each such record, with the earlier one."""
     records = list(_records(account))
-    doubts = dict(_before_second_reads(account, records)) | dict(_failures(account, records))
+    doubts = dict(_before_second_reads(account, records))  # from when an equal record counts
+    doubts.update(_failures(account, records))
     equals = dict(_after_deaths(account, records))
     waiting: dict[object, deque[Sent]] = defaultdict(deque)
     for record in records:
@@ -56,17 +57,27 @@ def equals_in(account: Account) -> dict[Sent, Sent]:
 
 
 def _records(account: Account) -> Iterator[Sent]:
-    requests = (event for event in account.events if event.kind == "sent")
-    exact = {it.node for it in requests if isinstance(it.what.body, TxnOffsetCommitRequest)}
+    exactly_once = set()
+    for event in account.events:
+        if event.kind == "sent" and isinstance(event.what.body, TxnOffsetCommitRequest):
+            exactly_once.add(event.node)
     for send in account.writes.sends:
         write = send.write
-        if not (write and write.kept and write.is_binding and send.value) or send.producer in exact:
+        if not (write and write.kept and write.is_binding):
             continue
+        if not send.value or send.producer in exactly_once:
+            continue
+        if write.partition.deletions and not offsets_of(send, account.last):
+            continue  # it was in an earlier topic of this name
         batch = write.kept[0]
-        if offsets_of(send, account.last) or not write.partition.deletions:
-            time_us = send.sent_us or account.history.time_of(write.opened)
-            content = send.topic, bytes(send.key or b""), bytes(send.value)
-            yield Sent(time_us, send.topic, content, write, batch, batch.base + send.index)
+        yield Sent(
+            time_us=send.sent_us or account.history.time_of(write.opened),
+            topic=send.topic,
+            content=(send.topic, bytes(send.key or b""), bytes(send.value)),
+            write=write,
+            batch=batch,
+            offset=batch.base + send.index,
+        )
 
 
 def _failures(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
@@ -89,7 +100,8 @@ def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tupl
     commits = _commit_times(account)
     for first, second in _second_reads(account):
         since_us = first.time_us
-        if second.offset >= second.partition.commits[second.group or ""].at(second.moment):
+        committed = second.partition.commits[second.group or ""].at(second.moment)
+        if second.offset >= committed:  # otherwise, the program has gone back on purpose
             own = commits[first.consumer]
             count = bisect_left(own, second.time_us)
             since_us = max([since_us, *own[count - 1 : count]])
@@ -129,6 +141,7 @@ def _second_reads(account: Account) -> Iterator[tuple[Read, Read]]:
 
 
 def _after_deaths(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, Sent]]:
+    """A producer's *life* lasts until its next death. Only its latest dead life is compared."""
     lives = defaultdict(list)
     for record in records:
         producer = record.write.producer
