@@ -26,6 +26,7 @@ from contextlib import AbstractContextManager
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol, final
 
+from minikafka.dates import SAME_AS_CLOCK
 from minikafka.loggers import Loggers
 from minikafka.ruleset import Rules, RuleSet
 
@@ -198,8 +199,8 @@ class Node:
     # Slots, because CPython finds methods much more slowly if an object's `__dict__` has more than
     # 29 names.
     __slots__ = (
-        "__dict__", "calls", "clock_lead_us", "entropy", "files", "name", "outbox", "random",
-        "rules", "tls_configs", "trace",
+        "__dict__", "_calendar", "calls", "clock_lead_us", "entropy", "files", "name", "outbox",
+        "random", "rules", "tls_configs", "trace",
     )  # fmt: skip
 
     loggers = Loggers()
@@ -247,6 +248,7 @@ class Node:
         self.trace: Trace | None = None
         # how far `now` is ahead of the wall clock
         self.clock_lead_us: Callable[[], int] = lambda: 0
+        self._calendar = SAME_AS_CLOCK
         self.files: Files  # only for nodes that are hosted with files
 
     def serve(self, request: type[Any], first: int, last: int) -> None:

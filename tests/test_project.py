@@ -43,6 +43,7 @@ MAY_USE_WORLD = (
     "simulator/aio/",  # replaces them for a user's program
     "simulator/scripts/",  # likewise
     "simulator/sleeping.py",  # likewise
+    "simulator/listening/",  # lets real clients join
     "lab/experiments/repeating.py",  # starts a process
     "connect/connectors/",  # files and databases
 )

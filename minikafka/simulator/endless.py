@@ -21,6 +21,7 @@ from typing import Any
 
 from minikafka.node import MS, Node
 from minikafka.simulator.callers import call_site, loop_calls_helper, loop_only_waits, loop_sleeps
+from minikafka.simulator.listening.lock import is_beside
 from minikafka.trace import warn_caller
 
 FEW_CALLS = 10
@@ -128,6 +129,8 @@ class LoopGuard:
 
     def on_pending(self, question: str, subject: object = None) -> None:
         """One of the `QUESTIONS` is about to get the answer "not yet"."""
+        if is_beside(self._sim):  # time passes by itself
+            return
         if self._sim.is_advancing and not self._sim.running:  # as in `run_until(future.done)`
             return
         repeats = self._count_repeats((question, subject)) - self._repeats["poll"]  # they will wait
@@ -144,6 +147,8 @@ class LoopGuard:
     def poll(self, poll: Callable[[float], int], timeout_ms: float, is_iterating: bool) -> int:
         """Call `poll`, which counts its records. `is_iterating` is for a `for` without an end."""
         sim, idle = self._sim, self._idle
+        if is_beside(sim):
+            return poll(timeout_ms)
         if self._polled_at < sim.now:  # time has passed outside of the polls, so no loop is busy
             self._busy_site = None
             self._instant_polls = 0

@@ -17,6 +17,7 @@ from minikafka.ruleset import OUR_RULES
 from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.simulator.endless import LoopGuard, longest_timeout_ms
+from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
 from minikafka.simulator.recording import recorded
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -44,8 +45,12 @@ class _Entered:
         return self._host.lock(is_send=False)
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
-        if kind is None and self._turn:
-            self._host.turn()
+        try:
+            if kind is None and self._turn:
+                self._host.turn()
+        finally:
+            if self._host._holds:
+                self._host.unlock()
 
 
 class SimulatedHost:
@@ -68,6 +73,7 @@ class SimulatedHost:
         self.alive = False
         self.is_paused = False
         self._calling = False
+        self._holds: list[Hold] = []
         self._departing = 0, 0  # heap numbers (after, last] of the current turn's messages
         self._sim = sim
         self.recording = sim.recording
@@ -106,6 +112,7 @@ class SimulatedHost:
         sim.starts[node.name] += 1
         node.random = sim.random_for(f"{node.name}/{sim.starts[node.name]}")
         node.trace = sim.trace
+        node._calendar = sim._calendar
         if self.files is not None:
             node.files = self.files
         self._loop = Loop(node, sim.trace)
@@ -217,19 +224,24 @@ class SimulatedHost:
         return _Entered(self, turn)
 
     def lock(self, is_send: bool = True) -> int:
-        """Start a new chain of causes in the trace. With one thread, no real lock is needed."""
+        """Start a new chain of causes in the trace. Only a listener makes a real lock necessary."""
         sim = self._sim
-        if is_send:
+        if sim._listener is not None:
+            self._holds.append(Hold(sim))
+        elif is_send:
             self.guard.on_send()
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return sim.now
 
     def unlock(self) -> None:
-        pass
+        if self._holds:
+            self._holds.pop().release()
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         sim = self._sim
+        if is_beside(sim):
+            return exclusively(sim.run_until, done, timeout_ms)
         outer, called_at, sim.blocked = sim.blocked, sim.called_at, self.name
         began = sim.now
         try:
@@ -249,13 +261,13 @@ class SimulatedHost:
 
     @property
     def arriving(self) -> Arrivals | None:
-        return self._sim.arriving
+        return None if is_beside(self._sim) else self._sim.arriving
 
     def monotonic_us(self) -> int:
         return self._sim.now
 
     def calling(self) -> bool:
-        return self._calling
+        return self._calling and not is_beside(self._sim)
 
     # --- turns -------------------------------------------------------------------
     def deliver(self, message: Any, cause: int) -> None:
@@ -420,9 +432,11 @@ class SimulatedBroker(SimulatedHost):
 
         return isinstance(self.node, Broker)
 
+    @exclusive
     def statistics(self) -> Any:
         return self.node.statistics()
 
+    @exclusive
     def ask(self, frame: bytes) -> Answer:
         """Show how the broker would respond to these bytes (frames with their size prefixes).
 

@@ -30,7 +30,7 @@ from typing import Any
 
 from minikafka.engine.client.arguments import function
 from minikafka.engine.client.facade import warn
-from minikafka.engine.program import App, Child, Program, never
+from minikafka.engine.program import App, AsyncioProgram, Child, Program, never
 from minikafka.extras import MissingExtra
 from minikafka.node import MS, NEVER, Node
 from minikafka.numeric import plain
@@ -40,6 +40,7 @@ from minikafka.simulator.databases import Databases, opener
 from minikafka.simulator.deaths import Death, is_in_users_code
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.lines import Line, line_of_wait, summary_with_line
+from minikafka.simulator.listening.lock import refuse_beside_listener
 from minikafka.simulator.recording import recorded
 from minikafka.simulator.sleeping import SleepWatch
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -50,6 +51,11 @@ CALLS_PER_MS = 1_000
 FOREIGN_AWAIT = (
     "a simulated program can await only its clients and `app.sleep(ms)`, not asyncio; "
     "call `app.spawn` to do two things at once, or use mk.asyncio_program"
+)
+
+IN_BACKGROUND = (
+    "While a simulator listens, its programs run in the background. So open their databases with "
+    "sqlite3.connect(…, check_same_thread=False)"
 )
 
 GRACE_MS = 30_000
@@ -121,7 +127,13 @@ class Process:
     def is_paused(self) -> bool:
         return self._run.state == "paused"
 
+    @property
+    def _uses_asyncio(self) -> bool:
+        return isinstance(self.program, AsyncioProgram) or bool(self._run._asyncio_hosts)
+
     def _start(self) -> None:
+        if isinstance(self.program, AsyncioProgram):
+            refuse_beside_listener()
         self.result: Any = None
         self.error: BaseException | None = None
         self.is_recovering = False
@@ -335,6 +347,7 @@ class _Run:
     def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
         from minikafka.simulator.aio.node import start
 
+        refuse_beside_listener()
         world, task, node = start(self, self._sim, main, servers)
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
         self._main_task = task
@@ -443,6 +456,8 @@ class _Run:
         except BaseException as error:
             if type(error) is RuntimeError and "running event loop" in str(error):
                 error.add_note(FOREIGN_AWAIT)
+            if sim._calendar.ahead_ms and "SQLite objects created in a thread" in str(error):
+                error.add_note(IN_BACKGROUND)
             self._end(None, error)
             if isinstance(error, KeyboardInterrupt | RuleError | MissingExtra):
                 raise

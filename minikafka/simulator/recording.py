@@ -19,6 +19,8 @@ from functools import cache, partial, wraps
 from types import FunctionType, GeneratorType
 from typing import Any, TypeVar, cast
 
+from minikafka.simulator.listening.lock import exclusively
+
 F = TypeVar("F", bound=Callable[..., Any])
 
 MOST_CALLS = 20_000
@@ -79,6 +81,8 @@ class Recording:
         """The list for the next call. None while minikafka's own code runs, and after `stop`."""
         self.problem = ""
         """Why the recording stopped."""
+        self.is_listening = False
+        """Whether a listener runs the events, so that each call has to wait for its turn."""
         self._count = self._bytes = 0
         self._clients: list[Any] = []
 
@@ -156,13 +160,16 @@ class Recording:
 
 
 def recorded(method: F) -> F:
-    """Record calls to this method in its object's `recording`."""
+    """Record calls to this method in its object's `recording`, or keep them from a listener."""
 
     @wraps(method)
     def record(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
-        if self.recording is None or self.recording.current is None:
-            return method(self, *arguments, **keywords)
-        return self.recording.call(method, self, *arguments, **keywords)
+        recording = self.recording
+        if recording is not None and recording.current is not None:
+            return recording.call(method, self, *arguments, **keywords)
+        if recording is not None and recording.is_listening:
+            return exclusively(method, self, *arguments, **keywords)
+        return method(self, *arguments, **keywords)
 
     return cast(F, record)
 

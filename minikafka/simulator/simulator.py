@@ -35,6 +35,7 @@ from importlib import import_module
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from minikafka.dates import Calendar
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
@@ -61,6 +62,7 @@ from minikafka.simulator.endless import Deadlock as Deadlock
 from minikafka.simulator.endless import Idleness
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
+from minikafka.simulator.listening.lock import exclusive, is_beside
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
 from minikafka.simulator.recording import Recording, recorded
@@ -76,6 +78,7 @@ if TYPE_CHECKING:
     from minikafka.engine.producer.producer import Producer
     from minikafka.engine.program import Program, Servers
     from minikafka.simulator.clusters import NodeLayout
+    from minikafka.simulator.listening.listener import Listener
     from minikafka.simulator.process import Process
     from minikafka.simulator.snapshot import Snapshot
 
@@ -149,6 +152,8 @@ class Simulator(Transport):
 
     is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
+    _listener: Any = None  # from `listen` until it has closed, and its error has been raised
+    _must_repeat = False  # whether a story is being played
 
     def __init__(
         self,
@@ -195,6 +200,8 @@ class Simulator(Transport):
         """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
         self.visitors: dict[str, Any] = {}
         """The clients that a theatre's acts have started, by name."""
+        self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
+        self._calendar = Calendar()
         self.starts = self.network.starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
         options: dict[str, Any] = {
@@ -224,6 +231,7 @@ class Simulator(Transport):
         return self.delivered + self.fired
 
     # --- nodes ---------------------------------------------------------------------
+    @exclusive
     def host(
         self, node: Node, *, listen: str | None = None, files: Files | None = None
     ) -> SimulatedHost:
@@ -523,16 +531,39 @@ class Simulator(Transport):
         return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
 
     def _start_node(self, node: Node, start: Callable[[], _Host]) -> _Host:
-        """Number the open consumers that share a name, so that a trace shows each."""
-        if not isinstance(getattr(node, "config", None), ConsumerConfig):
-            return start()
+        """Number a client whose name an open consumer or a real client has, to show each."""
+        is_consumer = isinstance(getattr(node, "config", None), ConsumerConfig)
         name = node.name
         number = 1
-        while (other := self._consumers.get(node.name)) and other.alive:
+        while node.name in self._outside_clients or (
+            is_consumer and (other := self._consumers.get(node.name)) and other.alive
+        ):
             number += 1
             node.name = f"{name}#{number}"
-        self._consumers[node.name] = host = start()
+        host = start()
+        if is_consumer:
+            self._consumers[node.name] = host
         return host
+
+    def listen(self, port: int = 0) -> Listener:
+        """Open the brokers to real clients, in any language. Time then passes at its real speed.
+
+            sim = mk.Simulator(seed=7)
+            leader, _, _ = sim.cluster(brokers=3)
+            with sim.listen() as kafka:
+                print(kafka.bootstrap_servers)  # such as 127.0.0.1:40123
+                leader.kill()
+
+        Each real client becomes a node that is named by its `client.id`, so faults, tables and
+        views work as usual. Without `with`, it goes on until `close()`, or until the next `listen`.
+        Port 0 is any free one, and only this machine can connect. See docs/listening.md.
+        """
+        from minikafka.simulator.listening.refusals import check_listen
+
+        port = check_listen(self, port)
+        from minikafka.simulator.listening.listener import Listener  # it needs sockets
+
+        return Listener(self, port)
 
     def _require_free(self, address: str | None) -> None:
         if address in self._hosts:
@@ -653,7 +684,7 @@ class Simulator(Transport):
     # --- time ------------------------------------------------------------------------
     @recorded
     def run(self, ms: float) -> None:
-        """Advance virtual time by `ms` milliseconds."""
+        """Advance time by `ms` milliseconds. While the simulator listens, that takes as long."""
         self.run_until(None, milliseconds(ms, "ms"))
 
     @recorded
@@ -702,6 +733,7 @@ class Simulator(Transport):
         self.all_arrivals.append(Arrivals(self, per_ms, call, random))
         return self.all_arrivals[-1].stop
 
+    @exclusive
     @without_collections()
     def records(self, *, text: bool = False) -> list[dict[str, Any]]:
         """One row for each record that was sent. The rows are dicts, which print as a table.
@@ -732,6 +764,7 @@ class Simulator(Transport):
         table = records_table(self._recorded_trace())
         return as_text(table) if text else table
 
+    @exclusive
     @without_collections()
     def reads(self, *, text: bool = False) -> list[dict[str, Any]]:
         """One row for each time that a consumer got a record.
@@ -767,18 +800,24 @@ class Simulator(Transport):
         """
         if self.recording.current is not None:  # `@recorded` would slow down every blocking call
             return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))
-        if self.running is not None:
+        if self.running is not None and not is_beside(self):
             raise RuntimeError(BLOCKING_CALL)
         if self.is_interrupted:  # no Exception: a `finally` block would replace the interrupt by it
             raise KeyboardInterrupt(INTERRUPTED)
         if done is not None and not callable(done):
             function("done", done, "future.done")
         if timeout_ms is None or (timeout_ms := milliseconds(timeout_ms)) >= LONGEST_MS:
-            deadline = NEVER
+            timeout_us = NEVER
         elif timeout_ms >= 0:
-            deadline = self.now + int(timeout_ms * MS)
+            timeout_us = int(timeout_ms * MS)
         else:
             raise ValueError(f"time cannot run backwards: {timeout_ms} ms")
+        if self._listener is not None:
+            return bool(self._listener._wait(done, timeout_us))
+        return self._run_to(NEVER if timeout_us == NEVER else self.now + timeout_us, done)
+
+    def _run_to(self, deadline: int, done: Callable[[], bool] | None) -> bool:
+        """The loop that runs the events, as fast as it can."""
         if events_left.get() is not None:
             done = counted(done or (lambda: False))  # the loop calls it before each event
         heap, trace = self._heap, self.trace

@@ -78,8 +78,10 @@ def play(
         sim.call_later(act.at_ms, partial(begin, sim, act))
     if at_ms is not None:
         sim.call_later(at_ms, stop)
+    sim._must_repeat = True
     with suppress(Reached):
         story(sim)
+    sim._must_repeat = False
     return sim
 
 

@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from minikafka.escaping import escaped
+from minikafka.simulator.listening.lock import exclusive
 from minikafka.viz.index import DOWN, PAUSED, UP
 from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
@@ -58,6 +59,7 @@ class Text(str):
         return str(self)
 
 
+@exclusive
 def picture(thing: Trace | LogColumns | Any) -> Text:
     """Draw a simulator, a trace, a story, or anything with `statistics()` (or its result) as text.
 

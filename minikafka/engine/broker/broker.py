@@ -288,6 +288,7 @@ class Broker(Node):
         config = stored(self.image.configs, self.static)[0].effective
         intervals = Intervals._make(getattr(config, name) for name in Intervals._fields)
         logs = LogDirectory(self.files, self.emit, intervals, now, self.rules)
+        logs.calendar = self._calendar
         yield from logs.load(
             lambda topic: config.topic(self.image.topic_configs(topic)), now, lost_power is False
         )

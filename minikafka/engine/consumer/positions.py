@@ -73,7 +73,8 @@ class Positions:
             self.node.wake_at(state.retry_at)
         elif policy.startswith(BY_DURATION):
             age_ms = duration_ms(policy.removeprefix(BY_DURATION)) or 0
-            self.look_up_position(state, max(0, now // MS - age_ms))
+            date_ms = now // MS + self.node._calendar.ahead_ms
+            self.look_up_position(state, max(0, date_ms - age_ms))
         else:
             self.look_up_position(state, RESET_TIMESTAMPS[policy])
 

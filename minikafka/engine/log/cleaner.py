@@ -54,9 +54,9 @@ def cleanable(log: Log, high_watermark: int, now_ms: int) -> Cleanable | None:
     config, segments = log.config, log.segments
     stable_offset = min([high_watermark, *log.producers.transactions.open.values()])
     first = end = bisect_right(log.base_offsets, log.first_dirty_offset) - 1
-    lag_ms = config.min_compaction_lag_ms
+    lag_ms, on_clock = config.min_compaction_lag_ms, log.calendar.on_clock
     while end + 1 < len(segments) and log.base_offsets[end + 1] <= stable_offset:
-        if lag_ms and segments[end].largest[0] > now_ms - lag_ms:
+        if lag_ms and on_clock(segments[end].largest[0], now_ms) > now_ms - lag_ms:
             break
         end += 1
     dirty = segments[first:end]
@@ -66,7 +66,8 @@ def cleanable(log: Log, high_watermark: int, now_ms: int) -> Cleanable | None:
     ratio = dirty_bytes / sum(segment.size_bytes for segment in segments[:end])
     overdue_ms = now_ms - config.max_compaction_lag_ms
     if ratio > config.min_cleanable_dirty_ratio or any(
-        0 <= segment.first_timestamp < overdue_ms for segment in dirty
+        segment.first_timestamp >= 0 and on_clock(segment.first_timestamp, now_ms) < overdue_ms
+        for segment in dirty
     ):
         return Cleanable(log, log.base_offsets[end], ratio)
     return None

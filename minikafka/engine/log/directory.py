@@ -29,6 +29,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from typing import NamedTuple
 
+from minikafka.dates import SAME_AS_CLOCK
 from minikafka.engine.disk.files import METADATA_TOPIC as METADATA_TOPIC
 from minikafka.engine.disk.files import flush_together, remove_later, rename_all
 from minikafka.engine.log import checkpoint, names
@@ -87,6 +88,7 @@ class LogDirectory:
         self.ends = EndOffsets(files)
         self._checksums: checkpoint.Checksums | None = None  # as in their file
         self.clock_lead_us: Callable[[], int] = lambda: 0  # see runtime/clock.py
+        self.calendar = SAME_AS_CLOCK
         self.high_watermark: Callable[[Log], int] = lambda log: log.log_end_offset
         self.removals: dict[str, int] = {}
         """Deleted files and directories, and when to remove them (µs). The logs add to it."""
@@ -156,6 +158,7 @@ class LogDirectory:
             read = log.segments if checksums is None else [] if clean else [log.active]
             work += 1 + sum(each.size_bytes for each in read) // RECOVERY_BYTES_PER_LOG
             log.cleaner = self.cleaner
+            log.calendar = self.calendar
         self.cleaner.checkpoint()
         self.cleaner.wake()
 
@@ -202,6 +205,7 @@ class LogDirectory:
                 self.files, name, config, now, self.emit, removals=self.removals, rules=self.rules
             )
             log.cleaner = self.cleaner
+            log.calendar = self.calendar
             self.logs[topic, partition] = log
         log.set_topic_id(topic_id)
         return log

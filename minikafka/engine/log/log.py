@@ -27,6 +27,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
+from minikafka.dates import SAME_AS_CLOCK
 from minikafka.engine.disk.files import Bytes, flush_later, rename_together
 from minikafka.engine.log.checkpoint import PARTITION_METADATA, Emit, write_topic_id
 from minikafka.engine.log.config import LogConfig
@@ -170,6 +171,7 @@ class Log:
         self.removals: dict[str, int] = {}
         """Files to remove, and when (µs). `LogDirectory` removes them for all its logs."""
         self.cleaner: Cleaner | None = None  # set by `LogDirectory`
+        self.calendar = SAME_AS_CLOCK  # likewise
         self.cleaned_to: int | None = None
         """Where the last cleaner run ended. None if compaction has never left a gap in this log."""
         self.epochs = epochs
@@ -279,7 +281,7 @@ class Log:
         checks, now_ms = self.checks, now // MS
         if view.readonly:
             view = memoryview(bytearray(view))
-        batches = check_append(view, checks, now_ms, from_client)
+        batches = check_append(view, checks, now_ms, from_client, self.calendar.ahead_ms)
         for _, header in batches:
             if header.producer_id >= 0:
                 if header.producer_id in self.producers.incomplete and from_client:
@@ -295,16 +297,16 @@ class Log:
             self.unflushed_since = now
         if leader_epoch != self.epochs.saved:
             self.begin_epoch(leader_epoch, base_offset)
-        size_bytes = 0
+        size_bytes, date_ms = 0, now_ms + self.calendar.ahead_ms
         for position, header in batches:
             if not checks.is_create_time:
-                header = set_log_append_time(view, position, header, now_ms)
+                header = set_log_append_time(view, position, header, date_ms)
             stamp(view, position, header, self.log_end_offset, leader_epoch)
             size_bytes += self._append_batch(view, position, header, leader_epoch, now_ms)
         end_offset = self.log_end_offset
         if end_offset - self.recovery_point >= checks.flush_messages:
             self.flush(now)
-        time_ms = NO_TIMESTAMP if checks.is_create_time else now_ms
+        time_ms = NO_TIMESTAMP if checks.is_create_time else date_ms
         start = self.log_start_offset
         return _new_appended(
             Appended, (base_offset, end_offset - 1, time_ms, start, False, len(batches), size_bytes)
@@ -356,7 +358,9 @@ class Log:
         timestamp = header.max_timestamp
         size_bytes = header.batch_length + LOG_OVERHEAD
         segment = self.segments[-1]
-        if segment.must_roll(self.rules, self.limits, size_bytes, timestamp, last_offset, now_ms):
+        if segment.must_roll(
+            self.rules, self.limits, size_bytes, timestamp, last_offset, now_ms, self.calendar
+        ):
             segment = self.roll(now_ms)
         data = view[position : position + size_bytes]
         is_indexed = segment.append(data, offset, last_offset, timestamp)

@@ -41,6 +41,7 @@ def _reason(log: Log, log_bytes: int, date_ms: int) -> str | None:
     if "delete" not in config.cleanup_policy:
         return None
     newest_ms = segment.largest[0] if segment.largest[0] >= 0 else segment.created_ms
+    newest_ms = log.calendar.on_clock(newest_ms, date_ms)
     age_ms = date_ms - newest_ms if segment.size_bytes else float("inf")
     return log.rules.retention_reason(
         segment.size_bytes, age_ms, log_bytes, config.retention_bytes, config.retention_ms

@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterable, Iterator
 from struct import Struct
 from typing import NamedTuple
 
+from minikafka.dates import SAME_AS_CLOCK, Calendar
 from minikafka.engine.disk.files import Bytes
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.index import NO_TIMESTAMP, OffsetIndex, TimeIndex
@@ -207,6 +208,7 @@ class Segment:
         largest_timestamp: int,
         last_offset: int,
         now: int,
+        calendar: Calendar = SAME_AS_CLOCK,
     ) -> bool:
         """Whether this batch requires a new segment. `now` is in ms.
 
@@ -223,6 +225,8 @@ class Segment:
         if first is None:
             first = self.first_timestamp
         age_ms = largest_timestamp - first if first >= 0 else now - self.created_ms
+        if calendar.ahead_ms and first >= 0:
+            age_ms = calendar.on_clock(largest_timestamp, now) - calendar.on_clock(first, now)
         is_index_full = (
             self.offset_index.file.size_bytes > limits.index_bytes
             or self.time_index.file.size_bytes > limits.time_index_bytes

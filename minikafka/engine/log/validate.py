@@ -115,7 +115,13 @@ class AppendRules:
         self.flush_messages = config.flush_messages
 
 
-def check_append(view: memoryview, rules: AppendRules, now: int, from_client: bool) -> Batches:
+def check_append(
+    view: memoryview,
+    rules: AppendRules,
+    now: int,
+    from_client: bool,
+    date_ahead_ms: int = 0,
+) -> Batches:
     """Check the complete batches in `view`, and return them. `now` is in ms. Raises KafkaError.
 
     A partial batch at the end is ignored, as in Kafka. If the timestamps in a client's batch header
@@ -134,9 +140,13 @@ def check_append(view: memoryview, rules: AppendRules, now: int, from_client: bo
             verify(view, position, header)
             if from_client:
                 reason = _check_client_batch(header)
+                date = now
                 is_ahead = rules.is_create_time and header.max_timestamp > now + rules.max_ahead_ms
+                if is_ahead and date_ahead_ms:  # it is not from the simulator's clock (dates.py)
+                    date += date_ahead_ms
+                    is_ahead = header.max_timestamp > date + rules.max_ahead_ms
                 if reason or is_ahead or rules.inspects_records:
-                    header = _inspect_records(view, position, header, rules, now, is_ahead)
+                    header = _inspect_records(view, position, header, rules, date, is_ahead)
             found.append((position, header))
             position += size_bytes
     except RecordError as error:

@@ -198,7 +198,7 @@ class Producer(Facade):
             if self._closed:  # checked under the lock, so that `close` sees every record
                 self._require_open()
             if timestamp_ms is None:
-                timestamp_ms = now // MS
+                timestamp_ms = now // MS + node._calendar.ahead_ms
             record: Record = (timestamp_ms, key, value, headers)
             if partition is None and self._partitioner is not None:
                 partition = self._choose(topic, record)

@@ -19,6 +19,7 @@ from minikafka.simulator.account.reads import Reads
 from minikafka.simulator.account.waits import Waits
 from minikafka.simulator.account.writes import Writes
 from minikafka.simulator.history import History
+from minikafka.simulator.listening.lock import exclusive
 from minikafka.trace import Trace
 
 
@@ -42,6 +43,7 @@ class Account(Entries):
         return Waits(self)
 
 
+@exclusive
 def account_of(trace: Trace, until: int | None = None) -> Account:
     """The account of a whole run, or up to a time in µs. It is kept until the run goes on."""
     account: Account | None = trace.account

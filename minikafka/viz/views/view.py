@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import traitlets
 
+from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.simulator import without_collections
 from minikafka.viz import engine
 from minikafka.viz.static import still_svg
@@ -117,6 +118,7 @@ class FirstView(Widget):
             self._renew_instrument()
         return self._made
 
+    @exclusive
     def _renew_instrument(self) -> None:
         with unopened():
             made = self._make_instrument()

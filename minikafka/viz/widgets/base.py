@@ -32,6 +32,7 @@ import traitlets
 from ipywidgets import DOMWidget, HBox, VBox
 
 from minikafka.numeric import plain_scalar, with_plain_arguments
+from minikafka.simulator.listening.lock import exclusive, exclusively
 from minikafka.viz.engine import NoQuickJS, module, style_sheet
 from minikafka.viz.linker import WIDGETS
 from minikafka.viz.static import themed, with_line_below
@@ -94,6 +95,8 @@ class Widget(anywidget.AnyWidget, _Announced):
     files: ClassVar[str]
     invitation = "Run this cell to play"
     """The text below the still picture, which a reader sees without a kernel."""
+    _reads_runs = True
+    """Whether a listening simulator stands still while this widget is made, or answers a click."""
 
     def __init_subclass__(cls, *, files: str = "", **more: Any) -> None:
         if files:
@@ -102,8 +105,13 @@ class Widget(anywidget.AnyWidget, _Announced):
             cls._esm = module(files)
             cls._css = style_sheet(files)
         if "__init__" in vars(cls):  # traits are sent as JSON, which has no numbers of numpy
-            cls.__init__ = with_plain_arguments(cls.__init__)  # type: ignore[method-assign]
+            make = with_plain_arguments(cls.__init__)
+            cls.__init__ = exclusive(make) if cls._reads_runs else make  # type: ignore[method-assign]
         super().__init_subclass__(**more)
+
+    def notify_change(self, change: Any) -> None:
+        notify = super().notify_change
+        exclusively(notify, change) if self._reads_runs else notify(change)
 
     def __setattr__(self, name: str, value: Any) -> None:
         super().__setattr__(name, plain_scalar(value))

@@ -64,7 +64,7 @@ def append(broker: Broker, partition: Partition, marker: WritableTxnMarker, now:
     )
     batch = encode_end_txn_marker(
         ControlType.COMMIT if marker.transaction_result else ControlType.ABORT,
-        timestamp=now // MS,
+        timestamp=now // MS + partition.log.calendar.ahead_ms,
         producer_id=producer_id,
         producer_epoch=epoch,
         coordinator_epoch=marker.coordinator_epoch,

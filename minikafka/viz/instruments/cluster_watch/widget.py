@@ -46,6 +46,8 @@ class ClusterWatch(Widget, files="cluster_watch"):
     invitation = "Run this cell to watch a cluster"
     _watcher: Watcher | None = None
 
+    _reads_runs = False  # it is a real client, which may be waiting for that simulator
+
     def __init__(
         self,
         bootstrap_servers: str | Mapping[str, Any],

@@ -61,6 +61,7 @@ class _World(Simulator):
     decision_count = 0  # at the latest checkpoint
     next_call = 0
     is_finished = False
+    _must_repeat = True
     runs_until: int | None = None
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
@@ -123,6 +124,7 @@ class Forks:
             self.checkpoints[acts], self.decisions[acts] = checkpoints, decisions
         self._witness.trace = None
         world.is_finished = True  # the reader may use the simulator from here on
+        world._must_repeat = False
         return world
 
     def _start(self, acts: Acts, at_ms: int | None) -> tuple[_World, int | None]:

@@ -1,0 +1,47 @@
+"""The node that stands for a real client in the simulator.
+
+It decides nothing. It sends the requests that its connections have read, and hands the responses
+back to them. So its links can be cut like any others, and the trace has all of its messages.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from minikafka.node import Channel, Closed, Message, Node, Request, Response
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.metadata import MetadataResponse
+
+
+class OutsideClient(Node):
+    """`identity` is its client.id, and the name and version of its library."""
+
+    def __init__(self, name: str, identity: tuple[str, ...]) -> None:
+        super().__init__(name)
+        self.identity = identity
+        self.host: Any = None
+        self.connections: dict[Channel, Any] = {}
+        self._topics: dict[object, str] = {}  # by their ids
+        self._positions: dict[tuple[str, int], int] = {}
+
+    def start(self, now: int) -> None:
+        self.add_report("outside")
+
+    def forward(self, request: Request) -> None:
+        for topic in request.body.topics if type(request.body) is FetchRequest else ():
+            name = topic.topic or self._topics.get(topic.topic_id)
+            for entry in topic.partitions:
+                index, offset = entry.partition, entry.fetch_offset
+                if name and self._positions.get((name, index)) != offset:
+                    self._positions[name, index] = offset
+                    self.emit("position", topic=name, partition=index, offset=offset)
+        self.outbox.append(request)
+
+    def receive(self, now: int, message: Message) -> None:
+        connection = self.connections.get(message.channel)
+        if connection is not None and isinstance(message, Closed):
+            connection.hang_up()
+        elif connection is not None and isinstance(message, Response):
+            if type(message.body) is MetadataResponse:
+                self._topics |= {each.topic_id: each.name or "" for each in message.body.topics}
+            connection.answer(message)

@@ -1,0 +1,252 @@
+"""The real sockets of a listener. None of them ever blocks, so no client holds up another.
+
+      the bootstrap port ─► any broker that works ─► its metadata names new ports, one per broker
+
+Many clients have the same client.id, so each gets ports of its own. A connection to one of them
+shows both who is calling, and which broker it wants.
+"""
+
+from __future__ import annotations
+
+import selectors
+import socket
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from copy import copy
+from functools import partial
+from typing import Any
+
+from minikafka.engine.client.facade import warn
+from minikafka.node import Channel, Closed, Request, Response
+from minikafka.simulator.listening.names import Names, Visit
+from minikafka.wire.connection import MAX_REQUEST_BYTES, ServerConnection, encode_response
+from minikafka.wire.errors import MalformedFrame
+from minikafka.wire.messages.produce import ProduceRequest
+
+HOST = "127.0.0.1"
+CHUNK_BYTES = 256 << 10
+MOST_UNANSWERED = 8
+"""Further requests wait, except for writes, because a small request can have a large response."""
+MOST_WAITING = 100
+"""Then the connection is not read any more, so TCP makes its client wait."""
+MOST_PORTS = 120
+"""Beyond this, those that have been unused for longest are closed. macOS allows 256 open files."""
+
+
+class Ports:
+    """All sockets of one listener. Raises OSError if the bootstrap port is not free."""
+
+    def __init__(self, sim: Any, port: int) -> None:
+        try:
+            server = socket.create_server((HOST, port))
+        except OSError as error:
+            error.add_note(f"Port {port} cannot be used. Without a port, listen finds a free one.")
+            raise
+        self.sim = sim
+        self.selector = selectors.DefaultSelector()
+        self.names = Names(sim)
+        self.connections: dict[Connection, None] = {}
+        self.size_bytes = 0  # in both directions
+        self._servers: dict[Visit, dict[str, socket.socket]] = {}  # by the broker's address
+        self._problems: set[str] = set()
+        self.bootstrap = server.getsockname()[1]
+        self.watch(server, partial(self._accept, server, None, ""))
+
+    def watch(self, sock: socket.socket, serve: Callable[[], object]) -> None:
+        sock.setblocking(False)
+        self.selector.register(sock, selectors.EVENT_READ, serve)
+
+    def ready(self, timeout_s: float) -> list[Callable[[], None]]:
+        """Wait for sockets that have work. Returns a function for each of them."""
+        return [partial(self._serve, key) for key, _ in self.selector.select(timeout_s)]
+
+    def _serve(self, key: Any) -> None:
+        if key.fileobj.fileno() >= 0:
+            with suppress(BlockingIOError, ConnectionAbortedError):
+                key.data()
+
+    def _accept(self, server: socket.socket, visit: Visit | None, broker: str) -> None:
+        sock, _ = server.accept()
+        self.connections[Connection(self, sock, visit, broker)] = None
+        if visit in self._servers:
+            self._servers[visit] = self._servers.pop(visit)  # it is now the last one to be closed
+
+    def with_real_addresses(self, body: Any, visit: Visit) -> Any:
+        """A response in which each broker has this visit's port. The trace keeps the original."""
+        if getattr(body, "port", 0) > 0:
+            body = copy(body)
+            body.host, body.port = HOST, self._port_of(f"{body.host}:{body.port}", visit)
+        for name in "brokers", "coordinators", "node_endpoints":
+            if entries := getattr(body, name, None):
+                body = copy(body)
+                setattr(body, name, [self.with_real_addresses(each, visit) for each in entries])
+        return body
+
+    def _port_of(self, broker: str, visit: Visit) -> int:
+        if visit not in self._servers:
+            self._close_unused()
+        servers = self._servers.setdefault(visit, {})
+        if broker not in servers:
+            servers[broker] = server = socket.create_server((HOST, 0))
+            self.watch(server, partial(self._accept, server, visit, broker))
+        return int(servers[broker].getsockname()[1])
+
+    def _close_unused(self) -> None:
+        used = {connection.visit for connection in self.connections}
+        unused = [visit for visit in self._servers if visit not in used]
+        while sum(len(self._servers[visit]) for visit in unused) > MOST_PORTS:
+            for server in self._servers.pop(unused.pop(0)).values():
+                self.discard(server)
+
+    def report(self, problem: str) -> None:
+        """The client sees only a closed connection, and will probably try the same again."""
+        if problem not in self._problems and len(self._problems) < 20:
+            self._problems.add(problem)
+            warn(f"{HOST}:{self.bootstrap}", f"closed a connection: {problem}")
+
+    def discard(self, sock: Any) -> None:
+        with suppress(KeyError):
+            self.selector.unregister(sock)
+        with suppress(OSError):  # `close` is not enough if a forked process has a copy
+            sock.shutdown(socket.SHUT_RDWR)
+        sock.close()
+
+    def close(self) -> None:
+        for key in list(self.selector.get_map().values()):
+            self.discard(key.fileobj)
+        for connection in list(self.connections):
+            connection.close("the listener has closed")
+        self.selector.close()
+
+
+class Connection:
+    """A real client's socket, and the simulated channel that continues it.
+
+    On the bootstrap port, only the first request shows who is calling.
+    """
+
+    def __init__(self, ports: Ports, sock: socket.socket, visit: Visit | None, broker: str) -> None:
+        sim = ports.sim
+        node = (sim.servers.get(broker) or sim.broker_hosts()[0]).node
+        self.visit = visit
+        self.is_bootstrap = visit is None
+        self.is_answered = False
+        self._ports, self._socket = ports, sock
+        self._channel = Channel("", broker)
+        limit = min(node.max_request_bytes, MAX_REQUEST_BYTES)
+        self._frames = ServerConnection(self._channel, node.served, limit)
+        self._client: Any = None
+        self._waiting: deque[Request] = deque()
+        self._unanswered = 0
+        self._unsent = bytearray()
+        self._interest = selectors.EVENT_READ
+        with suppress(OSError):  # the client has already gone
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        ports.watch(sock, self._serve)
+
+    def _serve(self) -> None:
+        self._write()
+        reason = self._read() if self._interest & selectors.EVENT_READ else ""
+        if self._waiting and not self._identify():
+            return
+        if self._client is not None:
+            with self._client.host.entered():
+                self._forward(is_last=bool(reason))
+        if reason:
+            self.close(reason)
+
+    def _read(self) -> str:
+        """Returns the reason if the connection has ended."""
+        try:
+            data = self._socket.recv(CHUNK_BYTES)
+            self._ports.size_bytes += len(data)
+            self._frames.feed(data)
+            while request := self._frames.next_request():
+                self._waiting.append(request)
+        except BlockingIOError:
+            return ""
+        except OSError:
+            return "closed"
+        except MalformedFrame as error:
+            self._ports.report(str(error))
+            return str(error)
+        return "" if data else "closed"
+
+    def _identify(self) -> bool:
+        """Find this connection's node. Returns False if it had a wrong one, and is now closed."""
+        names = self._ports.names
+        if self.visit is None:
+            self.visit = names.welcome(self._waiting[0])
+            self._channel.server = names.broker_for(self.visit.client)
+        names.recognise(self.visit, self._waiting)
+        if self._client is None:
+            self._client = self.visit.client
+            self._client.connections[self._channel] = self
+            self._channel.client = self._client.name
+        if self._client is not self.visit.client:
+            self.close("it belongs to another client")
+        return self._client is self.visit.client
+
+    def _forward(self, *, is_last: bool = False) -> None:
+        """Pass on the requests that may leave. The client's node is having a turn."""
+        while self._waiting:
+            is_write = type(self._waiting[0].body) is ProduceRequest
+            if is_write or not (self._unsent or self._unanswered >= MOST_UNANSWERED):
+                self._unanswered += 1
+                self._client.forward(self._waiting.popleft())
+            elif is_last:  # nobody would read the response
+                self._waiting.popleft()
+            else:
+                break
+        self._watch()
+
+    def answer(self, response: Response) -> None:
+        """Pass a response on to the real client. It has no body if the request had acks=0."""
+        assert self.visit is not None
+        self.is_answered = True
+        self.visit.is_settled |= not self.is_bootstrap
+        self._unanswered -= 1
+        body = self._ports.with_real_addresses(response.body, self.visit)
+        real = Response(response.channel, body, response.version, response.correlation_id)
+        for part in encode_response(real):
+            self._unsent += part  # type: ignore[arg-type]
+        self._write()
+        self._forward()
+
+    def _write(self) -> None:
+        try:
+            size_bytes = self._socket.send(self._unsent) if self._unsent else 0
+        except BlockingIOError:
+            return
+        except OSError:  # the client has gone, which the next read will show
+            size_bytes = len(self._unsent)
+        self._ports.size_bytes += size_bytes
+        del self._unsent[:size_bytes]
+
+    def _watch(self) -> None:
+        is_full = len(self._waiting) >= MOST_WAITING or len(self._unsent) >= CHUNK_BYTES
+        interest = selectors.EVENT_WRITE if self._unsent else 0
+        interest |= 0 if is_full else selectors.EVENT_READ
+        if interest != self._interest:
+            if self._interest:
+                self._ports.selector.unregister(self._socket)
+            if interest:
+                self._ports.selector.register(self._socket, interest, self._serve)
+            self._interest = interest
+
+    def close(self, reason: str) -> None:
+        """End the connection from the client's side, so that its broker hears of it."""
+        self.hang_up(is_lost=False)
+        if self._client is not None:
+            with self._client.host.entered():
+                self._client.outbox.append(Closed(self._channel, reason))
+
+    def hang_up(self, *, is_lost: bool = True) -> None:
+        del self._ports.connections[self]
+        if self._socket.fileno() >= 0:
+            self._ports.discard(self._socket)
+        if self._client is not None:
+            del self._client.connections[self._channel]
+        if self.visit is not None and self.is_answered:
+            self._ports.names.note_end(self.visit, self._channel.server, is_lost=is_lost)

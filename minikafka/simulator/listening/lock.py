@@ -1,0 +1,97 @@
+"""Keeps the listeners' threads and the user's code apart, so that the user needs no lock.
+
+      a listener's thread   ▕█ events █▏          ▕█▏              ▕█▏       ▕█▏
+      the user's thread                 ▕█ kill █▏   ▕█ a view ███▏   ▕ run waits … ▏
+
+Every call that reads or changes a listening simulator holds one lock, except while it waits. The
+lock is shared by the whole process, because a widget cannot tell which simulator it will read.
+Nobody takes it while nothing listens.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, TypeVar, cast
+
+from minikafka.simulator.interrupts import Interrupt
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+
+LOCK: Any = threading.RLock()
+_QUEUE = threading.Lock()
+listeners: list[Any] = []
+"""Those that are open."""
+
+
+def is_beside(sim: Any) -> bool:
+    """Whether a listener may run this simulator's events while the caller continues."""
+    return sim._listener is not None and not LOCK._is_owned()
+
+
+def wait_for_turn() -> None:
+    """Python's locks are not fair, so a thread that calls in a loop would starve the others."""
+    with _QUEUE, LOCK:
+        pass
+
+
+def exclusively(function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
+    """Call a function at the present time, while no event runs."""
+    if not listeners or LOCK._is_owned():
+        return function(*arguments, **keywords)
+    wait_for_turn()
+    with LOCK:
+        try:
+            for listener in listeners:
+                listener._set_clock()
+            return function(*arguments, **keywords)
+        finally:
+            for listener in listeners:
+                listener._wake()
+
+
+def exclusive(function: F) -> F:
+    """`exclusively`, as a decorator."""
+
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        return exclusively(function, *arguments, **keywords)
+
+    return cast(F, call)
+
+
+class Hold:
+    """The same access between `Host.lock` and `Host.unlock`, which no `with` block can span.
+
+    Ctrl-C waits until `release`, because it could otherwise leave the lock taken forever.
+    """
+
+    def __init__(self, sim: Any) -> None:
+        self._interrupt = Interrupt(sim)
+        self._listener = sim._listener if is_beside(sim) else None
+        try:
+            if self._listener:
+                wait_for_turn()
+            LOCK.acquire()
+        except BaseException:  # a second Ctrl-C
+            self._interrupt.release()
+            raise
+        if self._listener:
+            self._listener._set_clock()
+
+    def release(self) -> None:
+        if self._listener:
+            self._listener._wake()
+        LOCK.release()
+        self._interrupt.release()
+
+
+def refuse_beside_listener() -> None:
+    if listeners:
+        raise RuntimeError(
+            "mk.script and mk.asyncio_program replace the clock and the sockets of this whole "
+            "process, so they cannot run while a simulator listens. Start your program as a real "
+            f"process that connects to {listeners[-1].bootstrap_servers}, or close the listener"
+        )
