@@ -28,6 +28,8 @@ ELSEWHERE = {
     ("test-your-service", "```text"): "simulator/scripts/test_manual.py",
     ("connect", "worker.properties"): "connect/test_originals.py",
     ("connect", "shop.properties"): "connect/test_originals.py",
+    ("listening", "port=19092"): "simulator/listening/test_manual.py",
+    ("listening", "def test_"): "simulator/listening/test_manual.py",
     ("rest", "def read_all"): "cli/web/test_rest.py",
     ("teaching", "```python"): "real/test_class.py",
     ("teaching", "minikafka cluster --data lesson"): "real/test_class.py",

@@ -50,9 +50,9 @@ class Interrupt:
         self._handler(_signal.SIGINT, None)
 
     def release(self) -> None:
-        self._sim = None
         if _signal.getsignal(_signal.SIGINT) is self:
             _signal.signal(_signal.SIGINT, self._handler)
+        self._sim = None  # only now, or Ctrl-C would raise at once, and leave this handler in place
         if self.is_pending:
             self.deliver()
 

@@ -19,7 +19,7 @@ from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import Record, records_in
 from minikafka.simulator.aio.loop import Loop, Pipe
 from minikafka.simulator.aio.world import World, content_of
-from minikafka.simulator.listening.lock import refuse_beside_listener
+from minikafka.simulator.listening.lock import listeners, refuse_beside_listener
 from minikafka.wire.connection import ServerConnection, encode_response, has_response
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
@@ -59,7 +59,9 @@ class AsyncioNode(Node):
             loop.addresses = [*self._servers]
         loop.now = now
         if (wake := loop.next_at()) <= now:
-            refuse_beside_listener()  # that of another simulator
+            if listeners:  # of another simulator. The program can continue once they have closed
+                self.calls.append(refuse_beside_listener)
+                return now + 1
             with run.stepping(), self._world.entered():
                 loop.on_step, loop.may_run = run.survives_step, lambda: run.state == "running"
                 loop.refusals = run.refusals

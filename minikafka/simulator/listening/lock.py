@@ -21,7 +21,7 @@ T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 
 LOCK: Any = threading.RLock()
-_QUEUE = threading.Lock()
+_QUEUE = threading.RLock()  # the garbage collector may close a widget while a thread queues
 listeners: list[Any] = []
 """Those that are open."""
 

@@ -109,9 +109,9 @@ class Widget(anywidget.AnyWidget, _Announced):
             cls.__init__ = exclusive(make) if cls._reads_runs else make  # type: ignore[method-assign]
         super().__init_subclass__(**more)
 
-    def notify_change(self, change: Any) -> None:
-        notify = super().notify_change
-        exclusively(notify, change) if self._reads_runs else notify(change)
+    def _notify_observers(self, event: Any) -> None:
+        notify = super()._notify_observers
+        exclusively(notify, event) if self._reads_runs else notify(event)
 
     def __setattr__(self, name: str, value: Any) -> None:
         super().__setattr__(name, plain_scalar(value))
