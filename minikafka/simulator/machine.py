@@ -264,7 +264,8 @@ class SimulatedHost:
         return None if is_beside(self._sim) else self._sim.arriving
 
     def monotonic_us(self) -> int:
-        return self._sim.now
+        sim = self._sim
+        return sim.now if sim._listener is None else exclusively(lambda: sim.now)
 
     def calling(self) -> bool:
         return self._calling and not is_beside(self._sim)

@@ -27,6 +27,7 @@ from minikafka.lab.experiments.searching import Finding
 from minikafka.lab.experiments.sweeping import Rows
 from minikafka.loggers import EVENTS
 from minikafka.ruleset import NAMES, RuleSet
+from minikafka.simulator.listening.listener import Listener
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.viz.replay import replay
@@ -36,6 +37,7 @@ MODULES = [
     f"minikafka{name}" for name in ("", ".lab", ".viz", ".streams", ".connect", ".testing", ".tiny")
 ]
 RETURNED: dict[str, list[type]] = {
+    "minikafka": [Listener],
     "minikafka.lab": [Finding, Rows, Exhibit],
     "minikafka.streams": [GroupedStream, GroupedTable, ReadOnlyStore, KeyValueStore],
     "minikafka.connect": [Context, Connectors],

@@ -9,6 +9,7 @@ advances time by at most `LONGEST_STEP_US`, and only the date (dates.py) moves b
 
 from __future__ import annotations
 
+import os
 import socket
 import threading
 from collections.abc import Callable
@@ -36,6 +37,11 @@ FULL = (
     "the run has reached its limit of {}. It can still be drawn. To go on, create a new Simulator; "
     "with trace=False, it has no limit and no pictures"
 )
+
+if hasattr(
+    os, "register_at_fork"
+):  # a child has no listener's thread, which may have held the lock
+    os.register_at_fork(after_in_child=listeners.clear)
 
 
 class Listener:
@@ -146,7 +152,8 @@ class Listener:
         present: int = max(sim.now, min(real_us - self._origin_us, sim.now + LONGEST_STEP_US))
         self._origin_us = real_us - present
         ahead_us = time_ns() // 1_000 - present
-        if abs(ahead_us - sim._calendar.ahead_ms * MS) > MS:
+        is_exact = monotonic_ns() // 1_000 - real_us < MS // 2  # no other thread has run meanwhile
+        if abs(ahead_us - sim._calendar.ahead_ms * MS) > (MS if is_exact else LONGEST_STEP_US):
             sim._calendar.ahead_ms = round(ahead_us / MS)
             if sim.trace is not None:
                 sim.trace.add_report("listener", "date_set", {"ahead_us": ahead_us})
