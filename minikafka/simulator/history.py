@@ -30,6 +30,8 @@ from functools import lru_cache, partial
 from operator import attrgetter
 from typing import Any, TypeVar
 
+from minikafka.dates import SAME_AS_CLOCK, Calendar
+from minikafka.node import MS
 from minikafka.record.batch import batches
 from minikafka.simulator.log_history import (
     ABSENT,
@@ -144,6 +146,7 @@ class History:
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
+        self.calendar = Timeline(SAME_AS_CLOCK)
         self._deleted: set[str] = set()  # topic ids
         self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
@@ -181,6 +184,10 @@ class History:
     def moment_at(self, time: float) -> int:
         """The last moment that is not after this time in µs."""
         return bisect_right(self.trace.events, time, key=lambda event: event.time) - 1
+
+    def on_clock(self, timestamp_ms: int, moment: int) -> int:
+        """A timestamp as the time in ms that a broker takes it for at this moment."""
+        return self.calendar.at(moment).on_clock(timestamp_ms, self.time_of(moment) // MS)
 
     def partition_of(self, what: dict[str, Any], broker: str = "") -> Partition:
         """The partition that an event's fields name."""
@@ -223,6 +230,11 @@ class History:
         if self._clashes and broker and (cluster_of(broker), key[0]) in self._clashes:
             return cluster_of(broker)
         return None
+
+    def _on_date_set(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        calendar = Calendar()
+        calendar.ahead_ms = round(what["ahead_us"] / MS)
+        self.calendar.set(moment, calendar)
 
     def _on_topic_created(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.topics[str(what.get("topic_id"))] = what["topic"]

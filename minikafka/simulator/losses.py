@@ -43,7 +43,7 @@ class Tally:
             for write in acknowledged
             if write.lost
             for batch in write.appends[-1:]
-            for offset in range(batch.base, batch.end)
+            for offset in write.offsets_in(batch)
         ]
         twice = [write for write in writes.all if write.is_written_twice]
         self.duplicates = self._totals(

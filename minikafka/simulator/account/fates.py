@@ -72,7 +72,7 @@ def offsets_of(send: Send, last: int) -> list[int]:
     log = partition.log_at(last)
     offsets = []
     for batch in send.write.kept:
-        offset = batch.base + send.index
+        offset = send.write.offsets_in(batch).start + send.index
         is_compacted = log.is_compacted(batch, offset, last)
         has_topic = _end_of_topic(partition, batch.written, last) == last
         if has_topic and offset >= log.start.at(last) and not is_compacted:

@@ -31,7 +31,7 @@ class Attempt:
 
 @dataclass(slots=True, eq=False)
 class Write:
-    """A producer's batch."""
+    """A producer's batch, or those of its records that a real client's retries keep together."""
 
     producer: str
     partition: Partition
@@ -48,6 +48,8 @@ class Write:
     data: Any = None  # its bytes in the latest request
     attempts: list[Attempt] = field(default_factory=list)
     appends: list[Batch] = field(default_factory=list)
+    positions: dict[Batch, int] = field(default_factory=dict)
+    """How many other records come before it in an append. See retries.py."""
     outcome: str | None = "waiting"
     """What its producer knows: "acknowledged", "failed", "waiting", or "dropped" if it has died.
     None if a request of another library has failed, because it may retry or give up."""
@@ -68,6 +70,13 @@ class Write:
         send.write = self
         send.index = len(self.sends)
         self.sends.append(send)
+
+    def offsets_in(self, batch: Batch) -> range:
+        """Where one of its appends has its records."""
+        if batch not in self.positions:
+            return range(batch.base, batch.end)
+        first = batch.base + self.positions[batch]
+        return range(first, first + self.count)
 
     @property
     def count(self) -> int:
@@ -98,7 +107,7 @@ class Send:
     value: bytes | None = None
     number: int = 0  # its place among all sends of the run
     settings: dict[str, Any] | None = None  # one object for each start of one of our producers
-    sent_us: int | None = None  # when `send` was called
+    sent_us: int | None = None  # when `send` was called; for a real client, see timestamps.py
     queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that
     blocked_us: int | None = None  # when `send` began to wait for `blocked_by`
     blocked_by: str = ""  # "metadata" or "memory"

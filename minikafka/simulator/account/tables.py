@@ -149,7 +149,7 @@ def _offset_of(write: Write, index: int) -> int | None:
     """The offset that the producer was told, or else that of its first copy."""
     if write.outcome == "acknowledged" and write.offset is not None:
         return write.offset + index
-    return write.kept[0].base + index if write.kept else None
+    return write.offsets_in(write.kept[0]).start + index if write.kept else None
 
 
 def reads_table(trace: Trace) -> Table:

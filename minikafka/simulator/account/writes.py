@@ -4,20 +4,26 @@ A request carries the same bytes object from the producer to the leader's append
 identifies a batch, even if another one has equal records.
 
 Another library says nothing about its batches. Its records exist here once a request carries them,
-and a request is a retry if it repeats the records and timestamps of one that has failed.
+and a request is a retry if it repeats the records and timestamps of one that has failed. A real
+client may batch its records again, so retries.py finds its retries after all requests are read.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import defaultdict
+from collections.abc import Iterator
 from typing import Any
 
 from minikafka.node import Channel
 from minikafka.record.batch import HEADER_BYTES, read_header
+from minikafka.record.records import Record
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.fates import Fates
 from minikafka.simulator.account.producers import Producers, valid_records
+from minikafka.simulator.account.retries import Retries
 from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.simulator.account.timestamps import Timestamps
 from minikafka.simulator.history import Batch, Key, Partition, in_order
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
@@ -33,7 +39,9 @@ class Writes:
     """All records and batches of a run, in the order of their sends."""
 
     def __init__(self, entries: Entries) -> None:
-        self.by_batch: dict[Batch, Write] = {}
+        self.by_batch: dict[Batch, Write] = {}  # the first, if `writes_in` has several
+        self._timestamps = Timestamps(entries.reports)
+        self.outside = self._timestamps.connected_us.keys()  # the real clients
         self._history = entries.history
         self._producers = Producers(entries.history)
         self._fates = Fates(entries)
@@ -43,7 +51,11 @@ class Writes:
         self._foreign: dict[Write, object] = {}  # with what identifies its retry
         self._to_retry: dict[object, list[Write]] = defaultdict(list)
         self._endings: dict[tuple[Channel, int], tuple[int, EndTxnRequest]] = {}
+        self._outside_batches: dict[Write, list[Record]] = {}
+        self._hang_ups: dict[Channel, int] = {}
+        self._shared: dict[Batch, list[Write]] = {}
         self._read(entries)
+        self._join_retries()
         self.sends = [send for send in self._producers.sends if send not in self._producers.void]
         for number, send in enumerate(self.sends):
             send.number = number
@@ -61,9 +73,28 @@ class Writes:
         """The record at this offset of a stored batch, unless a broker has written it itself."""
         if batch is None or batch not in self.by_batch:
             return None
-        sends = self.by_batch[batch].sends
-        index = offset - batch.base
-        return sends[index] if index < len(sends) else None
+        writes = self.writes_in(batch)
+        place = bisect_right(writes, offset, lo=1, key=lambda each: each.offsets_in(batch).start)
+        write = writes[place - 1]
+        index = offset - write.offsets_in(batch).start
+        return write.sends[index] if index < write.count else None
+
+    def writes_in(self, batch: Batch) -> list[Write]:
+        """The writes in a stored batch, by offset. Only a real client's retry makes several."""
+        return self._shared.get(batch) or ([self.by_batch[batch]] if batch in self.by_batch else [])
+
+    def _join_retries(self) -> None:
+        retries = Retries(self._history, self._hang_ups)
+        for write, records in self._outside_batches.items():
+            retries.add(write, records)
+        self._outside_batches.clear()
+        self._producers.void |= retries.copies
+        for write in retries.runs():
+            for batch in write.appends:
+                self._shared.setdefault(batch, []).append(write)
+        for batch, writes in self._shared.items():
+            writes.sort(key=lambda write: write.positions[batch])
+            self.by_batch[batch] = writes[0]
 
     def _read(self, entries: Entries) -> None:
         handlers = {
@@ -100,7 +131,9 @@ class Writes:
         carried: Carried = {}
         for key, data in self._history.produced(request.body).items():
             write = self._producers.by_data.get(id(data))
-            if write is None:
+            if event.node in self.outside:
+                write = self._outside_write(moment, event, key, data)
+            elif write is None:
                 write = self._foreign_write(moment, event.node, key, data)
             if write is not None:
                 write.partition = self._history.partition_at(key, broker)
@@ -114,6 +147,16 @@ class Writes:
             if write.reason == "request" and len(carried) == len(write.attempts) == 1:
                 write.reason = None
         return carried
+
+    def _outside_write(self, moment: int, event: Event, key: Key, data: Any) -> Write | None:
+        records = valid_records(data)
+        if not records:
+            return None
+        stamps = [record.timestamp for record in records]
+        times = {it: self._timestamps.sent_us(event.node, it, event.time) for it in set(stamps)}
+        write = self._open(moment, event.node, key, records, map(times.get, stamps))
+        self._outside_batches[write] = records
+        return write
 
     def _foreign_write(self, moment: int, producer: str, key: Key, data: Any) -> Write | None:
         records = valid_records(data)
@@ -130,14 +173,21 @@ class Writes:
             write = failed.pop(0)
             write.outcome = "waiting"
         else:
-            write = Write(producer, partition, moment, closed=moment, is_foreign=True)
-            for record in records:
-                send = self._producers.add_send(producer, partition.topic, record.key, record.value)
-                send.sent_us = next(times, None)
-                write.add(send)
+            write = self._open(moment, producer, key, records, times)
             unfinished.add(write)
             self._foreign[write] = content
         self._producers.by_data[id(data)] = write
+        return write
+
+    def _open(
+        self, moment: int, producer: str, key: Key, records: list[Record], times: Iterator[Any]
+    ) -> Write:
+        partition = self._history.partition_at(key)
+        write = Write(producer, partition, moment, closed=moment, is_foreign=True)
+        for record in records:
+            send = self._producers.add_send(producer, partition.topic, record.key, record.value)
+            send.sent_us = next(times, None)
+            write.add(send)
         return write
 
     def _read_response(self, moment: int, response: ProduceResponse, carried: Carried) -> None:
@@ -195,6 +245,8 @@ class Writes:
     def on_closed(self, moment: int, event: Event) -> None:
         self._fates.note_closing(moment, event)
         if event.node == event.what.channel.client:
+            if event.what.reason == "closed":
+                self._hang_ups[event.what.channel] = moment
             for write, attempt in self._on_channel.pop(event.what.channel, ()):
                 if attempt.known is None:
                     attempt.broken = moment
@@ -203,4 +255,5 @@ class Writes:
     def _expect_retry(self, write: Write) -> None:
         if write.is_foreign and write.outcome == "waiting":
             write.outcome = None
-            self._to_retry[self._foreign[write]].append(write)
+            if write in self._foreign:
+                self._to_retry[self._foreign[write]].append(write)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, TypedDict
+from typing import TYPE_CHECKING, NamedTuple, TypedDict
 
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.history import Copy, Timeline
@@ -30,19 +30,33 @@ class Stretch(Fate):
     since: int
 
 
+class _Part(NamedTuple):
+    """One write in a log, or a batch that a broker has written itself."""
+
+    copy: Copy
+    write: Write | None
+
+    @property
+    def offsets(self) -> range:
+        batch = self.copy.batch
+        return self.write.offsets_in(batch) if self.write else range(batch.base, batch.end)
+
+
 def stretches_of(replicas: Replicas, broker: str) -> Iterator[Stretch]:
     log = replicas.partition.logs[broker]
     copies = [copy for copy in log.copies if copy.appended in replicas.life]
-    for fate, group in groupby(copies, lambda copy: _fate_of(replicas, broker, copy)):
+    writes_in = replicas.run.account.writes.writes_in
+    parts = [_Part(copy, write) for copy in copies for write in writes_in(copy.batch) or [None]]
+    for fate, group in groupby(parts, lambda part: _fate_of(replicas, broker, *part)):
         alike = list(group)
         first = alike[0]
-        yield Stretch(**fate, base=first.batch.base, end=alike[-1].batch.end, since=first.appended)
+        end = alike[-1].offsets.stop
+        yield Stretch(**fate, base=first.offsets.start, end=end, since=first.copy.appended)
 
 
-def _fate_of(replicas: Replicas, broker: str, copy: Copy) -> Fate:
+def _fate_of(replicas: Replicas, broker: str, copy: Copy, write: Write | None) -> Fate:
     partition = replicas.partition
     batch = copy.batch
-    write = replicas.run.account.writes.by_batch.get(batch)
     kind = ""
     if write and write.is_written_twice and batch in write.kept[1:]:
         kind = "repeated"

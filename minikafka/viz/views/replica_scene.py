@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast
 
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.sends import Attempt, Send, Write
-from minikafka.simulator.history import Batch, Copy, Log, Timeline
+from minikafka.simulator.history import Copy, Log, Timeline
 from minikafka.viz.index import LIFE
 from minikafka.viz.views import replica_amounts as amounts
 from minikafka.viz.views.run import Texts, first_few, texts_of
@@ -148,7 +148,7 @@ class Excerpt:
         self.history = self.run.history
         self.partition = replicas.partition
         self.events = self.run.trace.events
-        self.by_batch = self.run.account.writes.by_batch
+        self.writes_in = self.run.account.writes.writes_in
         self.life = replicas.life
         self.times: dict[int, int] = {}
 
@@ -161,7 +161,7 @@ class Excerpt:
         self.listed = self._listed()
         writes = [write for write, _ in self.listed]
         for write in replicas.writes:
-            if any(map(self._offsets_in, write.appends)):
+            if any(self._shown(write.offsets_in(batch)) for batch in write.appends):
                 writes.append(write)
         self.numbers = {write: number for number, write in enumerate(dict.fromkeys(writes))}
 
@@ -302,21 +302,21 @@ class Excerpt:
                 yield moment, _group_of(writes)
 
     # --- the logs ---
-    def _offsets_in(self, batch: Batch) -> range:
-        first = max(batch.base, self.offsets.start)
-        end = min(batch.end, self.offsets.stop)
+    def _shown(self, offsets: range) -> range:
+        first = max(offsets.start, self.offsets.start)
+        end = min(offsets.stop, self.offsets.stop)
         return range(first, end)
 
     def _cells(self, log: Log) -> Iterator[Cell]:
         for copy in log.copies:
             if copy.appended <= self.run.last:
-                for offset in self._offsets_in(copy.batch):
+                for offset in self._shown(range(copy.batch.base, copy.batch.end)):
                     yield self._cell(log, copy, offset)
 
     def _cell(self, log: Log, copy: Copy, offset: int) -> Cell:
         batch = copy.batch
-        write = self.by_batch.get(batch)
         send = self.run.account.writes.send_at(batch, offset)
+        write = send.write if send else None
         unknown = "(marker)" if batch.marker else "?"
         gone = min(copy.removed, log.compacted.get(offset, copy.removed))
         cell = Cell(
@@ -332,7 +332,7 @@ class Excerpt:
             cell["left"] = self._timed(sent)
             cell["source"] = self.events[sent].node
         if write and not self.is_long and self.replicas.having("recognised"):
-            first = read_header(write.data).base_sequence
+            first = read_header(batch.data or write.data).base_sequence
             if first >= 0:
                 cell["sequence"] = first + offset - batch.base
         return cell
@@ -362,14 +362,14 @@ class Excerpt:
     def _deletions(self, log: Log) -> Iterator[Deletion]:
         removed = defaultdict(list)
         for copy in log.copies:
-            if copy.removed in self.life and copy.batch in self.by_batch:
+            if copy.removed in self.life and self.writes_in(copy.batch):
                 removed[copy.removed].append(copy.batch)
         for moment, batches in removed.items():
             event = self.events[moment]
             first = batches[0].base
             if event.kind not in CUTTING or event.what.get("offset", 0) > first:
                 continue  # they have gone from the start
-            writes = [self.by_batch[batch] for batch in batches]
+            writes = [write for batch in batches for write in self.writes_in(batch)]
             newest = {write.appends[-1] for write in writes}
             yield Deletion(
                 **_group_of(writes),

@@ -98,7 +98,7 @@ class Replicas:
     def offset_of(self, write: Write, which: int) -> int:
         """The offset of one of its appends, or else the end of the log when it first left."""
         if write.appends:
-            return write.appends[which].base
+            return write.offsets_in(write.appends[which]).start
         left = departure_of(write)
         ends = [log.end.at(left) for log in self.partition.logs.values()]
         return max(0, *ends)

@@ -43,6 +43,7 @@ export const obstacleText = ({ most_in_flight: most }, obstacle) =>
 export const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
 
 function longestText({ total: { longest, obstacle, slowest }, most_in_flight: most }) {
+  if (longest === null) return "";
   if (!longest) return slowest < SLOW_US ? "No record waited." : "";
   const where = slowest < SLOW_US ? "" : " in the producer";
   const why = obstacle === "flight" ? `, with ${counted(most, "request")} in flight` : "";
@@ -52,7 +53,7 @@ function longestText({ total: { longest, obstacle, slowest }, most_in_flight: mo
 export function summaryOf(scene) {
   const { total, blocks } = scene;
   const { records, batches, requests, reasons, slowest, retried, outcomes, unsent, errors, blocked, raised } = total;
-  const { waiting, flying, failed, dropped, unconfirmed } = outcomes;
+  const { waiting, flying, failed, dropped, unconfirmed, unknown } = outcomes;
   const troubles = [
     outageText(scene),
     errors.length && `A batch got the error ${errors[0]}.`,
@@ -61,6 +62,7 @@ export function summaryOf(scene) {
     dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,
     waiting && `${counted(waiting, "record")} still ${waiting === 1 ? "waits" : "wait"} in the producer.`,
     flying && `${counted(flying, "sent record")} ${flying === 1 ? "is" : "are"} not acknowledged yet.`,
+    unknown && `${counted(unknown, "record")} ${were(unknown)} neither acknowledged nor sent again.`,
     blocked && "send() blocked, because buffer.memory was full.",
     raised && `${counted(raised, "send")} raised an error.`,
     blocks.some(({ until, reason }) => until === null && reason !== "memory") &&
@@ -75,7 +77,7 @@ export function summaryOf(scene) {
   );
   const shared = requests < batches ? `, in ${counted(requests, "request")}` : "";
   const overlap = sum(Object.values(reasons)) > batches ? " (some count twice)" : "";
-  const why = deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}${overlap}`;
+  const why = !deeds.length || deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}${overlap}`;
   const ending =
     troubles.join(" ") || (unconfirmed ? "With acks = 0, the broker does not answer." : longestText(scene));
   const slow = slowest >= SLOW_US && `A request waited up to ${waitText(slowest)} for its acknowledgement.`;
@@ -87,7 +89,8 @@ function* eachEvent({ batches, blocks }) {
   for (const batch of batches) {
     const { times, records, count, reason, closed, tries, outcome, ended } = batch;
     const some = counted(count, "record");
-    yield [times[0], "open", `The producer puts ${records[0] ? nameOf(records[0]) : "a record"} into a new batch.`];
+    const first = records[0] ? nameOf(records[0]) : "a record";
+    if (!batch.is_untimed) yield [times[0], "open", `The producer puts ${first} into a new batch.`];
     const isHeld = reason === "full" && closed < endOfWait(batch);
     if (isHeld) yield [closed, "held", "A batch is full, but cannot leave yet."];
     for (const [i, { left, ended, error, broker }] of tries.entries()) {

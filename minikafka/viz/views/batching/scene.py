@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from minikafka.node import MS
-from minikafka.simulator.account.sends import Attempt, Write
+from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import NOT_YET, Partition
-from minikafka.viz.views.batching.senders import Block, Sender, is_in_trouble
+from minikafka.viz.views.batching.senders import Block, Sender, end_of, is_in_trouble
 from minikafka.viz.views.run import Run, Texts
 from minikafka.viz.views.timing import MOST_DOTS, Outage, Strip, outages, strip_of, unpadded_texts
 from minikafka.wire.messages.produce import ProduceResponse
@@ -55,6 +55,7 @@ class Batch(TypedDict):
     records: list[Texts]
     colours: list[int]
     tries: list[Try]
+    is_untimed: NotRequired[bool]  # its `times` are only its departure
 
 
 class Total(TypedDict):
@@ -62,7 +63,7 @@ class Total(TypedDict):
     batches: int
     requests: int
     reasons: dict[str, int]  # a full batch that has waited counts for both
-    longest: int  # wait in the producer
+    longest: int | None  # wait in the producer, if all waits are known
     obstacle: str  # of that batch
     slowest: int  # wait of a request for its acknowledgement
     opened: int  # batches, with those that have not left
@@ -95,7 +96,7 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
     """The values of the built-in story are only filling, so they are not named."""
     lanes = lanes_of(drawn)
     batches = [_batch(run, write, lanes, is_named=not is_built_in) for write in drawn]
-    starts = [opened_us(write) for write in drawn]
+    starts = [opened_us(run, write) for write in drawn]
     ends = [batch["ended"] for batch in batches]
     for block in sender.troubles[:1]:
         starts.append(block["since"])
@@ -106,15 +107,15 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
     brokers = _brokers(run, drawn, since)
     has_filled = any(batch["reason"] in ("full", "split") for batch in batches)
     stride = sum(write.count for write in drawn) // MOST_DOTS + 1
-    dotted = [send for write in drawn for send in write.sends[::stride]]
+    dotted = [send for write in drawn if is_timed(write) for send in write.sends[::stride]]
     return Scene(
         has_sizes=(sender.is_compressed or has_filled) and not is_built_in,
         since=since,
         until=until,
-        linger=sender.settings["linger_ms"] * MS,
+        linger=sender.settings.get("linger_ms", 0) * MS,
         most_in_flight=sender.settings.get("max_in_flight_requests_per_connection", 1),
         keys=_keys(run, drawn),
-        dots=[[send.returned_us, run.colours.of_key(send.key)] for send in dotted],
+        dots=[[_entered_us(send), run.colours.of_key(send.key)] for send in dotted],
         strip=_strip(run, sender.writes, since, until) if len(drawn) < len(sender.writes) else None,
         lanes=[lane.name for lane in lanes],
         brokers=sorted(brokers, key=lambda name: (len(name), name)),
@@ -130,12 +131,23 @@ def lanes_of(writes: list[Write]) -> list[Partition]:
     return sorted(partitions, key=lambda each: (each.topic, each.index))
 
 
-def opened_us(write: Write) -> int:
-    return write.sends[0].returned_us or 0
+def _entered_us(send: Send) -> int:
+    """When a record has joined its batch, or else when a real client was given it."""
+    return send.returned_us or send.sent_us or 0
+
+
+def is_timed(write: Write) -> bool:
+    return not write.is_foreign or all(send.sent_us is not None for send in write.sends)
+
+
+def opened_us(run: Run, write: Write) -> int:
+    if not is_timed(write):
+        return run.history.time_of(write.opened)
+    return min(map(_entered_us, write.sends if write.is_foreign else write.sends[:1]))
 
 
 def ended_us(run: Run, write: Write) -> int:
-    return _time(run, write.ended) or run.until
+    return _time(run, end_of(write)) or run.until
 
 
 def _strip(run: Run, writes: list[Write], since: int, until: int) -> Strip:
@@ -146,7 +158,7 @@ def _strip(run: Run, writes: list[Write], since: int, until: int) -> Strip:
         kind = "busy" if left else "idle"
         marks.append((left or ended_us(run, write), "failed" if is_in_trouble(write) else kind))
         until = max(until, ended_us(run, write))
-    return strip_of(marks, min(since, opened_us(writes[0])), until)
+    return strip_of(marks, min(since, opened_us(run, writes[0])), until)
 
 
 def _keys(run: Run, drawn: list[Write]) -> dict[str, str | None]:
@@ -181,25 +193,29 @@ def _absent_replicas(run: Run, write: Write, down: list[Outage]) -> Iterator[str
 
 
 def _batch(run: Run, write: Write, lanes: list[Partition], *, is_named: bool) -> Batch:
-    sends = write.sends
+    sends = sorted(write.sends, key=_entered_us) if write.is_foreign else write.sends
     if write.count > MOST_RECORDS:
         last = write.count - 1
         sends = [sends[step * last // (MOST_RECORDS - 1)] for step in range(MOST_RECORDS)]
     attempts = write.attempts[:-1][:MOST_BATCHES] + write.attempts[-1:]
-    return Batch(
+    batch = Batch(
         reason=_reason(run, write),
         obstacle=_obstacle(run, write),
         closed=_time(run, write.closed),
         outcome=_outcome(write) if write.ended else "",
-        ended=_time(run, write.ended),
+        ended=_time(run, end_of(write)),
         lane=lanes.index(write.partition),
         count=write.count,
         size=attempts[-1].size_bytes if attempts else 0,
-        times=[send.returned_us for send in sends],
+        times=[_entered_us(send) for send in sends],
         records=[unpadded_texts(send) for send in sends if is_named],
         colours=[run.colours.of_key(send.key) for send in sends],
         tries=[_try(run, write, attempt) for attempt in attempts],
     )
+    if not is_timed(write):
+        batch["times"] = [opened_us(run, write)] * len(sends)
+        batch["is_untimed"] = True
+    return batch
 
 
 def _try(run: Run, write: Write, attempt: Attempt) -> Try:
@@ -222,7 +238,7 @@ def _time(run: Run, moment: int | None) -> int | None:
 
 
 def _wait_us(run: Run, write: Write) -> int:
-    return run.history.time_of(write.attempts[0].left) - opened_us(write)
+    return run.history.time_of(write.attempts[0].left) - opened_us(run, write)
 
 
 def _linger_us(write: Write) -> int:
@@ -236,6 +252,8 @@ def _has_fixed_settings(write: Write) -> bool:
 
 def _obstacle(run: Run, write: Write) -> str:
     """What has kept a batch that was ready, or ""."""
+    if write.is_foreign:
+        return ""
     obstacle = OBSTACLES.get(write.waited_for or "", "")
     if not write.attempts or (write.reason == "full" and obstacle not in USUAL_OBSTACLES):
         return obstacle
@@ -253,6 +271,8 @@ def _obstacle(run: Run, write: Write) -> str:
 
 def _reason(run: Run, write: Write) -> str:
     """The label for what the producer has said. batching.words.js has the words for each."""
+    if write.is_foreign:
+        return ""
     reason = write.reason or ("unknown" if write.attempts else "")
     if not write.attempts or reason == "split":
         return reason
@@ -274,7 +294,7 @@ def _outcome(write: Write) -> str:
         return "unconfirmed"
     if write.outcome == "waiting" and write.attempts:
         return "flying"
-    return write.outcome or ""
+    return write.outcome or "unknown"
 
 
 def _total(run: Run, sender: Sender) -> Total:
@@ -293,13 +313,14 @@ def _total(run: Run, sender: Sender) -> Total:
         elif write.outcome == "failed":
             unsent += write.count
     longest = max(sent, key=lambda write: _wait_us(run, write), default=None)
+    longest_us = _wait_us(run, longest) if longest else 0
     answers = [it["ended"] - it["left"] for it in tries if it["ended"] and not it["error"]]
     return Total(
         records=sum(write.count for write in sent),
         batches=len(sent),
         requests=len({each["request"] for each in tries}),
-        reasons=dict(reasons),
-        longest=_wait_us(run, longest) if longest else 0,
+        reasons={} if sender.is_outside else dict(reasons),
+        longest=longest_us if all(map(is_timed, sent)) else None,
         obstacle=_obstacle(run, longest) if longest else "",
         slowest=max(answers, default=0),
         opened=len(sender.writes),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TypedDict
 
 from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.history import NOT_YET
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text
@@ -23,6 +24,7 @@ class Sender:
     """What one producer has done in the chosen part of a run."""
 
     def __init__(self, first: Send) -> None:
+        self.is_outside = first.settings is None  # a real client, whose settings are unknown
         self.settings = first.settings or {}
         self.node = first.producer
         self.name = self.settings.get("client_id") or first.producer
@@ -49,6 +51,13 @@ class Sender:
             self.first_wait_us = send.returned_us - since
 
 
+def end_of(write: Write) -> int | None:
+    """A real client does not say when it gives up, so its batch ends with its last request."""
+    if write.outcome is None:
+        return write.attempts[-1].known or write.attempts[-1].broken
+    return write.ended
+
+
 def is_in_trouble(write: Write) -> bool:
     if write.outcome in ("failed", "dropped"):
         return True
@@ -62,29 +71,33 @@ def senders_of(run: Run, topic: str | None, wanted: set[str]) -> list[Sender]:
     """
     starts_of(run, "linger_ms")
     partitions = set(run.partitions)
+    outside = run.account.writes.outside
     senders = []
     current: dict[str, Sender] = {}  # a producer may start again with the same name and settings
     for send in run.account.writes.sends:
-        if send.settings is None:
+        if send.settings is None and send.producer not in outside:
             continue
         sender = current.get(send.producer)
-        if sender is None or sender.settings != send.settings:
+        if sender is None or sender.settings != (send.settings or {}):
             sender = Sender(send)
             current[send.producer] = sender
             senders.append(sender)
-        if topic in (None, send.topic) and (send.returned_us or run.until) >= run.since:
+        is_chosen = topic in (None, send.topic) and (send.returned_us or run.until) >= run.since
+        if is_chosen and not sender.is_outside:
             sender.add_wait(send)
         write = send.write
         if write is None or send.index > 0:
             continue
-        if write.partition in partitions and (write.ended is None or write.ended > run.before):
+        if write.partition in partitions and (end_of(write) or NOT_YET) > run.before:
             sender.writes.append(write)
     active = [each for each in senders if each.writes or each.troubles]
     if any(each.node in wanted for each in active):
         return active
     unknown = {send.producer for send in run.account.writes.sends if send.settings is None}
+    unknown -= outside
     known = wanted - unknown
-    if any(call.kind == "send" and call.node in known for call in run.trace.calls):
+    has_sent = any(each.is_outside and each.node in wanted for each in senders)
+    if has_sent or any(call.kind == "send" and call.node in known for call in run.trace.calls):
         raise Missing("No record was sent in this part of the run. Choose another part.")
     if wanted & unknown:
         raise Missing("This producer does not record its sends or settings. Use sim.producer().")

@@ -22,6 +22,7 @@ from minikafka.viz.views.batching.scene import (
     MOST_RECORDS,
     Scene,
     ended_us,
+    is_timed,
     lanes_of,
     opened_us,
     scene_of,
@@ -54,7 +55,8 @@ class Batching(TimedView, files="batching"):
         Batching(sim)
 
     It draws one producer: the `client` with that name or id, or one that had trouble, or else the
-    busiest. `topic`, `partition`, `since_ms` and `until_ms` choose a part of the run.
+    busiest. `topic`, `partition`, `since_ms` and `until_ms` choose a part of the run. For a real
+    client, the waits come from the records' timestamps, and no reason is named.
 
     `Batching()` plays twelve records of 100 bytes. `knobs["a"]` follows its sliders, and `times_ms`
     the records that the reader drags. `producer` is a class such as `minikafka.tiny.Producer`, in
@@ -140,7 +142,7 @@ def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
     first = 0
     if sender.troubles:
         blocked = sender.troubles[0]["since"]
-        first = sum(opened_us(write) <= blocked for write in writes) - MOST_BATCHES
+        first = sum(opened_us(run, write) <= blocked for write in writes) - MOST_BATCHES
     elif troubled:
         first = writes.index(troubled[0]) - 2
     first = max(0, min(first, len(writes) - MOST_BATCHES))
@@ -150,7 +152,7 @@ def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
 def _unusually_slow(run: Run, writes: list[Write]) -> list[Write]:
     """The batches that took far longer than most, and at least half as long as the slowest."""
     later = [write for write in writes if write.waited_for != "producer id"]  # that wait is usual
-    taken = {write: ended_us(run, write) - opened_us(write) for write in later}
+    taken = {write: ended_us(run, write) - opened_us(run, write) for write in later}
     if not taken:
         return []
     limit = max(LONG_US, 5 * median(taken.values()), max(taken.values()) / 2)
@@ -158,6 +160,8 @@ def _unusually_slow(run: Run, writes: list[Write]) -> list[Write]:
 
 
 def _settings(sender: Sender) -> str:
+    if sender.is_outside:
+        return escaped(f"{sender.name}: its settings are not on the wire")
     given = sender.settings
     names = ["linger_ms", "batch_size"]
     for name, usual in USUAL.items():
@@ -170,6 +174,13 @@ def _settings(sender: Sender) -> str:
 
 
 def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterator[str]:
+    if sender.is_outside and any(map(is_timed, drawn)):
+        yield "The times come from the records’ timestamps."
+    if not all(map(is_timed, drawn)):
+        yield "A batch has no waits if its timestamps cannot be the times of its sends."
+    attempts = [attempt for write in drawn for attempt in write.attempts]
+    if sender.is_outside and len(set(attempts)) < len(attempts):
+        yield "A retry has batched records again, so each part is drawn as a batch."
     if sender.first_wait_us is not None:
         yield f"First, send() waited {duration(sender.first_wait_us)} to find the topic."
     if len(drawn) < len(sender.writes):

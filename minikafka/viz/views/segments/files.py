@@ -295,8 +295,11 @@ class Files:
         first = copies[0].batch
         if not first.data or not batch.data:
             return "other"
-        age_ms = read_header(batch.data).max_timestamp - read_header(first.data).max_timestamp
-        return "time" if age_ms > self.config.roll_ms else "other"
+        first_ms, last_ms = (
+            history.on_clock(read_header(each.data).max_timestamp, following.opened)
+            for each in (first, batch)
+        )
+        return "time" if last_ms - first_ms > self.config.roll_ms else "other"
 
     # --- cuts ---
     def _is_cut(self, moment: int) -> bool:
@@ -305,8 +308,8 @@ class Files:
 
     def _cut(self, moment: int) -> Cut:
         removed = [copy for copy in self.log.copies if copy.removed == moment]
-        by_batch = self.run.account.writes.by_batch
-        writes = [by_batch[copy.batch] for copy in removed if copy.batch in by_batch]
+        writes_in = self.run.account.writes.writes_in
+        writes = [write for copy in removed for write in writes_in(copy.batch)]
         end = self.log.end
         active = self._segments_at(moment)[-1]
         cause = self._why_cut(moment)

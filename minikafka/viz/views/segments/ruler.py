@@ -44,7 +44,7 @@ class Rulers:
 
     def __init__(self, files: Files) -> None:
         self._files = files
-        self._stamps = {copy: self._stamp_us(copy) for copy in files.log.copies}
+        self._stamps = {copy: self._date_us(copy) for copy in files.log.copies}
         self._configured_us = files.configured_us("retention")
         self._reasons = [files.why_deleted(each) for each in files.gone]
         self.unit = self._choose_unit()
@@ -64,8 +64,8 @@ class Rulers:
 
     def _backdated_us(self, moment: int) -> int:
         time_of = self._files.run.history.time_of
-        copies = [copy for copy in self._stamps if copy.appended <= moment]
-        return max((time_of(copy.batch.written) - self._stamps[copy] for copy in copies), default=0)
+        arrivals = ((copy, copy.batch.written) for copy in self._stamps if copy.appended <= moment)
+        return max((time_of(at) - self._stamp_us(copy, at) for copy, at in arrivals), default=0)
 
     def _choose_unit(self) -> str:
         files = self._files
@@ -105,7 +105,8 @@ class Rulers:
             is_deleted = segment.removed <= moment
             if unit == "ms":
                 start = 0 if is_deleted else self._files.log.start.at(moment)
-                ages = [now - self._stamps[copy] for copy in copies if copy.batch.end > start]
+                kept = [copy for copy in copies if copy.batch.end > start]
+                ages = [now - self._stamp_us(copy, moment) for copy in kept]
                 near = min(ages, default=0)
                 far = max(ages, default=0)
             else:
@@ -129,12 +130,20 @@ class Rulers:
         run = self._files.run
         return run.until if moment == run.last else run.history.time_of(moment)
 
-    def _stamp_us(self, copy: Copy) -> int:
+    def _stamp_us(self, copy: Copy, moment: int) -> int:
+        """A batch's timestamp on the clock by which retention judges it at this moment."""
+        stamp_ms, rest_us = divmod(self._stamps[copy], MS)
+        return self._files.run.history.on_clock(stamp_ms, moment) * MS + rest_us
+
+    def _date_us(self, copy: Copy) -> int:
         """Retention goes by a batch's largest timestamp, which its producer may have chosen."""
         batch = copy.batch
         has_own = batch.data and self._files.config.message_timestamp_type == "CreateTime"
         stamp_ms = read_header(batch.data).max_timestamp if has_own else -1
-        return stamp_ms * MS if stamp_ms >= 0 else self._files.run.history.time_of(batch.written)
+        if stamp_ms >= 0:
+            return stamp_ms * MS
+        history = self._files.run.history
+        return history.time_of(batch.written) + history.calendar.at(batch.written).ahead_ms * MS
 
 
 def _merged(bars: list[Bar]) -> Bar:

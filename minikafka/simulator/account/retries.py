@@ -1,0 +1,164 @@
+"""Recognises the retries of real clients, which may put the same records into other batches.
+
+      request 1   tea cake           its connection is lost
+      request 2   tea                the writes are  tea (1, 2),  cake (1, 3)  and  soup (3)
+      request 3       cake soup
+
+writes.py first takes each batch in each request for a write of its own. This file replaces those
+that share records with the runs of records that have always travelled together.
+
+A record is a retry if it has the producer id, epoch and sequence number of an equal one. Otherwise,
+it must have the timestamp, key, value and headers of a record whose request has failed. Each failed
+record explains only one retry, so equal records that a program sends twice stay two records.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import groupby
+from operator import attrgetter
+from typing import NamedTuple
+
+from minikafka.node import MS, Channel
+from minikafka.record.batch import read_header
+from minikafka.record.records import Record
+from minikafka.simulator.account.sends import Send, Write
+from minikafka.simulator.history import History
+
+CLOSING_US = 300 * MS
+"""How late the listener may notice that a client has closed a connection. It is one long round."""
+
+
+class Place(NamedTuple):
+    """Where a request has a record."""
+
+    write: Write
+    position: int
+
+
+class Failure(NamedTuple):
+    """A record that its client may send again from this moment on."""
+
+    send: Send
+    write: Write
+    moment: int
+    producer: tuple[int, int]  # its id and epoch
+
+
+class Retries:
+    """`hang_ups` says when a client has closed each connection."""
+
+    def __init__(self, history: History, hang_ups: dict[Channel, int]) -> None:
+        self.copies: set[Send] = set()  # they only repeat an earlier send
+        self._history = history
+        self._hang_ups = hang_ups
+        self._places: dict[Send, list[Place]] = defaultdict(list)  # of a record's retries
+        self._numbered: dict[object, dict[int, Send]] = defaultdict(dict)  # by sequence number
+        self._failed: dict[object, dict[object, deque[Failure]]] = defaultdict(dict)  # by content
+        self._regrouped: dict[Write, None] = {}
+
+    def add(self, write: Write, records: list[Record]) -> None:
+        """Read the next batch. Its only attempt is complete."""
+        header = read_header(write.data)
+        producer = header.producer_id, header.producer_epoch
+        numbered = self._numbered[write.partition, producer]
+        client_id = write.producer.partition("#")[0]  # a client may come back as another node
+        failed = self._failed[write.partition, client_id]
+        originals = []
+        for send, record in zip(write.sends, records, strict=True):
+            sequence = header.base_sequence + send.index
+            original = numbered.get(sequence)
+            if original and (original.key, original.value) != (send.key, send.value):
+                original = None
+            if original is None and failed and not header.is_transactional:
+                original = self._take(failed.get(record[1:]), write, producer)
+            originals.append(original or send)
+            if header.producer_id >= 0:
+                numbered[sequence] = original or send
+            if original and original.write:
+                self.copies.add(send)
+                self._places[original].append(Place(write, send.index))
+                self._regrouped |= {original.write: None, write: None}
+        if moment := self._failure_of(write):
+            for send, record in zip(originals, records, strict=True):
+                failure = Failure(send, write, moment, producer)
+                failed.setdefault(record[1:], deque()).append(failure)
+
+    def _failure_of(self, write: Write) -> int | None:
+        """When a request has failed, as far as its client knows.
+
+        A client that times out may close its connection with the response unread. Then only a
+        timestamp from the clock shows that an equal record is a retry.
+        """
+        (attempt,) = write.attempts
+        if write.outcome != "acknowledged":
+            return attempt.known or attempt.broken
+        closed = self._hang_ups.get(self._channel_of(write))
+        if not (closed and attempt.known and write.acks and write.sends[0].sent_us):
+            return None
+        return closed if self._is_soon(closed, after=attempt.known) else None
+
+    def _take(
+        self, failures: deque[Failure] | None, write: Write, producer: tuple[int, int]
+    ) -> Send | None:
+        """The oldest of these equal records, if the batch can be its retry."""
+        while failures and self._latest(failures[0].send) is not failures[0].write:
+            failures.popleft()  # its sequence number has shown its retry
+        if not failures:
+            return None
+        send, earlier, moment, its_producer = failures[0]
+        if its_producer == producer and producer[0] >= 0:  # a retry would have kept its number
+            return None
+        if moment > write.opened:
+            has_moved = self._channel_of(earlier) is not self._channel_of(write)
+            is_same_client = earlier.producer == write.producer
+            if not (has_moved and is_same_client and self._is_soon(moment, after=write.opened)):
+                return None
+        failures.popleft()
+        return send
+
+    def _latest(self, send: Send) -> Write | None:
+        return self._places[send][-1].write if send in self._places else send.write
+
+    def _channel_of(self, write: Write) -> Channel:
+        channel: Channel = self._history.trace.events[write.opened].what.channel
+        return channel
+
+    def _is_soon(self, moment: int, *, after: int) -> bool:
+        return self._history.time_of(moment) - self._history.time_of(after) <= CLOSING_US
+
+    def runs(self) -> Iterator[Write]:
+        """Give each run of records its own write, if its batch shares records with another."""
+        for write in self._regrouped:
+            sends = [send for send in write.sends if send not in self.copies]
+            for _, group in groupby(sends, self._journey_of):
+                first, *others = group
+                run = _joined([Place(write, first.index), *self._places.get(first, ())])
+                for send in first, *others:
+                    run.add(send)
+                yield run
+
+    def _journey_of(self, send: Send) -> tuple[object, ...]:
+        """It is equal for records that are neighbours in all their requests."""
+        places = self._places.get(send, ())
+        return tuple((write, position - send.index) for write, position in places)
+
+
+def _joined(places: list[Place]) -> Write:
+    """A write without records yet. Its client knows the outcome of the last request."""
+    first = places[0].write
+    last, position = places[-1]
+    positions = {batch: position for write, position in places for batch in write.appends}
+    return replace(
+        last,
+        producer=first.producer,
+        opened=first.opened,
+        closed=first.closed,
+        sends=[],
+        attempts=[write.attempts[0] for write, _ in places],
+        appends=sorted(positions, key=attrgetter("written")),
+        positions=positions,
+        offset=None if last.offset is None else last.offset + position,
+    )
