@@ -146,6 +146,23 @@ class Retries:
         return tuple((write, position - send.index) for write, position in places)
 
 
+def acknowledge_earlier(writes: list[Write]) -> None:
+    """A broker takes sequence numbers in order, so an acknowledgement covers the earlier batches.
+
+    librdkafka then reports them as delivered, and does not retry them.
+    """
+    following: dict[object, int] = {}  # the acknowledgement of the next batch that has one
+    for write in reversed(writes):
+        header = read_header(write.data)
+        route = write.partition, header.producer_id, header.producer_epoch
+        if write.outcome is None and write.appends and route in following:
+            attempt = write.attempts[-1]
+            write.outcome = "acknowledged"
+            write.ended = max(following[route], attempt.known or attempt.broken or 0)
+        elif write.ended and header.producer_id >= 0:
+            following[route] = write.ended
+
+
 def _joined(places: list[Place]) -> Write:
     """A write without records yet. Its client knows the outcome of the last request."""
     first = places[0].write

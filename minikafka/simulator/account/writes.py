@@ -21,7 +21,7 @@ from minikafka.record.records import Record
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.fates import Fates
 from minikafka.simulator.account.producers import Producers, valid_records
-from minikafka.simulator.account.retries import Retries
+from minikafka.simulator.account.retries import Retries, acknowledge_earlier
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.timestamps import Timestamps
 from minikafka.simulator.history import Batch, Key, Partition, in_order
@@ -60,6 +60,7 @@ class Writes:
         for number, send in enumerate(self.sends):
             send.number = number
         self.all = list(dict.fromkeys(send.write for send in self.sends if send.write))
+        acknowledge_earlier([write for write in self.all if write.producer in self.outside])
         self.by_partition: dict[Partition, list[Write]] = {}
         for write in self.all:
             self.by_partition.setdefault(write.partition, []).append(write)

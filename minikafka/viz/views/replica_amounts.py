@@ -93,6 +93,8 @@ def status_of(replicas: Replicas, write: Write) -> Timeline[str]:
         if attempt.error:
             is_refusal = attempt.error == "NOT_ENOUGH_REPLICAS"
             changes.append((attempt.known, "refused" if is_refusal else "error"))
+    if write.outcome is None and write.producer in replicas.run.account.writes.outside:
+        changes.append((write.attempts[-1].broken, "disconnected"))
     if changes[-1][1] != "refused":
         changes.append((milestones.get("abandoned"), "failed"))
     changes.append((milestones.get("acknowledged"), success))

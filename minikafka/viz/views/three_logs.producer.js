@@ -22,6 +22,7 @@ const STATUSES = {
   failed: ["lost", "failed"],
   error: ["write", "got an error"],
   waiting: ["write", "no answer yet", "without an answer"],
+  disconnected: ["write", "disconnected"],
   unsent: ["write", "not sent"],
 };
 const AFTER_SUCCESS = ["lost", "retried", "accepted"]; // they also count as acknowledged or sent

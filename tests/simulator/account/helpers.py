@@ -62,9 +62,9 @@ class Library(mk.Node):
         self.sim.run(20)
         return self.response
 
-    def reconnect(self):
+    def reconnect(self, reason="no response"):
         with self.host.entered():
-            self.outbox.append(Closed(self.channel, "no response"))
+            self.outbox.append(Closed(self.channel, reason))
         self.channel = Channel(self.name, self.channel.server)
         self.sim.run(20)
 

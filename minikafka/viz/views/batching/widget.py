@@ -177,7 +177,7 @@ def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterat
     if sender.is_outside and any(map(is_timed, drawn)):
         yield "The times come from the records’ timestamps."
     if not all(map(is_timed, drawn)):
-        yield "A batch has no waits if its timestamps cannot be the times of its sends."
+        yield "Waits are left out where the timestamps are not plausible."
     attempts = [attempt for write in drawn for attempt in write.attempts]
     if sender.is_outside and len(set(attempts)) < len(attempts):
         yield "A retry has batched records again, so each part is drawn as a batch."

@@ -106,8 +106,9 @@ class Rulers:
             if unit == "ms":
                 start = 0 if is_deleted else self._files.log.start.at(moment)
                 kept = [copy for copy in copies if copy.batch.end > start]
+                kept.sort(key=lambda copy: self._stamps[copy])  # retention judges the last one
                 ages = [now - self._stamp_us(copy, moment) for copy in kept]
-                near = min(ages, default=0)
+                near = ages[-1] if ages else 0
                 far = max(ages, default=0)
             else:
                 near = far

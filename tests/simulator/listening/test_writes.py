@@ -1,0 +1,271 @@
+"""A real client's retries and waits are read from its requests alone."""
+
+import pytest
+
+import minikafka as mk
+from minikafka.node import MS, Channel
+from minikafka.record.compression import Compression
+from minikafka.simulator.account import account_of
+from minikafka.simulator.losses import Tally
+from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
+from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.topics import with_partitions
+from tests.engine.log.helpers import NOW_MS, batch
+from tests.simulator.account.helpers import Library, one_broker, two_brokers
+
+HOUR_MS = 3_600_000
+
+
+class Client(Library):
+    """Stands for a real client, and for the listener, which sets the date."""
+
+    def __init__(self, sim, name="shop"):
+        super().__init__(sim, name)
+        if not sim._calendar.ahead_ms:
+            self.stall(NOW_MS)
+        self.began_ms = self.date_ms
+
+    def start(self, now):
+        self.add_report("outside")
+
+    @property
+    def date_ms(self):
+        return self.sim.now // MS + self.sim._calendar.ahead_ms
+
+    def stall(self, duration_ms):
+        self.sim._calendar.ahead_ms += duration_ms
+        ahead_us = self.sim._calendar.ahead_ms * MS
+        self.sim.trace.add_report("listener", "date_set", {"ahead_us": ahead_us})
+
+    def produce(self, values, timestamp=None, topic="t", acks=1, **options):
+        data = batch(values.encode().split(), timestamp or self.began_ms, **options)
+        records = {(topic, 0): {"records": data}}
+        self.ask(with_partitions(ProduceRequest, records, acks=acks, timeout_ms=1_000), version=9)
+
+    def lose_responses(self, *requests, **options):
+        self.sim.cut("broker-1", self.name, both_ways=False)
+        for values in requests:
+            self.produce(values, **options)
+        self.reconnect()
+        self.sim.heal()
+
+    def hang_up(self):
+        self.reconnect("closed")
+
+    def producer_id(self):
+        self.ask(InitProducerIdRequest(None, 60_000), version=1)
+        return self.response.producer_id
+
+
+def rows(sim, *names):
+    names = names or ("value", "attempts", "copies", "offset")
+    return [tuple(row[name] for name in names) for row in sim.records(text=True)]
+
+
+@pytest.fixture
+def sim():
+    return one_broker()[0]
+
+
+@pytest.fixture
+def shop(sim):
+    return Client(sim)
+
+
+@pytest.fixture
+def viz():
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka import viz
+
+    return viz
+
+
+# --- retries ---
+@pytest.mark.parametrize("codec", [Compression.NONE, Compression.GZIP])
+def test_two_failed_requests_and_a_new_record_become_one_request(sim, shop, codec):
+    shop.lose_responses("tea", "cake")
+    shop.produce("tea cake soup", codec=codec)
+    assert rows(sim) == [("tea", 2, 2, 2), ("cake", 2, 2, 3), ("soup", 1, 1, 4)]
+    assert rows(sim, "fate") == [("written twice",), ("written twice",), ("stored",)]
+    account = account_of(sim.trace)
+    log = account.history.partitions["t", 0].log_at(account.last)
+    sends = [account.writes.send_at(log.batch_with(at, account.last), at) for at in range(5)]
+    assert [send.number for send in sends] == [0, 1, 0, 1, 2]
+
+
+def test_a_failed_request_is_split_and_one_part_is_given_up(sim, shop):
+    shop.lose_responses("tea cake soup")
+    shop.produce("cake")
+    shop.produce("soup")
+    assert rows(sim) == [("tea", 1, 1, 0), ("cake", 2, 2, 3), ("soup", 2, 2, 4)]
+    assert [time is None for (time,) in rows(sim, "acknowledged_ms")] == [True, False, False]
+
+
+def test_a_held_request_arrives_after_its_retry(sim, shop):
+    sim.cut("shop", "broker-1")
+    shop.produce("tea cake")
+    shop.reconnect()
+    other = Client(sim, "shop#2")
+    other.produce("tea cake soup", shop.began_ms)
+    assert rows(sim, "producer", "copies") == [("shop", 1), ("shop", 1), ("shop#2", 1)]
+    sim.heal()
+    sim.run(20)
+    assert rows(sim) == [("tea", 2, 2, 0), ("cake", 2, 2, 1), ("soup", 1, 1, 2)]
+
+
+def test_a_retry_goes_to_another_broker_and_only_the_acknowledged_part_is_lost():
+    sim, leader, _ = two_brokers()
+    shop = Client(sim)
+    shop.channel.server = "broker-2:9092"
+    shop.produce("tea")
+    shop.channel = Channel("shop", "broker-1:9092")
+    sim.cut("broker-1", "broker-2")
+    shop.produce("tea cake")
+    leader.kill()
+    sim.run(3_000)
+    assert rows(sim, "attempts", "fate", "offset") == [(2, "lost", 0), (1, "lost", 1)]
+    assert [offset for _, _, offset, _ in Tally(sim.trace).lost_records] == [0, 1]
+
+
+def test_each_failed_record_explains_only_one_equal_record(sim, shop):
+    shop.produce("tea")
+    sim.run(1_000)
+    shop.lose_responses("tea", "tea")
+    shop.produce("tea tea tea")
+    assert rows(sim, "attempts") == [(1,), (2,), (2,), (1,)]
+
+
+def test_a_record_with_a_later_timestamp_or_from_another_client_is_new(sim, shop):
+    shop.lose_responses("tea")
+    shop.produce("tea", shop.date_ms)
+    Client(sim, "till").produce("tea", shop.began_ms)
+    assert rows(sim, "attempts") == [(1,), (1,), (1,)]
+
+
+def test_the_retry_may_be_read_before_the_end_of_the_old_connection(sim, shop):
+    sim.cut("broker-1", "shop", both_ways=False)
+    shop.produce("tea")
+    old, shop.channel = shop.channel, Channel("shop", "broker-1:9092")
+    shop.produce("tea")
+    shop.channel = old
+    shop.hang_up()
+    assert rows(sim, "attempts") == [(2,)]
+
+
+@pytest.mark.parametrize(
+    ("pause_ms", "age_ms", "attempts"), [(0, 0, [2]), (1_000, 0, [1, 1]), (0, HOUR_MS, [1, 1])]
+)
+def test_a_client_may_hang_up_without_reading_its_response(sim, shop, pause_ms, age_ms, attempts):
+    shop.produce("tea", shop.began_ms - age_ms)
+    sim.run(pause_ms)
+    shop.hang_up()
+    shop.produce("tea", shop.began_ms - age_ms)
+    assert [row["attempts"] for row in sim.records()] == attempts
+
+
+def test_sequence_numbers_tell_a_retry_from_an_equal_record(sim, shop):
+    ident = shop.producer_id()
+    shop.lose_responses("tea", producer=(ident, 0, 0))
+    shop.produce("tea", producer=(ident, 0, 1))
+    shop.produce("tea", producer=(ident, 0, 0))
+    assert rows(sim) == [("tea", 2, 1, 0), ("tea", 1, 1, 1)]
+
+
+def test_a_retry_has_new_sequence_numbers_after_an_epoch_bump(sim, shop):
+    ident = shop.producer_id()
+    shop.produce("tea", producer=(ident, 0, 0))
+    shop.produce("cake", producer=(ident, 0, 5))
+    shop.produce("cake soup", producer=(ident, 1, 0))
+    assert rows(sim) == [("tea", 1, 1, 0), ("cake", 2, 1, 1), ("soup", 1, 1, 2)]
+
+
+def test_an_acknowledgement_covers_the_earlier_sequence_numbers(sim, shop):
+    ident = shop.producer_id()
+    shop.lose_responses("tea", producer=(ident, 0, 0))
+    shop.produce("cake", producer=(ident, 0, 1))
+    first, second = rows(sim, "acknowledged_ms")
+    assert first == second != (None,)
+
+
+# --- timestamps ---
+@pytest.mark.parametrize(
+    ("running_ms", "age_ms", "is_plausible"),
+    [
+        (100, 20, True),
+        (100, -1, True),
+        (100, -50, False),  # after its request
+        (100, 200, False),  # before the listener
+        (400_000, 350_000, False),  # no client waits so long
+    ],
+)
+def test_only_a_plausible_timestamp_is_the_time_of_a_send(
+    sim, shop, running_ms, age_ms, is_plausible
+):
+    sim.run(running_ms)
+    shop.produce("tea", shop.date_ms - age_ms)
+    (row,) = sim.records()
+    if is_plausible:
+        assert 0 <= row["left_ms"] - row["sent_ms"] - max(0, age_ms) < 1
+        assert row["latency_ms"] == pytest.approx(row["acknowledged_ms"] - row["sent_ms"])
+    else:
+        assert row["sent_ms"] is row["latency_ms"] is None
+    assert row["left_because"] is row["waited_for"] is None
+
+
+def test_a_timestamp_from_long_before_the_first_connection_is_not_plausible(sim, shop):
+    sim.run(5_000)
+    Client(sim, "till").produce("tea", shop.began_ms)
+    assert rows(sim, "sent_ms") == [(None,)]
+
+
+def test_a_wait_leaves_out_a_stall(sim, shop):
+    sim.run(10)
+    shop.stall(2 * HOUR_MS)
+    sim.run(10)
+    for timestamp in shop.began_ms, shop.began_ms + HOUR_MS, shop.date_ms:
+        shop.produce("tea", timestamp)
+    times = [row["sent_ms"] for row in sim.records()]
+    assert [time - times[0] for time in times] == pytest.approx([0, 10, 20], abs=1)
+
+
+# --- pictures ---
+def test_batching_draws_the_waits_and_names_no_reason(sim, shop, viz):
+    sim.run(20)
+    shop.produce("tea cake")
+    view = viz.Batching(sim)
+    assert "2 records were sent in 1 batch. The longest wait was 20 ms." in view.text()
+    assert "come from the records’ timestamps" in view.note
+
+
+def test_batching_draws_no_wait_for_the_timestamps_of_a_program(sim, shop, viz):
+    shop.produce("tea cake", timestamp=1_000)
+    view = viz.Batching(sim)
+    assert not view.scene["dots"]
+    assert "wait" not in view.text().replace(view.note, "")
+    assert "its wait" not in view.svg()
+
+
+def test_failover_marks_only_the_repeated_part_of_a_batch(sim, shop, viz):
+    shop.lose_responses("tea")
+    shop.produce("tea cake")
+    (stretches,) = viz.Failover(sim).runs[""]["stretches"].values()
+    kinds = [(each["kind"], each["base"], each["end"]) for each in stretches]
+    assert kinds == [("led", 0, 1), ("repeated", 1, 2), ("led", 2, 3)]
+
+
+def test_segments_judges_each_timestamp_by_its_own_clock(sim, viz):
+    configs = {"segment.ms": "1000", "retention.ms": "10000"}
+    sim.admin().create_topics([mk.NewTopic("old", configs=configs)])
+    sim.producer().send("old", b"tea").result()
+    shop = Client(sim)
+    shop.produce("cake", topic="old")
+    sim.run(2_000)
+    shop.produce("soup", shop.date_ms, topic="old")
+    shop.stall(3_000)
+    sim.run(1_000)
+    view = viz.Segments(sim, topic="old")
+    assert "closed: older than segment.ms" in view.svg()
+    *_, ruler = view.log["rulers"].values()
+    ages_s = [round(bar[end] / 1e6) for bar in ruler["bars"] for end in ("near", "far")]
+    assert ages_s == [6, 6, 4, 4]  # the largest timestamp counts, and a stall ages a date
+    assert not ruler["backdated"]
