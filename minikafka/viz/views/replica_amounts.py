@@ -46,7 +46,9 @@ def stretches_of(replicas: Replicas, broker: str) -> Iterator[Stretch]:
     log = replicas.partition.logs[broker]
     copies = [copy for copy in log.copies if copy.appended in replicas.life]
     writes_in = replicas.run.account.writes.writes_in
-    parts = [_Part(copy, write) for copy in copies for write in writes_in(copy.batch) or [None]]
+    parts = []
+    for copy in copies:
+        parts += [_Part(copy, write) for write in writes_in(copy.batch)] or [_Part(copy, None)]
     for fate, group in groupby(parts, lambda part: _fate_of(replicas, broker, *part)):
         alike = list(group)
         first = alike[0]
