@@ -148,6 +148,8 @@ class History:
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
         self.calendar = Timeline(SAME_AS_CLOCK)
         self._deleted: set[str] = set()  # topic ids
+        self._dead: set[str] = set()
+        self._stale: set[Log] = set()  # their files belong to a deleted topic
         self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
@@ -173,7 +175,7 @@ class History:
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
         for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
             if kind in LOG_EVENTS:
-                self.partition_of(what, node).logs.add(node).apply(moment, kind, what)
+                self._apply(moment, node, kind, what)
             if kind in handlers:
                 handlers[kind](moment, node, what)
 
@@ -231,6 +233,16 @@ class History:
             return cluster_of(broker)
         return None
 
+    def _apply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
+        """A broker recovers the files of a deleted topic too, before it removes them silently."""
+        partition = self.partition_of(what, node)
+        log = partition.logs.add(node)
+        if log not in self._stale or kind != "recovered":
+            self._stale.discard(log)
+            log.apply(moment, kind, what)
+        elif partition.elected.last:  # a new topic has the name
+            log.open(moment, 0)
+
     def _on_date_set(self, moment: int, node: str, what: dict[str, Any]) -> None:
         calendar = Calendar()
         calendar.ahead_ms = round(what["ahead_us"] / MS)
@@ -264,6 +276,8 @@ class History:
             if node in partition.logs:
                 partition.logs.add(node).apply(moment, "topic_deleted", what)
             if what.get("topic_id") not in self._deleted:
+                for broker in self._dead:
+                    self._abandon(moment, partition.logs[broker])
                 partition.deletions.append(moment)
                 self._elections.pop(partition, None)
                 partition.elected.set(moment, "")
@@ -272,6 +286,20 @@ class History:
                 for offsets in *partition.commits.values(), *partition.positions.values():
                     offsets.set(moment, ABSENT)
         self._deleted.add(what.get("topic_id", ""))
+
+    def _on_killed(self, moment: int, node: str, what: object) -> None:
+        self._dead.add(node)
+        for partition in self.all_partitions() if self._deleted else ():
+            if self._is_outdated(node, partition.topic):
+                self._abandon(moment, partition.logs[node])
+
+    _on_crashed = _on_stopped = _on_killed
+
+    def _abandon(self, moment: int, log: Log) -> None:
+        """Delete a dead broker's log, because it will never report that its topic is deleted."""
+        if log.end.last != ABSENT:
+            log.apply(moment, "topic_deleted", {})
+            self._stale.add(log)
 
     def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """The controller is the first to apply a committed decision. The others repeat it later."""
@@ -310,6 +338,7 @@ class History:
 
     def _on_started(self, moment: int, node: str, what: object) -> None:
         self._applied[node] = 0
+        self._dead.discard(node)
         self._known.pop(node, None)
         for partition in self.all_partitions():
             if node == partition.leader.last:

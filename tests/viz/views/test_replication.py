@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.simulator.account.texts import text_of
-from minikafka.viz import Replication
+from minikafka.viz import Replication, Theatre
 from minikafka.viz.views.three_logs import ORDERS
 
 from ..first_views import click, says, steps_of
@@ -290,3 +290,25 @@ def test_the_number_below_the_high_watermark_is_its_own(before, after, ends):
     labels = steps_of(Replication(sim), 300)[-1]["labels"]
     axis = labels[labels.index(f"offset {before + 1}") :]
     assert [each for each in axis if each.isdigit()] == ends
+
+
+@pytest.mark.slow
+def test_a_follower_that_is_down_while_its_topic_is_replaced_loses_nothing():
+    sim = mk.Simulator(seed=7)
+    *_, follower = sim.cluster(brokers=3)
+    admin = sim.admin()
+    topics = [mk.NewTopic("shop", replicas=[[1, 2, 3]])]
+    admin.create_topics(topics)
+    sim.producer().send("shop", b"old").result()
+    follower.kill()
+    admin.delete_topics(["shop"])
+    sim.run(1_000)
+    assert "shop-0 is deleted" in Theatre(sim).text()
+    admin.create_topics(topics)
+    sim.producer().send("shop", b"new").result()
+    assert ">old<" not in Replication(sim).svg()
+    follower.restart()
+    sim.run(5_000)
+    scene = Replication(sim).runs[""]
+    assert not scene["deletions"]
+    assert max(end for _, end in scene["ends"]["broker-3"]) == 1

@@ -79,7 +79,8 @@ function drawFrame(p, state, names, words, { x, y, w, h }) {
     const partition = state.partitions.find(each => each.name === name),
       low = top + tall + 19 + i * (FRAME_LINE + 2);
     const isr = partition?.replicas[partition.leader] ? Object.keys(partition.replicas) : [];
-    p.text(x + 10, low, isr.length ? `${name} ISR` : `${name}: not created yet`, "ink-2", 11);
+    const absence = partition?.isDeleted ? "deleted" : "not created yet";
+    p.text(x + 10, low, isr.length ? `${name} ISR` : `${name}: ${absence}`, "ink-2", 11);
     isr.forEach((broker, n) =>
       badge(
         p,

@@ -334,7 +334,7 @@ export function describeTheatre(state, view = "") {
   const partitions = state.partitions.map(each =>
     each.isLed
       ? `broker ${idOf(each.leader)} leads ${each.name} ${isPlain ? "up to offset" : "with LEO"} ${each.replicas[each.leader].end}`
-      : `${each.name} has no leader`,
+      : `${each.name} ${each.isDeleted ? "is deleted" : "has no leader"}`,
   );
   const programs = Object.keys(state.scene.programs).map(name => `program ${name}: ${programAt(state, name).state}`);
   const words = `${clockText(state.time)}: ${[...nodes, ...(view === "raft" ? [] : partitions), ...programs].join("; ")}.`;

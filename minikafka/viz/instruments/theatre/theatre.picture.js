@@ -416,11 +416,12 @@ function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, 
   const own = partition.replicas[broker.name],
     title = noun === "order" ? "orders" : partition.name;
   if (!own) {
+    const absence = partition.isDeleted ? "deleted" : "not created";
     p.text(x, y + 14, shortened(title, w, 12), "ink-3", 12);
     return p.text(
       x,
       y + 34,
-      Object.keys(partition.replicas).length ? `no ${isPlain ? "copy" : "replica"}` : "not created",
+      Object.keys(partition.replicas).length ? `no ${isPlain ? "copy" : "replica"}` : absence,
       "ink-3",
       11,
     );
@@ -668,7 +669,8 @@ function producerLine(state, client, name, { noun }) {
     count = sizes.reduce((a, b) => a + b, 0);
   if (!count) return null;
   const records = plural(count, noun),
-    isLed = state.partitions.find(each => each.name === name)?.isLed;
+    { isLed, isDeleted } = state.partitions.find(each => each.name === name) ?? {};
+  if (isDeleted) return { batches, colour: "lost-text", words: [`${name}: deleted`] };
   if (noun === "order")
     return {
       orders: count,

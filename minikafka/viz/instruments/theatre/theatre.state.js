@@ -189,6 +189,8 @@ export function logAt(name, copies, time, nodes) {
     leader,
     replicas,
     reach: Math.max(0, ...Object.values(replicas).map(each => each.end)),
+    isDeleted:
+      !Object.keys(replicas).length && copies.some(each => each.log_end.some(([at, end]) => at <= time && end >= 0)),
     isLed: leader !== null && replicas[leader].life !== DOWN,
   };
 }
