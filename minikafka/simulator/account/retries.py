@@ -27,8 +27,8 @@ from minikafka.record.records import Record
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.simulator.history import History
 
-CLOSING_US = 300 * MS
-"""How late the listener may notice that a client has closed a connection. It is one long round."""
+CLOSING_US = 1_000 * MS
+"""How late a busy listener may see the end of a connection. It is four of its longest rounds."""
 
 
 class Place(NamedTuple):
