@@ -6,12 +6,13 @@ Our own consumer reports what its program has asked for. Of any other, only the 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from minikafka.node import Channel, Request, Response
 from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.groups import leaving_ids
 from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
 from minikafka.simulator.history import Key, in_order
 from minikafka.wire.errors import ErrorCode
@@ -19,6 +20,7 @@ from minikafka.wire.messages.list_offsets import LATEST
 from minikafka.wire.topics import partitions_of
 
 EXITS = ("killed", "crashed", "stopped")
+LONGEST_NAME = 32
 
 
 @dataclass
@@ -49,6 +51,7 @@ class Client:
     has_matched: bool = False  # its pattern against the topics
     has_asked: bool = False  # for offsets, which may be all that its program wants
     has_ended: bool = False
+    hang_up: str = ""  # how a real client has lost its last connection, until it opens another
     is_shared: bool = False  # the trace cannot tell it from another client of this name
 
 
@@ -69,7 +72,11 @@ class Clients:
         starts = [call for call in entries.calls if "group_id" in call.what]
         for moment, (_, node, kind, _, what) in in_order(entries.events, starts + entries.reports):
             client = self.by_name[node]
-            if client.nodes == 1 and not client.has_ended and _is_end(client, kind, what):
+            if kind == "closed":
+                client.hang_up = entries.hang_ups.get(moment, client.hang_up)
+            elif kind == "sent" and client.hang_up:
+                client = self.by_name[node] = Client(node, began=moment, nodes=1)
+            if client.nodes == 1 and not client.has_ended and self._is_end(client, kind, what):
                 client.has_ended = True
                 yield client
             self.moment = moment
@@ -89,6 +96,16 @@ class Clients:
                 if _api_of(what) == "JoinGroup":
                     member.joins.add(what.channel)
         yield from [client for client in self.by_name.values() if not client.has_ended]
+
+    def _is_end(self, client: Client, kind: str, what: Any) -> bool:
+        """A program may go on after it has closed its consumer."""
+        if kind == "closed" and client.name in self._entries.outside:
+            return bool(client.hang_up)
+        if kind == "closed" and is_library(client.name):
+            return what.channel is client.channel and what.reason == "closed"
+        if kind == "sent" and not client.phase:
+            return isinstance(what, Request) and bool(leaving_ids(what.body))
+        return kind in EXITS or kind == "stops_reading"
 
     def _on_event(self, client: Client, node: str, kind: str, what: dict[str, Any]) -> None:
         match kind:
@@ -148,6 +165,8 @@ class Clients:
         body = request.body
         api = _api_of(request)
         is_fetch = is_consumer_fetch(body)
+        if api in ("JoinGroup", "ConsumerGroupHeartbeat") and client.name in self._entries.outside:
+            client.has_ended = bool(leaving_ids(body))
         if is_fetch:
             for key, entry in entries_of(self._entries.history, body):
                 client.starts.setdefault(key, (self.moment, entry.fetch_offset))
@@ -155,7 +174,7 @@ class Clients:
         elif api == "ListOffsets":
             entries = partitions_of(body)
             client.asked_ends.update(key for key in entries if entries[key].timestamp == LATEST)
-        elif api == "JoinGroup":
+        elif api in ("JoinGroup", "Heartbeat", "ConsumerGroupHeartbeat"):
             client.group = body.group_id
         if api in ("ListOffsets", "OffsetFetch", "OffsetCommit"):
             client.has_asked = True
@@ -183,30 +202,27 @@ def _on_response(client: Client, response: Response) -> None:
             client.errors[api] = {result.error_code for result in results.values()}
 
 
-def _is_end(client: Client, kind: str, what: Any) -> bool:
-    """A program may go on after it has closed its consumer."""
-    if kind == "closed" and is_library(client.name):
-        return what.channel is client.channel and what.reason == "closed"
-    if kind == "sent" and not client.phase:
-        return isinstance(what, Request) and _api_of(what) == "LeaveGroup"
-    return kind in EXITS or kind == "stops_reading"
-
-
 def _api_of(message: Any) -> str:
     return getattr(message.body, "NAME", "")
 
 
-def is_library(node: str) -> bool:
-    """Whether this node holds a program's clients from other libraries."""
-    return node.endswith("-asyncio")
+def is_library(node: str, outside: Container[str] = ()) -> bool:
+    """Whether this node holds a program's clients from other libraries, or is a real client."""
+    return node in outside or node.endswith("-asyncio")
 
 
 def short_names(entries: Entries) -> dict[str, str]:
-    """A process's only consumer, or its only producer, is called like the process."""
+    """A process's only consumer, or its only producer, is called like the process.
+
+    A real client's long name loses its middle, unless another one would then be equal.
+    """
     roles = {}
     for call in entries.calls:
         if call.kind == "configure" and (program := entries.programs.get(call.node)):
             is_consumer = "group_id" in call.what
             roles[call.node] = (program, is_consumer)
     counts = Counter(roles.values())
-    return {client: role[0] for client, role in roles.items() if counts[role] == 1}
+    names = {client: role[0] for client, role in roles.items() if counts[role] == 1}
+    cuts = {name: f"{name[:14]}…{name[-10:]}" for name in entries.outside if name[LONGEST_NAME:]}
+    equals = Counter(cuts.values())
+    return names | {name: cut for name, cut in cuts.items() if equals[cut] == 1}

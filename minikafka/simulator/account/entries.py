@@ -5,8 +5,17 @@ from __future__ import annotations
 from collections import defaultdict
 from functools import cached_property
 
-from minikafka.node import NEVER
+from minikafka.node import NEVER, Channel
 from minikafka.simulator.history import History
+from minikafka.trace import Trace
+
+HANG_UPS = {"closed": "disconnected", "the listener has closed": "unplugged"}
+"""What has happened to a real client, by the reason for which its last connection has ended."""
+
+
+def outside_clients(trace: Trace) -> set[str]:
+    """The nodes that stand for real clients of a listener."""
+    return {report.node for report in trace.reports if report.kind == "outside"}
 
 
 class Entries:
@@ -36,6 +45,37 @@ class Entries:
             elif kind in ("killed", "crashed") and (self.programs.get(node), time) not in ends:
                 deaths[node].append(moment)
         return deaths
+
+    @cached_property
+    def outside(self) -> set[str]:
+        return outside_clients(self.history.trace)
+
+    @cached_property
+    def hang_ups(self) -> dict[int, str]:
+        """The moments at which a real client has "disconnected", or the listener "unplugged" it.
+
+        A process that dies and one that exits look the same, and either may come back. A library
+        also closes connections that get no answer, so those behind a cut or a pause prove nothing.
+        If a run ends with its listener, its clients stay as they were at that moment.
+        """
+        hang_ups = {}
+        channels: dict[str, set[Channel]] = {name: set() for name in self.outside}
+        faults: set[tuple[str, str]] = set()  # the cut links, and the paused nodes
+        for moment, (time, node, kind, _, what) in enumerate(self.events if channels else ()):
+            if kind in ("cut", "paused"):
+                faults.add((node, what.get("to", "")))
+            elif kind in ("healed", "resumed", "started"):
+                faults.discard((node, what.get("to", "")))
+            elif node in channels and kind == "sent":
+                channels[node].add(what.channel)
+            elif node in channels and kind == "closed":
+                channels[node].discard(what.channel)
+                how = None if channels[node] else HANG_UPS.get(what.reason)
+                broker = what.channel.server.partition(":")[0]
+                is_held = faults & {(node, broker), (broker, node), (broker, "")}
+                if how and (time < self.events[-1].time if how == "unplugged" else not is_held):
+                    hang_ups[moment] = how
+        return hang_ups
 
     @property
     def is_complete(self) -> bool:

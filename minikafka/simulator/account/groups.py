@@ -4,7 +4,8 @@
       the messages say         who joins or leaves, and which client has a member id
       our own consumer says    when its program takes partitions, and when it gives them up
 
-Any other consumer takes its partitions with SyncGroup, and gives them up with JoinGroup. If a
+Any other consumer takes its partitions with SyncGroup, and gives them up with JoinGroup. With
+KIP-848, it takes them with a heartbeat's response, and gives them up with a later heartbeat. If a
 coordinator reports no removal, the next message that lacks the member or refuses it stands for one.
 """
 
@@ -20,6 +21,7 @@ from minikafka.simulator.history import Timeline, in_order
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
 from minikafka.wire.topics import partitions_of
+from minikafka.wire.types import uuid_text
 
 AT_THE_LATEST = "by this time at the latest"
 """The reason for a removal that only a later message shows."""
@@ -35,6 +37,7 @@ class Groups:
     def __init__(self, entries: Entries) -> None:
         self.by_name: dict[str, Group] = {}
         self._history = entries.history
+        self._outside = entries.outside
         self._outcomes = Outcomes(entries)
         self._requests: dict[object, Any] = {}  # by channel and correlation id
         self._members: dict[str, dict[str, Member]] = defaultdict(dict)  # by client and group
@@ -52,6 +55,8 @@ class Groups:
                 self._on_request(moment, what)
             elif kind == "delivered" and isinstance(what, Request) and _is_about_members(what):
                 self._on_arrival(moment, what.body)
+            elif moment in entries.hang_ups:
+                self._on_hang_up(moment, node, entries.hang_ups[moment])
         for group in self.by_name.values():
             self._add_untaken(group, entries.last)
 
@@ -83,12 +88,16 @@ class Groups:
         if request.NAME == "JoinGroup":
             member.note_detail(moment, "joining")
             self._on_join(moment, member, request.member_id, request.reason)
+            if member.name in self._outside:
+                member.group.sessions_ms[member.name] = request.session_timeout_ms
         elif request.NAME == HEARTBEAT and request.member_epoch == 0:
             member.note_detail(moment, "heartbeat", why="join")
             self._on_join(moment, member, request.member_id, reason=None)
         elif request.NAME in ("Heartbeat", HEARTBEAT):
             member.note_detail(moment, "heartbeat")
-        leaving = _leaving_ids(request)
+            if request.NAME == HEARTBEAT and request.member_epoch > 0 and not member.phase:
+                self._on_owned(moment, member, request)
+        leaving = leaving_ids(request)
         if any(member.maybe_drop_share(moment, member_id) for member_id in leaving):
             return
         if member.id in leaving:
@@ -96,8 +105,21 @@ class Groups:
         elif not leaving:
             self._requests[message.channel, message.correlation_id] = request
 
+    def _on_owned(self, moment: int, member: Member, request: Any) -> None:
+        """A heartbeat lists the partitions of its member only if they have changed."""
+        if request.topic_partitions is not None and member.is_present:
+            member.set_share(moment, request.member_id, member.granted + self._names_in(request))
+
+    def _names_in(self, struct: Any) -> list[str]:
+        topics = self._history.topics
+        return [
+            f"{topics.get(uuid_text(topic.topic_id))}-{index}"
+            for topic in struct.topic_partitions
+            for index in topic.partitions
+        ]
+
     def _on_arrival(self, moment: int, request: Any) -> None:
-        member_ids = [request.member_id] if request.NAME == "JoinGroup" else _leaving_ids(request)
+        member_ids = [request.member_id] if request.NAME == "JoinGroup" else leaving_ids(request)
         for member_id in member_ids:
             self._stop_awaiting(moment, self.by_name[request.group_id], member_id)
 
@@ -132,12 +154,11 @@ class Groups:
             if not error:
                 self._awaited[request.group_id][member.id] = member.name
             self._on_generation(moment, coordinator, member.group, response)
+            if request.NAME == HEARTBEAT and response.assignment and not member.phase:
+                member.granted = self._names_in(response.assignment)
+                member.take_share(moment, member.id, member.partitions() + member.granted)
         elif request.NAME == "SyncGroup" and not member.phase:
-            old = set(member.partitions())
-            new = _partitions_in(response.assignment)
-            added = [name for name in new if name not in old]
-            member.set_share(moment, request.member_id, new)
-            member.assign(moment, added)
+            member.take_share(moment, request.member_id, _partitions_in(response.assignment))
 
     def _on_generation(self, moment: int, coordinator: str, group: Group, response: Any) -> None:
         """In the classic protocol, the group's leader gets the list of all members."""
@@ -213,6 +234,13 @@ class Groups:
             member.note_detail(moment, "exit")
             member.end(moment, "silent" if has_stopped else "killed")
 
+    def _on_hang_up(self, moment: int, who: str, how: str) -> None:
+        """A member that uses its id again has only changed its connections."""
+        for member in self._members[who].values():
+            if member.is_present and self._outcomes.last_uses.get(member.id, 0) < moment:
+                member.note_detail(moment, "exit", how)
+                member.end(moment, how)
+
     def _on_topic_changed(self, moment: int, group: Group, kind: str, what: dict[str, Any]) -> None:
         """Each broker reports such a change, and a late one says nothing new."""
         topic = what["topic"]
@@ -279,13 +307,16 @@ class Outcomes:
     def __init__(self, entries: Entries) -> None:
         self.void_removals: set[tuple[int, str]] = set()  # moments and member ids
         self.leavers: dict[str, str] = {}  # who has asked to take each member id out
+        self.last_uses: dict[str, int] = {}  # the moment of each member id's last request
         self.exits: set[tuple[str, int]] = set()  # the programs that have ended, and their times
         coordinators: dict[str, str] = {}  # by member id
         removals: dict[str, int] = {}
         for moment, (time, node, kind, _, what) in in_order(entries.events, entries.reports):
             match kind:
                 case "sent" if isinstance(what, Request) and _is_about_members(what):
-                    for member_id in _leaving_ids(what.body):
+                    if member_id := what.body.member_id:
+                        self.last_uses[member_id] = moment
+                    for member_id in leaving_ids(what.body):
                         self.leavers.setdefault(member_id, node)
                 case "process_ended" | "process_failed":
                     self.exits.add((node, time))
@@ -307,11 +338,12 @@ def _is_about_members(message: Request) -> bool:
     return getattr(message.body, "NAME", "") in APIS
 
 
-def _leaving_ids(request: Any) -> list[str]:
+def leaving_ids(request: Any) -> list[str]:
     """The member ids that a request takes out of their group."""
-    if request.NAME == "LeaveGroup":
+    if getattr(request, "NAME", "") == "LeaveGroup":
         return [member.member_id for member in request.members] or [request.member_id]
-    return [request.member_id] if getattr(request, "member_epoch", None) == -1 else []
+    is_leaving = getattr(request, "NAME", "") == HEARTBEAT and request.member_epoch == -1
+    return [request.member_id] if is_leaving else []
 
 
 def _partitions_in(assignment: bytes) -> list[str]:

@@ -16,8 +16,11 @@ from typing import NamedTuple
 
 from minikafka.simulator.history import NOT_YET, Timeline
 
-SILENCES = ("killed", "silent", "cut", "paused")
-"""The group learns of these only when it misses a member."""
+SILENCES = ("killed", "disconnected", "silent", "cut", "paused", "unplugged")
+"""The group learns of these only when it misses a member.
+
+A real client is "disconnected" if it has closed its connections, or "unplugged" by the listener.
+"""
 ENDS = (*SILENCES, "slow", "removed", "left")
 CAUSES = ("drop", *ENDS, "join", "grow", "ask")
 """Why a group changes, the most surprising first."""
@@ -44,6 +47,7 @@ class Group:
     def __init__(self, name: str) -> None:
         self.name = name
         self.assignor = ""  # of the classic protocol
+        self.sessions_ms: dict[str, int] = {}  # the session.timeout.ms of real classic members
         self.generation = Timeline(0)
         self.awaited = Timeline("")  # a member of the last generation that has not joined again
         self.states: dict[str, Timeline[str]] = {}  # "joining", "member", or one of ENDS
@@ -92,6 +96,7 @@ class Member:
         self.state = Timeline("")
         self.id = ""  # its current member id
         self.shares: dict[str, list[str]] = {}  # the partitions of each of another library's ids
+        self.granted: list[str] = []  # what the coordinator lets it keep (KIP-848)
         self.phase = ""  # only our own consumer reports one
         self.changed = 0  # the moment of its latest change
         self._last_end = ""
@@ -138,6 +143,11 @@ class Member:
         self.shares[member_id] = partitions
         kept = {name for share in self.shares.values() for name in share}
         self.revoke(moment, set(self.partitions()) - kept)
+
+    def take_share(self, moment: int, member_id: str, partitions: list[str]) -> None:
+        old = set(self.partitions())
+        self.set_share(moment, member_id, partitions)
+        self.assign(moment, [name for name in partitions if name not in old])
 
     def maybe_drop_share(self, moment: int, member_id: str) -> bool:
         """Let one consumer of a script go, if another one stays."""

@@ -78,6 +78,10 @@ class Reads:
     def __init__(self, entries: Entries) -> None:
         self.polls: list[list[Read]] = []
         self.read_committed: set[str] = set()  # the consumers that fetch with this isolation level
+        self.groups: dict[str, dict[int, str | None]] = defaultdict(dict)
+        """The group of each real consumer from a moment on. Its node may be used again."""
+        self._outside = entries.outside
+        self._returns: dict[str, int] = defaultdict(int)  # the moment after the latest hang-up
         self._history = entries.history
         self._events = entries.events
         self._recording = {call.node for call in entries.calls if call.kind == "configure"}
@@ -93,6 +97,8 @@ class Reads:
                 self._on_request(entry.node, entry.what)
             elif entry.kind == "delivered" and isinstance(entry.what.body, FetchResponse):
                 self._on_response(moment, entry)
+            elif moment in entries.hang_ups:
+                self._on_hang_up(entry.node, moment)
             elif entry.kind == "closed":
                 self._on_closed(entry.node, entry.what.channel)
             elif entry.kind == "started":
@@ -172,6 +178,9 @@ class Reads:
             library.groups[request.channel] = body.group_id
         if isinstance(body, JoinGroupRequest):
             library.interrupted.update(library.offsets)
+        if node in self._outside and (is_fetch or hasattr(body, "member_id")):
+            names = set(library.groups.values())
+            self.groups[node][self._returns[node]] = names.pop() if len(names) == 1 else None
 
     def _on_fetch(self, library: Library, request: Request) -> None:
         self._fetching[request.channel] = library
@@ -196,7 +205,14 @@ class Reads:
     def _on_closed(self, node: str, channel: Channel) -> None:
         for library in self._libraries[node].values():
             library.offsets.pop(channel, None)
-            library.groups.pop(channel, None)
+            if node not in self._outside:  # a script may have closed one of several consumers
+                library.groups.pop(channel, None)
+
+    def _on_hang_up(self, node: str, moment: int) -> None:
+        self._returns[node] = moment + 1
+        for library in self._libraries[node].values():
+            library.offsets.clear()
+            library.groups.clear()
 
 
 def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:

@@ -28,6 +28,11 @@ WAITS = "<waits|was waiting> for"
 JUST_US = 100 * MS
 FOUND_NOTHING = ("empty", "commit", "latest", "aborted")
 """The kinds of wait in which nothing is in a consumer's way."""
+ENDINGS = {
+    "": "stopped without a record",
+    "disconnected": "disconnected without a record",
+    "unplugged": "had got no record when the listener closed",
+}
 OBSTACLES = {
     "metadata": "the topic’s metadata",
     "memory": "room in buffer.memory",
@@ -147,7 +152,7 @@ class Case:
         if kind in FOUND_NOTHING:
             words = f"got nothing, because {words}"
         elif client.has_ended:
-            words = f"stopped without a record. It {words}"
+            words = f"{ENDINGS[client.hang_up]}. It {words}"
         sentence = f"{self._name} {words}."
         return Wait(kind, sentence, topic, client.group, client.has_ended, client.name)
 
@@ -179,8 +184,9 @@ class Case:
 
     def _unknown_client(self) -> Iterator[Wait]:
         """Another library's client may be a consumer or a producer."""
-        for topic in self.client.sizes:
-            if is_library(self.client.name) and self._is_missing(topic, 0):
+        is_foreign = is_library(self.client.name, self._waits.account.outside)
+        for topic, size in self.client.sizes.items():
+            if is_foreign and not size and self._is_missing(topic, 0):
                 sentence = f"{self._name} asked for topic {topic}, which did not exist."
                 yield Wait("unknown", sentence, topic)
 
@@ -243,7 +249,7 @@ class Case:
         other = self._clients.by_name[who]
         name = self._waits.name(who)
         outage = self._clients.outages.get(who)
-        if outage == "down":
+        if outage == "down" or other.hang_up:
             return f"until the session of {name} <expires|expired>"
         is_back = self._group.states[who].at(self._now) in ("joining", "member")
         if is_back and self._group.owned_by(who, self._now, "dead"):

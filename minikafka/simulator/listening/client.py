@@ -22,18 +22,19 @@ class OutsideClient(Node):
         self.host: Any = None
         self.connections: dict[Channel, Any] = {}
         self._topics: dict[object, str] = {}  # by their ids
-        self._positions: dict[tuple[str, int], int] = {}
+        self._positions: dict[tuple[str, int], tuple[Channel, int]] = {}
 
     def start(self, now: int) -> None:
         self.add_report("outside")
 
     def forward(self, request: Request) -> None:
+        """A new connection shows its position again, because it may belong to a new process."""
         for topic in request.body.topics if type(request.body) is FetchRequest else ():
             name = topic.topic or self._topics.get(topic.topic_id)
             for entry in topic.partitions:
                 index, offset = entry.partition, entry.fetch_offset
-                if name and self._positions.get((name, index)) != offset:
-                    self._positions[name, index] = offset
+                if name and self._positions.get((name, index)) != (request.channel, offset):
+                    self._positions[name, index] = request.channel, offset
                     self.emit("position", topic=name, partition=index, offset=offset)
         self.outbox.append(request)
 
