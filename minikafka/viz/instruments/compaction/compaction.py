@@ -43,6 +43,7 @@ class _Replay:
     def __init__(self, trace: Trace, topic: str, partition: int) -> None:
         self.trace, self.topic, self.partition = trace, topic, partition
         self.history = account_of(trace).history
+        self.outside = account_of(trace).outside
         first = next((each for each in trace.of("append") if self._is_here(each)), None)
         self.broker = first.node if first else ""
         self.log = self.history.log_of(first) if first else Log()
@@ -164,7 +165,7 @@ class _Replay:
         read = [fetched[at] for at in sorted(fetched) if before <= at < offset]
         self.positions[consumer] = offset
         self.tables.setdefault(consumer, {}).update((each.key, each.value) for each in read)
-        verb = "has fetched" if is_library(consumer) else "reads"
+        verb = "has fetched" if is_library(consumer, self.outside) else "reads"
         return f"{consumer} {verb} {', '.join(map(_pair, read))}." if read else ""
 
     def _frame(self, event: Event, text: str) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from minikafka.viz.colours import Colours
 
 LONG_POLL_GAP_MS = 500
 """Shorter gaps between polls are not shown."""
+HANG_UPS = {"disconnected": "{} disconnects", "unplugged": "the listener closes, which cuts {} off"}
 
 
 class GroupCost(NamedTuple):
@@ -56,7 +57,10 @@ class PartitionHistory:
 
 @dataclass(slots=True)
 class MemberHistory:
-    """`states`: "joining", "member", "removed" (but running), "dead" (but a member), "gone"."""
+    """`states`: "joining", "member", "removed" (but running), "dead" (but a member), "gone".
+
+    A real client is "disconnected" instead of "dead", here and in `PartitionHistory`.
+    """
 
     states: list[tuple[int, str]] = field(default_factory=list)
     heartbeats: list[int] = field(default_factory=list)
@@ -93,6 +97,7 @@ class GroupHistory:
             raise ValueError(f"no member of {which} was assigned a partition in this run")
         self._group = found[0]
         self._events = trace.events
+        self._outside = account.outside
         self._colours = Colours(trace)
         self._begin_ms = begin_ms
         self.group = self._group.name
@@ -173,9 +178,13 @@ class GroupHistory:
             case "slow" if partitions and why != "static":
                 self.events.append((now, "lost", f"{name} fails to poll in time and leaves"))
             case "exit":
-                member.enter("gone" if member.state == "removed" else "dead", now)
+                silence = "disconnected" if why else "dead"
+                if why:
+                    self.events.append((now, "rule", HANG_UPS[why].format(name)))
+                member.enter("gone" if member.state == "removed" else silence, now)
             case "removal":
-                member.enter("gone" if member.state in ("dead", "gone") else "removed", now)
+                has_ended = member.state in ("dead", "disconnected", "gone")
+                member.enter("gone" if has_ended else "removed", now)
                 if why != "left":
                     self.events.append((now, "lost", f"the group removes {name} ({why})"))
 
@@ -200,7 +209,7 @@ class GroupHistory:
             name, hold = owners.at(moment)
             state = self._group.states[name].at(moment) if name else ""
             if hold == "dead" and state not in ("paused", "cut"):
-                step = (name, "dead")
+                step = (name, "disconnected" if name in self._outside else "dead")
             elif hold:
                 step = (name, self.members[name].pace.at(moment))
             else:

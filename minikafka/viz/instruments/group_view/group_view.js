@@ -86,6 +86,7 @@ function signsIn({ lanes, isAlone }) {
     ["owned by A", bar("A", "read")],
     has("slow") && ["slow owner", bar("A", "slow")],
     has("dead") && ["unread: dead owner", bar("A", "dead")],
+    has("disconnected") && ["unread: disconnected owner", bar("A", "disconnected")],
     ["unread: no owner", bar("", "new")],
     has("revoked") && ["revoked", (p, x, y) => revokedMark(p, x + 15, y + 2, 14)],
     (has("lost") || isAlone) && ["out of the group", (p, x, y) => cross(p, x + 15, y + 9, 3)],

@@ -11,6 +11,8 @@
 import { fitting, Picture, plural, shortened, textWidth, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, diamond, notched, parked, ruler, whoLook } from "../../widgets/glyphs.js";
 
+const SILENT = ["dead", "disconnected"]; // the group has not missed such a member yet
+
 const LANE_HEAD = 22;
 const LANE_GAP = 4;
 const ACT_ROW = 14;
@@ -72,6 +74,7 @@ function activityOf(lane, member, time) {
   const gap = member.pollGaps.find(([from, until]) => from <= time && time <= until);
   if (state === "gone") return ["is gone"];
   if (state === "dead") return [`died ${inSeconds(time - since)} ago`, "is dead"];
+  if (state === "disconnected") return [`disconnected ${inSeconds(time - since)} ago`, "disconnected", "is away"];
   if (state === "removed") return ["is out of the group", "is out"];
   if (gap) return [`polled ${inSeconds(time - gap[0])} ago`, "is busy"];
   if (state === "joining")
@@ -101,7 +104,7 @@ export function remarksOn(lanes, end) {
     const returns = gap => gap.from > 0 && ownerAt(gap, gap.from - 1) === ownerAt(gap, gap.until);
     const needless = revoked.find(returns),
       moved = revoked.find(gap => !returns(gap));
-    const dead = gaps.find(gap => gap.state === "dead");
+    const dead = gaps.find(gap => SILENT.includes(gap.state));
     const late = gaps.find(
       gap => gap.state === "lost" && gap.from > 0 && stepAt(gap.partition.owners, gap.from - 1)[2] === "slow",
     );
@@ -109,7 +112,7 @@ export function remarksOn(lanes, end) {
       add(
         "dead",
         dead,
-        `${dead.member} is dead but keeps its partitions`,
+        `${dead.member} is ${dead.state} but keeps its partitions`,
         `for ${length(dead)}: the group waits for its heartbeats.`,
       );
     if (needless)
@@ -215,17 +218,18 @@ const colourOf = (lane, name) => lane.members.find(each => each.name === name)?.
 export function ownerBar(p, x, y, w, h, member, state, isChosen = false, colour = 1) {
   if (!member) return p.hatch(x, y, w, h, "ink-2", 4);
   const { fill, stroke } = whoLook(colour);
+  const isSilent = SILENT.includes(state);
   const look = {
     read: { fill, stroke },
     slow: { fill: "surface", stroke, stroke_dasharray: "5 2" },
     dead: { fill: "lost-soft", stroke: "lost", stroke_dasharray: "2 2" },
-  }[state];
+  }[isSilent ? "dead" : state];
   p.rect(x, y, w, h, { rx: 2, stroke_width: 0.8, ...look, ...(isChosen ? { stroke: "ink", stroke_width: 1.8 } : {}) });
   const words =
     fitting(state === "read" ? [] : [`${member} ${state}`], w - 16, 11, true) || shortened(member, w - 7, 11, true);
-  if (state === "dead")
+  if (isSilent)
     p.hatch(x + textWidth(words, 11, true) + 8, y, Math.max(0, w - textWidth(words, 11, true) - 8), h, "lost", 5);
-  p.text(x + 5, y + h / 2 + 4, words, state === "dead" ? "lost-text" : "ink", 11, { bold: 1 });
+  p.text(x + 5, y + h / 2 + 4, words, isSilent ? "lost-text" : "ink", 11, { bold: 1 });
 }
 
 export const revokedMark = (p, x, y, h) => p.line(x, y - 0.5, x, y + h + 0.5, { stroke: "rule", stroke_width: 2.6 });
@@ -357,7 +361,7 @@ function drawMemberRows(p, layout, chosen) {
       if (state === "joining") parked(p, x(from), top + 3, x(until) - x(from), row - 6, "");
       if (state === "member")
         p.line(x(from), middle, x(until), middle, { stroke: whoLook(member.colour).stroke, stroke_width: 1.6 });
-      if (state === "dead") p.line(x(from), middle, x(until), middle, DEAD);
+      if (SILENT.includes(state)) p.line(x(from), middle, x(until), middle, DEAD);
     }
     let last = left - 4;
     for (const at of member.heartbeats) if (x(at) - last >= 6) diamond(p, (last = x(at)), middle);

@@ -75,7 +75,8 @@ def tell(
 def library_groups(account: Account) -> list[tuple[str, str, Partition]]:
     """Each consumer of another library, with a group and a partition for which it has fetched."""
     partitions = account.history.partitions.values()
-    if not any(is_library(name) for partition in partitions for name in partition.positions):
+    readers = (name for partition in partitions for name in partition.positions)
+    if not any(is_library(name, account.outside) for name in readers):
         return []  # this saves the time that finding the reads takes
     reads = (read for read in account.reads.all if not read.is_polled)
     found = ((read.consumer, read.group, read.partition) for read in reads if read.group)
@@ -516,7 +517,7 @@ class _Builder:
             return
         index, lane = found
         offset = what["offset"]
-        if is_library(event.node):
+        if is_library(event.node, self.account.outside):
             self.moment(event, index, f"{event.node} fetches {lane.name} from offset {offset}")
             return
         steps = lane.readers.setdefault(event.node, Steps())

@@ -31,6 +31,7 @@ from typing import Any
 from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account.clients import is_library
+from minikafka.simulator.account.entries import outside_clients
 from minikafka.trace import NO_CAUSE, Event, Trace, message_to_json
 from minikafka.viz.index import FOLLOWER_FETCH, IN_TRANSIT, LOST, QUORUM_FETCH, Index, api_of
 from minikafka.viz.instruments.space_time.frames import MAX_BYTES, Frame, Frames
@@ -179,6 +180,7 @@ class _StoryBuilder:
         self._batch_names = {id(what["data"]): what["batch"] for what in leaving}
         self._events, self._index = trace.events, Index(trace)
         self._names = self._index.servers
+        self.outside = outside_clients(trace)
         self._check_size(trace)
         self._traced = {event.node for event in trace}
         self._crashes = [(event.node, event.time) for event in trace.of("crashed")]
@@ -533,7 +535,8 @@ def _log_event_handler(
 
 
 def _position(self: _StoryBuilder, ident: int, event: Event, what: Fields) -> None:
-    if not is_library(event.node):  # only its fetches are known, and their arrows have the offset
+    """Of another library, only the fetches are known, and their arrows have the offset."""
+    if not is_library(event.node, self.outside):
         _log_event_handler("position", "next {offset}", "position", "read")(
             self, ident, event, what
         )

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, TypedDict
 
 from minikafka.node import MS, Channel, Request
 from minikafka.record.batch import batches
+from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.account.reads import (
     entries_of,
     is_consumer_fetch,
@@ -28,6 +29,9 @@ from minikafka.viz.views.run import Run
 from minikafka.viz.views.timing import DEATHS, starts_of
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
+
+OVERDUE_US = 500 * MS
+"""A fetch that has waited this much longer than fetch.max.wait.ms has got no answer."""
 
 Exchange = tuple[Channel, int]  # with a correlation id
 Entries = dict[Key, Any]  # what a fetch asks of each partition
@@ -51,6 +55,7 @@ class Fetch:
     sent: int
     asked: Entries  # a session remembers them between requests
     settings: dict[str, Any]  # of its consumer, if that records its calls
+    hang_ups: int  # how often its real client has disconnected before
     broker: str = ""
     since: int = 0
     until: int | None = None
@@ -71,8 +76,8 @@ class Fetch:
 
     @property
     def sender(self) -> str:
-        """The settings tell its consumer from another one that takes the same name later."""
-        return f"{self.consumer} {self.settings}"
+        """It tells its consumer from another one that takes the same name later."""
+        return f"{self.consumer} {self.settings} {self.hang_ups}"
 
     def replace(self, time: int) -> None:
         if self.replaced is None:
@@ -92,8 +97,11 @@ class Fetches:
         self._latest: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # by consumer
         self._held: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # the latest with records
         self._arrived: dict[int | None, Fetch] = {}  # by the moment of each response
+        self._hang_ups: Counter[str] = Counter()
         for moment, event in enumerate(run.account.events):
             self._on_event(moment, event)
+            if moment in run.account.hang_ups:
+                self._hang_ups[event.node] += 1
         for fetch in self._open.values():
             self._add_waiting_records(fetch, run.last)
             fetch.reason = "waiting"
@@ -108,13 +116,21 @@ class Fetches:
         elif kind == "closed" and node == what.channel.client:
             for channel, number in list(self._open):
                 if channel is what.channel:
-                    self._give_up((channel, number), moment, "lost")
+                    fetch = self._open[channel, number]
+                    self._give_up((channel, number), moment, self._why_closed(fetch, event))
         elif kind in ("partitions_revoked", "partitions_lost"):
             self._on_revoked(event)
         elif kind == "sent" and is_consumer_fetch(what.body):
             self._on_request(moment, event)
         elif kind in ("sent", "delivered"):
             self._on_message(moment, event)
+
+    def _why_closed(self, fetch: Fetch, event: Event) -> str:
+        """A real client may close a connection because its fetch is overdue."""
+        is_due = event.time - fetch.sent > fetch.request.max_wait_ms * MS + OVERDUE_US
+        if event.node not in self._account.outside or is_due:
+            return "lost"
+        return HANG_UPS.get(event.what.reason, "lost")
 
     def _on_message(self, moment: int, event: Event) -> None:
         exchange = (event.what.channel, event.what.correlation_id)
@@ -135,7 +151,8 @@ class Fetches:
     def _on_death(self, moment: int, node: str) -> None:
         for exchange, fetch in list(self._open.items()):
             if node == fetch.consumer:
-                self._give_up(exchange, moment, "closed")
+                is_outside = node in self._account.outside  # it has only closed its session
+                self._give_up(exchange, moment, "disconnected" if is_outside else "closed")
             elif node == fetch.broker and fetch.until is None:
                 self._give_up(exchange, moment, "lost")
         self._latest.pop(node, None)
@@ -164,7 +181,8 @@ class Fetches:
         starts = self._starts.get(consumer, [])
         count = bisect_left(starts, moment, key=lambda call: call.after)
         settings = starts[count - 1].what if count else {}
-        fetch = Fetch(consumer, body, time, self._asked_by(request), settings)
+        asked = self._asked_by(request)
+        fetch = Fetch(consumer, body, time, asked, settings, self._hang_ups[consumer])
         self._open[request.channel, request.correlation_id] = fetch
         latest = self._latest[consumer]
         for key, entry in fetch.asked.items():

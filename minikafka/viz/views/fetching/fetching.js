@@ -25,6 +25,8 @@ const REASONS = {
   error: ["error", "got an error"],
   lost: ["no answer"],
   closed: ["consumer stops"],
+  disconnected: ["disconnected"],
+  unplugged: ["listener closed"],
 };
 
 const bytesIn = bars => sum(bars.map(({ size }) => size));
@@ -78,7 +80,8 @@ function summaryOf(scene) {
   const some =
     has_other_brokers && !from ? `${thousands(total.fetches)} of its fetches` : counted(total.fetches, "fetch");
   const got = `The consumer ${verbOf(scene)} ${counted(records, "record")}${from} with ${some}${why}.`;
-  return [got, ...(news.length ? news : usual)].join(" ");
+  const all = scene.overall > records ? [`From all brokers, it ${verbOf(scene)} ${thousands(scene.overall)}.`] : [];
+  return [got, ...(news.length ? news : usual), ...all].join(" ");
 }
 
 function* eventsOf(scene) {
@@ -97,7 +100,7 @@ function* eventsOf(scene) {
     if (because) yield [until, `${reason} ${!records}`, `${because} returns ${bars.length ? some : "empty"}.`];
     if (reason === "range") yield [until, reason, `The log has no offset ${refused}, so the fetch fails.`];
     if (reason === "error") yield [until, reason, `The fetch gets the error ${error}.`];
-    if (reason === "lost" || reason === "closed")
+    if (["lost", "closed", "disconnected", "unplugged"].includes(reason))
       yield [until, reason, "No answer to this fetch reaches the consumer."];
     if (jump) yield [jump.time, "jump", `The next fetch asks for offset ${jump.to} instead of ${jump.from}.`];
     if (!isHeld(fetch)) continue;

@@ -15,6 +15,7 @@ from typing import NotRequired, TypedDict
 
 from minikafka.escaping import escaped
 from minikafka.node import MS
+from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.history import Key, Timeline
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
 from minikafka.viz.views.run import Missing, Run, Texts, id_of, settings_text
@@ -91,6 +92,7 @@ class Scene(TypedDict):
     brokers: list[str]  # of all fetches, in turn
     client: str
     has_other_brokers: bool
+    overall: int  # the consumer's records from all brokers
     has_polls: bool
     least: int  # fetch.min.bytes
     wait: int  # fetch.max.wait.ms
@@ -123,8 +125,8 @@ class Story:
         route = max(routes, key=_interest)
         self.first = route[0]
         self.fetches = _without_next_fetch(run, route)
-        own = next(fetches for fetches in chosen if self.first in fetches)
-        others = set(own).difference(route)
+        self.own = next(fetches for fetches in chosen if self.first in fetches)
+        others = set(self.own).difference(route)
         self.other_keys = sorted({key for fetch in others for key in fetch.asked} & keys)
         self.outages = list(_outages_on(run, self.fetches))
         self.drawn = _worth_drawing(self.fetches, self.outages)
@@ -146,6 +148,7 @@ class Story:
             brokers=_brokers_of(self.fetches),
             client=escaped(self.choice.names[self.first.consumer]),
             has_other_brokers=bool(self.other_keys),
+            overall=_total(self.run, self.own)["records"] if self.other_keys else 0,
             has_polls=bool(self.first.settings) or self.is_built_in,
             least=self.request.min_bytes,
             wait=self.request.max_wait_ms * MS,
@@ -181,6 +184,8 @@ class Story:
         if len(names) > 3:
             names = [f"{names[0]} and {len(names) - 1} more"]
         client = id_of(self.first.consumer, given)
+        if not given:
+            client = self.choice.names[client]
         verb = "reads" if given else "fetches"
         return escaped(f"{client} {verb} {', '.join(names)}: {settings_text(shown)}")
 
@@ -194,7 +199,8 @@ class Story:
             yield "A bar may hold several batches."
         if any(len(fetch.polls) > MOST_POLLS for fetch in drawn):
             yield "Some polls are left out."
-        if self.request.isolation_level:
+        is_outside = self.first.consumer in self.run.account.outside  # librdkafka's default level
+        if self.request.isolation_level and (self.run.colours.transactional_ids or not is_outside):
             yield "Bytes count only after open transactions end."
         if not self.first.settings and not self.is_built_in:
             yield "This consumer does not record its polls. Each fetched record counts once."
@@ -301,7 +307,7 @@ def _routes(fetches: list[Fetch], keys: set[Key]) -> Iterator[list[Fetch]]:
 def _without_next_fetch(run: Run, route: list[Fetch]) -> list[Fetch]:
     """A consumer has nearly always just sent its next fetch to the same broker."""
     *earlier, newest = route
-    is_idle = newest.reason in ("waiting", "closed") and not newest.pieces
+    is_idle = newest.reason in ("waiting", "closed", *HANG_UPS.values()) and not newest.pieces
     is_stuck = not newest.until and run.until - newest.since > newest.request.max_wait_ms * MS
     is_usual = earlier and earlier[-1].broker == newest.broker and is_idle and not is_stuck
     return earlier if is_usual else route

@@ -33,6 +33,7 @@ export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film)
 
 // A member without a partition is idle if every partition has a reader. Otherwise, it may still get one.
 function stateOf([, state, count], rows) {
+  if (state === "unplugged") return "offline";
   if (state !== "member") return EVENTS[state] ?? state;
   if (count) return "";
   return rows.every(row => row.hold === "read") ? "idle" : "waiting";
@@ -57,9 +58,10 @@ function layoutOf({ lanes, steps, group }, width, hasNames) {
   const margin = marginOf(lanes.map(nameOfLane), width);
   const fullNames = members.map(([name]) => name);
   const names = shortNames(fullNames, width * (isNarrow ? 0.22 : 0.3), 12, true);
+  const more = steps.some(step => step.members.some(([, state]) => state === "disconnected")) ? 24 : 0;
   const box = isNarrow
-    ? Math.max(50, widest(names, 12, true)) + 22
-    : Math.max(widest(names, 12, true) + 90, Math.min(width / 5, textWidth(group) + 1));
+    ? Math.max(50 + more, widest(names, 12, true)) + 22
+    : Math.max(widest(names, 12, true) + 90 + more, Math.min(width / 5, textWidth(group) + 1));
   const memberX = width - box;
   const bendX = memberX - (isNarrow ? 14 : 64);
   const count = Math.max(...lanes.map(({ end }) => end));
@@ -87,7 +89,7 @@ function layoutOf({ lanes, steps, group }, width, hasNames) {
 function drawMember(p, member, at, rows, { names, memberX: x, memberY, slot, isNarrow }) {
   const [, state, count, colour] = member;
   const words = stateOf(member, rows);
-  const isKilled = state === "killed";
+  const isKilled = state === "killed" || state === "disconnected";
   const tall = Math.min(isNarrow ? 31 : 27, slot * 0.88);
   const y = memberY(at);
   const hollow = { fill: "surface", ...(isKilled ? DEAD : { stroke: "edge", ...DASHED }) };

@@ -9,6 +9,7 @@ import { whoLook } from "../../widgets/glyphs.js";
 export const EVENTS = {
   killed: "killed",
   crashed: "lost power",
+  disconnected: "disconnected",
   cut: "cut off",
   paused: "paused",
   slow: "too slow",
@@ -23,8 +24,9 @@ export const EVENTS = {
   join: "joins",
   ask: "asked to rebalance",
   seek: "seeks",
+  unplugged: "closed",
 };
-const DEATHS = ["killed", "crashed", "cut"];
+const DEATHS = ["killed", "crashed", "disconnected", "cut"];
 const LINE = 14;
 const LEAST_GAP = 7; // so that a pause of a millisecond is visible
 

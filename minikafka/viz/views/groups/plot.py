@@ -8,7 +8,7 @@ from typing import NamedTuple, TypedDict
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
-from minikafka.simulator.account.members import Change, Group, Owner
+from minikafka.simulator.account.members import ENDS, Change, Group, Owner
 from minikafka.simulator.history import ABSENT, NOT_YET, Partition, Timeline
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading, polled
@@ -16,7 +16,7 @@ from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
-WORTH_TELLING = ("assign", "killed", "slow", "removed", "drop")
+WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
 """Members that only leave at the end of a program are not worth the last sentence."""
 
 
@@ -50,7 +50,14 @@ class Plot:
             each: Reading(self.logs, each, group.name, group.states)
             for each in self.partitions.values()
         }
-        self.episodes = [each for each in group.episodes() if each[-1].moment > run.before]
+        self.closed = self._closed()
+        """The moment at which the listener has ended the group's story, or else the last one."""
+        self.episodes = [
+            changes
+            for episode in group.episodes()
+            if (changes := [change for change in episode if change.moment <= self.closed])
+            if changes[-1].moment > run.before
+        ]
         self.told = self._choose_episodes()
         self.focus: list[Change] = []
         self.before = run.last  # the moment before the focus
@@ -88,6 +95,22 @@ class Plot:
         if self.group.assignor in ("range", "roundrobin", "sticky"):
             return "eager"
         return {"": "KIP-848", "cooperative-sticky": "cooperative"}.get(self.group.assignor, "")
+
+    def _closed(self) -> int:
+        """If the listener has unplugged the last members, their removals are no news."""
+        changes = self.group.changes
+        unplugged = [change.moment for change in changes if change.kind == "unplugged"]
+        last = max(unplugged, default=-1)
+        states = (state.last for state in self.group.states.values())
+        is_over = all(state in ENDS for state in states) and last > self.run.before
+        later = {change.kind for change in changes if change.moment > last}
+        return last if is_over and later <= {"removed"} else self.run.last
+
+    @property
+    def until(self) -> int:
+        """The time at which the lanes end."""
+        run = self.run
+        return run.until if self.closed == run.last else run.history.time_of(self.closed)
 
     def _choose_episodes(self) -> list[list[Change]]:
         """The latest two that have changed a working group."""
@@ -132,7 +155,7 @@ class Plot:
         Then it is only certain that the partition has lacked an owner.
         """
         spans: list[Span] = []
-        end = self.run.until
+        end = self.until
         leader = self.partitions[partition].leader
         if not leader.at(self.run.last) and leader.since(self.run.last) > 0:  # it was deleted
             end = self.run.history.time_of(leader.since(self.run.last))

@@ -26,6 +26,8 @@ BY_KIND = {
     "ask": "{} asked for a rebalance.",
     "join": "{} asked to join.",
     "killed": "{} was killed.",
+    "disconnected": "{} disconnected without leaving the group.",
+    "unplugged": "The listener closed the connections of {}.",
     "cut": "{} was cut off from {}.",
     "paused": "{} was paused.",
     "left": "{} left, and told the group.",
@@ -135,7 +137,8 @@ class Sentences:
         said = (
             self._storm() if self._is_storm else self._episodes() or [self.sharing(plot.run.last)]
         )
-        said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
+        gap = self._gap()
+        said += [gap, self._late_start(), self._pauses(), self._seek(plot.run.last)]
         if plot.repeats:
             said.append(self._repeats())
         said.append(unfinished_text(plot.logs, plot.partitions.values(), self.group.states))
@@ -144,7 +147,7 @@ class Sentences:
             return text
         count = sum(map(plot.has_paused, plot.partitions))
         total = len(plot.partitions)
-        if count and total > 1 and len(text.split()) <= MOST_WORDS:
+        if count and total > 1 and not gap and len(text.split()) <= MOST_WORDS:
             text += f" Reading paused in {count} of {total} partitions."
         return paragraph(text, self._reason()) or "No member reads in this time."
 
@@ -172,6 +175,26 @@ class Sentences:
             said += causes if episode is self.plot.focus else causes[:1]
             said.append(self._result(episode))
         return said
+
+    def _gap(self) -> str:
+        """For how long the partitions of a real client that has gone have waited for a reader."""
+        plot = self.plot
+        time_of = plot.run.history.time_of
+        gaps = {}
+        for moment, kind, who, partitions, _ in plot.focus:
+            if kind in ("disconnected", "left") and who in plot.run.account.outside:
+                for name in plot.partitions.keys() & partitions:
+                    owners = self.group.owners[name]
+                    taken = [at for at, owner in owners if at > moment and owner.hold == "read"]
+                    if taken:
+                        gaps[name] = time_of(taken[0]) - time_of(moment)
+        if not gaps:
+            return ""
+        length = f"{'up to ' if len(gaps) > 1 else ''}{duration(max(gaps.values()))}"
+        subject = self.partitions(sorted(gaps))
+        if self.topic:
+            subject = subject.capitalize()
+        return f"{subject} had no reader for {length}."
 
     def _late_start(self) -> str:
         """The longest time for which an added partition has had no reader."""
@@ -327,6 +350,8 @@ class Sentences:
                 else:
                     continue
                 value = self.plot.logs.setting(change.who, name)
+                if name != POLL_LIMIT and change.kind != "unplugged":
+                    value = value or self.group.sessions_ms.get(change.who)
                 if value:
                     said.append(settings_text({name: value}))
         return ", ".join(dict.fromkeys(said))

@@ -151,7 +151,7 @@ class Story:
         changes += [Change(seek.moment, "seek", seek.who) for seek in self.plot.seeks]
         for change in self.group.changes:
             is_empty = change.kind == "assign" and not change.partitions
-            if change.moment > self.run.before and not is_empty:
+            if self.run.before < change.moment <= self.plot.closed and not is_empty:
                 changes.append(change)
         changes.sort(key=moment_of)
         return [list(alike) for _, alike in groupby(changes, _subject_of)]
@@ -188,7 +188,7 @@ class Story:
         if self.others:  # they share a box, so that each partition has a line to its owner
             count = sum(it.at(moment).name in self.others for it in self.group.owners.values())
             members.append([f"{len(self.others)} more", "member" if count else "", count, 0])
-        time = self.run.until if moment == self.run.last else self.run.history.time_of(moment)
+        time = self.plot.until if moment == self.run.last else self.run.history.time_of(moment)
         return Step(moment=moment, time=time, sentence=sentence, rows=rows, members=members)
 
     def _row(self, partition: Partition, moment: int) -> OwnedRow:
@@ -215,6 +215,6 @@ class Story:
 
 def _subject_of(change: Change) -> object:
     """Several members join, give up or get partitions in one step."""
-    if change.kind in ("join", "revoke", "assign"):
+    if change.kind in ("join", "revoke", "assign", "unplugged"):
         return change.kind
     return change.kind, change.who

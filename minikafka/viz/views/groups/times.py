@@ -38,11 +38,11 @@ def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
     run = plot.run
     began = run.history.time_of(first_moment(plot.group.generation, default=0))
     since = max(run.since, began, *plot.rebalances[:-MOST_REBALANCES])
-    events = [each for each in _events(plot) if each["time"] >= since]
+    events = [each for each in _events(plot) if since <= each["time"] <= plot.until]
     events.sort(key=lambda event: event["time"])
     return Times(
         since=since,
-        until=run.until,
+        until=plot.until,
         protocol=plot.protocol,
         rebalances=plot.rebalances[-MOST_REBALANCES:],
         earlier=len(plot.rebalances[:-MOST_REBALANCES]),
@@ -60,7 +60,9 @@ def _events(plot: Plot) -> Iterator[Event]:
         if kind in SILENCES or (has_begun and kind not in ("assign", "revoke")):
             reason = why if why in ("session timeout", "replaced") else kind
             name = plot.logs.name(who)
-            if kind == "removed" and plot.group.states[who].at(moment) not in ENDS:
+            if kind == "unplugged":
+                name = "listener"
+            elif kind == "removed" and plot.group.states[who].at(moment) not in ENDS:
                 name = f"old {name}"
             yield Event(time=run.history.time_of(moment), kind=reason, who=name)
     for moment, who in plot.unnoticed_pauses():

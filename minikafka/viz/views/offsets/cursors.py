@@ -25,8 +25,12 @@ ENDINGS = {
     "cut": "was cut off",
     "slow": "was too slow",
     "removed": "was removed",
+    "disconnected": "disconnected",
+    "unplugged": "was connected until the listener closed",
 }
 """How a member loses partitions. If it reads on in spite of that, its cursor goes on too."""
+OUTSIDE_ENDINGS = ENDINGS | {"revoke": "gave up the partition", "left": "left its group"}
+"""The wire does not show whether a real client's program has stopped."""
 
 
 class Deed(NamedTuple):
@@ -107,6 +111,9 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                 is_killed = moment in self._account.deaths[who] and not has_failed
                 for partition in self:
                     yield Deed(moment, KILLED if is_killed else STOPPED, who, partition)
+            elif how := self._account.hang_ups.get(moment):
+                for partition in self:
+                    yield Deed(moment, ENDINGS[how], who, partition)
             elif kind in ("partitions_revoked", "partitions_lost"):
                 for name in self._named.keys() & what["partitions"]:
                     yield Deed(moment, STOPPED, who, self._named[name])
@@ -125,10 +132,11 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         """Another library shows no position if it resumes where it has stopped."""
         for group in self._account.groups.by_name.values():
             for change in group.changes:
+                endings = OUTSIDE_ENDINGS if change.who in self._account.outside else ENDINGS
                 for name in self._named.keys() & change.partitions:
                     deed = Deed(change.moment, STOPPED, change.who, self._named[name])
                     if change.kind in ENDINGS:
-                        yield deed._replace(kind=ENDINGS[change.kind])
+                        yield deed._replace(kind=endings[change.kind])
                     elif change.kind == "assign" and change.who in self._unrecorded:
                         committed = deed.partition.commits[group.name].at(change.moment)
                         yield deed._replace(kind="resume", end=committed)
@@ -154,7 +162,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "resume":
             has_moved = old.ended and deed.end != ABSENT
             return Cursor(deed.end if has_moved else old.next)
-        if deed.kind in (KILLED, *ENDINGS.values()):
+        if deed.kind in (KILLED, STOPPED, *OUTSIDE_ENDINGS.values()):
             return Cursor(old.next, deed.kind) if old.is_reading else old
         if not old.ended and _is_gap(deed, old.next, deed.end):
             return Cursor(deed.end)

@@ -9,10 +9,12 @@ Both views merge what has happened into steps, and take a row of each log after 
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple, TypedDict
 
+from minikafka.escaping import escaped
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import ABSENT, Batch, Log, Partition
@@ -101,12 +103,15 @@ class Logs:
         for call in reversed(self._starts[client]):
             if call.after <= moment:
                 return call.what["group_id"] or None
+        if changes := self.run.account.reads.groups.get(client):
+            return changes[max((at for at in changes if at <= moment), default=min(changes))]
         groups = self._groups[client]
         return min(groups) if len(groups) == 1 else None
 
     def is_in(self, group: str | None, client: str, moment: int) -> bool:
         """Whether a client that has been in this group at some time is in it at this moment."""
-        return len(self._starts[client]) < 2 or self.group_of(client, moment) == group
+        count = len(self._starts[client]) or len(self.run.account.reads.groups.get(client, {}))
+        return count < 2 or self.group_of(client, moment) == group
 
     def setting(self, client: str, name: str) -> Any:
         """A client's setting, or None if the trace does not have it."""
@@ -114,7 +119,7 @@ class Logs:
 
     def note_on(self, clients: Iterable[str]) -> str:
         """A view's note, if some of these clients belong to another library."""
-        names = sorted(self.unrecorded.intersection(clients))
+        names = sorted(escaped(self.name(who)) for who in self.unrecorded.intersection(clients))
         if not names:
             return ""
         who = listed(names, "clients")
@@ -190,7 +195,7 @@ def _state_of(log: Log, batch: Batch | None, moment: int) -> str:
 
 def choices_text(argument: str, names: Iterable[str]) -> str:
     """A view's note, with the arguments that draw what it leaves out."""
-    choices = [f'{argument}="{name}"' for name in sorted(set(names))]
+    choices = [f"{argument}={json.dumps(name, ensure_ascii=False)}" for name in sorted(set(names))]
     if len(choices) > 3:
         choices[2:] = [f"{len(choices) - 2} more"]
     return f"Left out: {listed(choices)}." if choices else ""

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import NamedTuple
 
+from minikafka.simulator.account.clients import short_names
 from minikafka.viz.views.run import Run
 
 SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
@@ -34,7 +36,19 @@ def spoken(node: str) -> str:
 
 
 def faults_of(run: Run) -> list[Fault]:
-    return sorted([*_outages(run), *_cuts(run)])
+    return sorted([*_outages(run), *_cuts(run), *_disconnections(run)])
+
+
+def _disconnections(run: Run) -> Iterator[Fault]:
+    """A real client's disconnection is a fault only if it has not left its group before."""
+    time_of = run.history.time_of
+    names = short_names(run.account)
+    for group in run.account.groups.by_name.values():
+        for who, states in group.states.items():
+            for (moment, state), (end, _) in pairwise([*states, (run.last, "")]):
+                if state == "disconnected":
+                    until = run.until if end == run.last else time_of(end)
+                    yield Fault(time_of(moment), until, f"{names.get(who, who)} disconnected")
 
 
 def _outages(run: Run) -> Iterator[Fault]:

@@ -1,0 +1,216 @@
+"""Of a real consumer, the tables and the pictures say only what the wire shows."""
+
+import json
+import re
+import subprocess
+import sys
+from contextlib import contextmanager
+from xml.etree import ElementTree
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+
+import minikafka as mk
+from minikafka import viz
+from minikafka.simulator.account import account_of
+from minikafka.viz.views.overview.widget import Overview
+
+pytestmark = pytest.mark.slow
+
+PATIENCE_S = 60
+ORDERS = [b"tea", b"cake", b"soup", b"pie"]
+GUESSES = re.compile(r"killed|stopped|\bdead\b|died|read twice|read again|\bread \d|no answer")
+CLASSIC = {"heartbeat.interval.ms": 100}
+KIP_848 = {"group.protocol": "consumer"}
+MEMBER = """
+import json, sys
+from confluent_kafka import Consumer
+consumer = Consumer(json.loads(sys.argv[1]))
+consumer.subscribe(["orders"])
+while True:
+    consumer.poll(0.05)
+"""
+
+
+def shop(partitions=1, orders=ORDERS):
+    sim = mk.Simulator(seed=1)
+    sim.broker(
+        group_initial_rebalance_delay_ms=0,
+        group_min_session_timeout_ms=100,
+        group_consumer_session_timeout_ms=3_000,
+        group_consumer_min_session_timeout_ms=100,
+        group_consumer_heartbeat_interval_ms=100,
+        group_consumer_min_heartbeat_interval_ms=100,
+    )
+    sim.admin().create_topics([mk.NewTopic("orders", partitions)])
+    with sim.producer(client_id="shop") as producer:
+        for number, order in enumerate(orders):
+            producer.send("orders", order, partition=number % partitions)
+    return sim
+
+
+def configs(kafka, name, **others):
+    return {
+        "bootstrap.servers": kafka.bootstrap_servers,
+        "client.id": name,
+        "log_level": 0,
+    } | others
+
+
+def member(kafka, name, others=CLASSIC):
+    usual = {"group.id": "billing", "auto.offset.reset": "earliest", "fetch.wait.max.ms": 50}
+    return configs(kafka, name, **usual | others)
+
+
+@contextmanager
+def process(settings):
+    """A member that is killed at the end of the block."""
+    with subprocess.Popen([sys.executable, "-c", MEMBER, json.dumps(settings)]) as child:
+        try:
+            yield
+        finally:
+            child.kill()
+
+
+def wait(sim, done, *consumers):
+    for _ in range(PATIENCE_S * 20):
+        if done():
+            return
+        for consumer in consumers:
+            consumer.poll(0)
+        sim.run(50)
+    raise TimeoutError
+
+
+def owners(sim):
+    account = account_of(sim.trace)
+    group = account.groups.by_name.get("billing")
+    return sorted(group.readers_at(account.last).values()) if group else []
+
+
+def has_hung_up(sim):
+    """Whether the latest thing that any real client has done was to disconnect."""
+    account = account_of(sim.trace)
+    own = [at for at, event in enumerate(account.events) if event.node in account.outside]
+    return own[-1] in account.hang_ups
+
+
+def words(sim):
+    """All that the four pictures say and draw."""
+    views = [view(sim) for view in (Overview, viz.Offsets, viz.Groups, viz.Fetching)]
+    drawn = [text for view in views for text in ElementTree.fromstring(view.svg()).itertext()]
+    return " ".join([*drawn, *(view.text() for view in views)])
+
+
+@pytest.mark.parametrize("protocol", [CLASSIC, KIP_848], ids=["classic", "consumer"])
+def test_a_killed_member_has_disconnected_and_a_closed_one_has_left(protocol):
+    sim = shop(partitions=2)
+    session = {"session.timeout.ms": 2_000} if protocol is CLASSIC else {}
+    with sim.listen() as kafka, Consumer(member(kafka, "A", protocol)) as first:
+        first.subscribe(["orders"])
+        with process(member(kafka, "B", protocol | session)):
+            wait(sim, lambda: owners(sim) == ["A", "B"], first)
+        wait(sim, lambda: owners(sim) == ["A", "A"], first)
+        killed_ms = sim.now / 1_000
+        with Consumer(member(kafka, "C", protocol)) as third:
+            third.subscribe(["orders"])
+            wait(sim, lambda: owners(sim) == ["A", "C"] and third.assignment(), first, third)
+        wait(sim, lambda: owners(sim) == ["A", "A"], first)
+    killed = viz.Groups(sim, until_ms=killed_ms)
+    assert "B disconnected without leaving the group. The group removed it" in killed.text()
+    assert re.search(r"Partition \d had no reader for", killed.text())
+    assert ("session.timeout.ms = 2 s" in killed.settings) == bool(session)
+    assert re.search(r"C left, and told the group\..* had no reader for", viz.Groups(sim).text())
+    assert "B disconnected" in Overview(sim).svg()
+    assert "disconnected owner" in viz.GroupView(sim).svg()
+    assert not GUESSES.search(words(sim) + viz.GroupView(sim).svg())
+
+
+def test_the_end_of_the_listener_accuses_nobody():
+    sim = shop()
+    with sim.listen() as kafka, process(member(kafka, "A")):
+        wait(sim, lambda: len(sim.reads()) == 4)
+        kafka.close()
+    assert "A fetches 4 next" in words(sim)
+    sim.run(100_000)
+    assert "listener closed" in words(sim)
+    assert not re.search("disconnected|timed out|removed|no reader", words(sim))
+    assert not GUESSES.search(words(sim))
+    rows = {(row["consumer"], row["group"], row["read_ms"]) for row in sim.reads()}
+    assert rows == {("A", "billing", None)}
+
+
+def test_our_own_consumer_takes_over_from_a_real_one():
+    sim = shop()
+    own = sim.consumer(group_id="billing", client_id="own", auto_offset_reset="earliest")
+    settings = CLASSIC | {"enable.auto.commit": False, "session.timeout.ms": 6_000}
+    with sim.listen() as kafka, process(member(kafka, "A", settings)):
+        wait(sim, lambda: len(sim.reads()) == 4)
+        kafka.close()
+    own.subscribe(["orders"])
+    assert own.poll(20_000)
+    assert "The listener closed the connections of A." in viz.Groups(sim).text()
+    assert not re.search("again|twice|disconnected", words(sim))
+
+
+def test_a_client_that_comes_back_may_be_in_another_group():
+    sim = shop()
+    with sim.listen() as kafka:
+        for group, count in ("billing", 1), ("audit", 3):
+            with Consumer(member(kafka, "tool", CLASSIC | {"group.id": group})) as consumer:
+                consumer.subscribe(["orders"])
+                assert len(consumer.consume(count, PATIENCE_S)) == count
+            wait(sim, lambda: has_hung_up(sim))
+    assert [row["group"] for row in sim.reads()] == ["billing"] * 4 + ["audit"] * 4
+    assert re.search(r"billing .* lag 3\n.*audit .* lag 1", viz.picture(sim))
+    assert {curve["name"] for curve in Overview(sim).scene["curves"]} == {"billing", "audit"}
+    assert "tool left its group" in words(sim)
+    assert not GUESSES.search(words(sim))
+
+
+def test_a_consumer_that_seeks_has_only_fetched_and_its_name_stays_text():
+    sim = shop()
+    name = '<b>"주문" & ' + "x" * 80
+    with sim.listen() as kafka:
+        with Consumer(member(kafka, name, {"enable.auto.commit": False})) as consumer:
+            consumer.assign([TopicPartition("orders", 0, 0)])
+            assert len(consumer.consume(4, PATIENCE_S)) == 4
+            consumer.seek(TopicPartition("orders", 0, 2))
+            assert len(consumer.consume(2, PATIENCE_S)) == 2
+        wait(sim, lambda: has_hung_up(sim))
+    assert [row["offset"] for row in sim.reads()] == [0, 1, 2, 3, 2, 3]
+    assert '<b>"주문" & xxxx…xxxxxxxxxx fetched 4 records' in viz.Offsets(sim, client=name).text()
+    assert "disconnected" in words(sim)
+    assert name not in words(sim)
+    assert not GUESSES.search(words(sim))
+
+
+def test_read_committed_gets_no_aborted_record_and_waits_for_an_open_transaction():
+    sim = shop(orders=[])
+    with sim.listen() as kafka, Consumer(member(kafka, "A")) as consumer:
+        till = Producer(configs(kafka, "till", **{"transactional.id": "till"}))
+        till.init_transactions(PATIENCE_S)
+        ends = till.abort_transaction, till.commit_transaction, till.flush
+        for order, end in zip(ORDERS, ends, strict=False):
+            till.begin_transaction()
+            till.produce("orders", order)
+            till.flush(PATIENCE_S)
+            end(PATIENCE_S)
+        consumer.subscribe(["orders"])
+        wait(sim, lambda: "A waits for the transaction" in viz.Offsets(sim).text(), consumer)
+        assert [row["value"] for row in sim.reads()] == [b"cake"]
+
+
+def test_a_client_that_asks_for_metadata_is_no_reader():
+    sim = shop(orders=[])
+    with sim.listen() as kafka:
+        admin = AdminClient(configs(kafka, "admin"))
+        assert "orders" in admin.list_topics(timeout=PATIENCE_S).topics
+        sim.admin().delete_topics(["orders"])
+    assert not sim.reads()
+    assert not re.search("admin|poll", words(sim))
