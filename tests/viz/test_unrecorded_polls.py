@@ -12,6 +12,7 @@ import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account import account_of
 from minikafka.viz.picture import picture
+from minikafka.viz.views.overview.widget import Overview
 
 pytestmark = pytest.mark.slow
 
@@ -54,3 +55,31 @@ def test_a_record_that_is_fetched_again_counts_once(tmp_path):
     assert sum(fetch["records"] for fetch in view.scene["fetches"]) > 20
     assert "fetched 20 records" in view.text()
     assert not re.search(r"\breads?\b|jumped|moves", view.svg())
+
+
+TWO_GROUPS = """
+from kafka import KafkaConsumer
+configs = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+billing = KafkaConsumer("orders", group_id="billing", **configs)
+audit = KafkaConsumer(TOPIC, group_id="audit", **configs)
+for consumer in billing, audit, audit:
+    next(consumer)
+    consumer.commit()
+"""
+
+
+@pytest.mark.parametrize("topic", ["orders", "refunds"])
+def test_each_group_of_a_script_has_its_own_lag(tmp_path, topic):
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    with sim.producer() as shop:
+        for name in ["orders", "refunds"] * 5:
+            shop.send(name, b"tea")
+    path = tmp_path / "both.py"
+    path.write_text(TWO_GROUPS.replace("TOPIC", repr(topic)))
+    sim.process(mk.script(str(path)))
+    sim.run(20_000)
+    assert re.search("billing .* lag 4", picture(sim)) and re.search("audit .* lag 3", picture(sim))
+    if topic == "refunds":
+        lags = {curve["name"]: curve["points"][-1][1] for curve in Overview(sim).scene["curves"]}
+        assert lags == {"billing": 4, "audit": 3}

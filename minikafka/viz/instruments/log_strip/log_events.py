@@ -79,7 +79,12 @@ def library_groups(account: Account) -> list[tuple[str, str, Partition]]:
     if not any(is_library(name, account.outside) for name in readers):
         return []  # this saves the time that finding the reads takes
     reads = (read for read in account.reads.all if not read.is_polled)
-    found = ((read.consumer, read.group, read.partition) for read in reads if read.group)
+    found = [(read.consumer, read.group, read.partition) for read in reads if read.group]
+    for group in account.groups.by_name.values():  # a script's fetches may not show their group
+        for partition in partitions:
+            for who in partition.positions if partition.name in group.owners else ():
+                if who in group.states and is_library(who, account.outside):
+                    found.append((who, group.name, partition))
     return list(dict.fromkeys(found))
 
 

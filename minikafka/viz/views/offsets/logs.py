@@ -98,14 +98,20 @@ class Logs:
         """Sorts clients by their creation."""
         return self._order.get(client, 0)
 
-    def group_of(self, client: str, moment: int) -> str | None:
-        """A later consumer with the same name may be in another group."""
+    def group_of(self, client: str, moment: int, partition: Partition | None = None) -> str | None:
+        """A later consumer with the same name may be in another group.
+
+        A script may be in several groups at once. Then only a partition can tell which is meant.
+        """
         for call in reversed(self._starts[client]):
             if call.after <= moment:
                 return call.what["group_id"] or None
         if changes := self.run.account.reads.groups.get(client):
             return changes[max((at for at in changes if at <= moment), default=min(changes))]
         groups = self._groups[client]
+        if partition and len(groups) > 1:
+            known = self.run.account.groups.by_name
+            groups = {it for it in groups if it not in known or partition.name in known[it].owners}
         return min(groups) if len(groups) == 1 else None
 
     def is_in(self, group: str | None, client: str, moment: int) -> bool:
@@ -132,7 +138,7 @@ class Logs:
     def lag_start(self, reader: str, partition: Partition, moment: int) -> int:
         """A consumer's position, or else its group's commit, as in Kafka's tools. May be ABSENT."""
         if reader in self.unrecorded:
-            return partition.commits[self.group_of(reader, moment) or ""].at(moment)
+            return partition.commits[self.group_of(reader, moment, partition) or ""].at(moment)
         return self.cursors[partition][reader].at(moment).next
 
     def lag_of(self, reader: str, partition: Partition, moment: int) -> int | None:

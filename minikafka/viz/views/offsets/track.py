@@ -59,7 +59,7 @@ class Track:
         """By the name of a group, or of a consumer without one."""
         members = defaultdict(list)
         for client in self.all_readers:
-            group = self.logs.group_of(client, self.run.last)
+            group = self.logs.group_of(client, self.run.last, self.partition)
             members[group or self.logs.name(client), group].append(client)
         return {
             name: Reading(self.logs, self.partition, group, clients)
@@ -105,7 +105,7 @@ class Track:
         offset, ended = self.cursors[name].at(moment)
         log = self.partition.log_at(moment)
         end = self.logs.end_for(name, self.partition, moment)
-        group = self.logs.group_of(name, moment)
+        group = self.logs.group_of(name, moment, self.partition)
         seen = self.cursors[name].since(moment) if ended else moment
         held = max(0, log.high_watermark.at(seen) - end)
         return [

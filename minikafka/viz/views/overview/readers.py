@@ -137,8 +137,8 @@ def readers_of(logs: Logs) -> list[Reader]:
     for moment, event in run.events("started"):
         starts[event.node].set(moment, moment)
 
-    def reader_of(node: str, moment: int) -> Reader:
-        group = logs.group_of(node, moment)
+    def reader_of(node: str, moment: int, partition: Partition) -> Reader:
+        group = logs.group_of(node, moment, partition)
         key = group, "" if group else node
         if key not in readers:
             readers[key] = Reader(logs, group, node)
@@ -147,7 +147,7 @@ def readers_of(logs: Logs) -> list[Reader]:
     for partition, cursors in logs.cursors.items():
         moves = [(moment, node, cursor) for node in cursors for moment, cursor in cursors[node]]
         for moment, node, cursor in sorted(moves, key=itemgetter(0)):
-            reader = reader_of(node, moment)
+            reader = reader_of(node, moment, partition)
             reader.began = min(reader.began, starts[node].at(moment))
             reader.follow(partition, moment, node, cursor)
     for reader in readers.values():
@@ -158,7 +158,7 @@ def readers_of(logs: Logs) -> list[Reader]:
     for poll in run.account.reads.polls:
         read = poll[0]
         if read.partition in logs.cursors:
-            reader_of(read.consumer, read.moment).polls[read.partition].append(poll)
+            reader_of(read.consumer, read.moment, read.partition).polls[read.partition].append(poll)
     for reader in readers.values():
         if logs.unrecorded.issuperset(reader.consumers_of(run.partitions)):
             commits = (first_moment(each.commits[reader.group or ""]) for each in reader.cursors)
