@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.history import ABSENT, Batch, Partition
 from minikafka.viz.views.offsets.cursors import Deed
@@ -18,7 +19,7 @@ def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> I
     writes.sort(key=moment_of)
     yield from writes
     for record in equals:
-        deed = _append("equal", "", record.write.partition, record.batch)
+        deed = _append("equal", "", record.write.partition, record.batch, record.write)
         yield deed._replace(first=record.offset, records=1)
     yield from _moved_keys(run, writes)
     yield from _growth(run)
@@ -29,9 +30,10 @@ def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> I
         yield from _removals(run, partition)
 
 
-def _append(kind: str, who: str, partition: Partition, batch: Batch) -> Deed:
-    count = 0 if batch.marker else batch.end - batch.base
-    return Deed(batch.written, kind, who, partition, batch.base, batch.end, count, batch)
+def _append(kind: str, who: str, partition: Partition, batch: Batch, write: Write | None) -> Deed:
+    offsets = write.offsets_in(batch) if write else range(batch.base, batch.end)
+    count = 0 if batch.marker else len(offsets)
+    return Deed(batch.written, kind, who, partition, offsets.start, offsets.stop, count, batch)
 
 
 def _writes(run: Run) -> Iterator[Deed]:
@@ -40,15 +42,15 @@ def _writes(run: Run) -> Iterator[Deed]:
         who = write.producer
         partition = write.partition
         if write.kept:
-            yield _append("write", who, partition, write.kept[0])
+            yield _append("write", who, partition, write.kept[0], write)
         elif write.lost and write.appends:
-            yield _append("write", who, partition, write.appends[-1])
+            yield _append("write", who, partition, write.appends[-1], write)
         elif write.lost:  # with acks=0
             left = write.attempts[-1].left
             yield Deed(left, "write", who, partition, records=write.count)
             yield Deed(write.lost, "miss", who, partition, records=write.count)
         if write.is_written_twice:
-            yield _append("repeat", who, partition, write.kept[1])
+            yield _append("repeat", who, partition, write.kept[1], write)
 
 
 def _writes_of_brokers(run: Run) -> Iterator[Deed]:
@@ -60,7 +62,7 @@ def _writes_of_brokers(run: Run) -> Iterator[Deed]:
         partition = run.history.partition_of(event.what)
         if batch.written == moment and event.node == partition.leader.at(moment):
             kind = "mark" if batch.marker else "write"
-            yield _append(kind, batch.marker or event.node, partition, batch)
+            yield _append(kind, batch.marker or event.node, partition, batch, None)
 
 
 def _losses(run: Run, partition: Partition) -> Iterator[Deed]:
@@ -69,7 +71,7 @@ def _losses(run: Run, partition: Partition) -> Iterator[Deed]:
         if write.lost and write.appends:
             by_moment[write.lost].append(write)
     for moment, writes in by_moment.items():
-        first = min(write.appends[-1].base for write in writes)
+        first = min(write.offsets_in(write.appends[-1]).start for write in writes)
         count = sum(write.count for write in writes)
         yield Deed(moment, "lose", "", partition, first, records=count)
 

@@ -76,7 +76,7 @@ def _records(account: Account) -> Iterator[Sent]:
             content=(send.topic, bytes(send.key or b""), bytes(send.value)),
             write=write,
             batch=batch,
-            offset=batch.base + send.index,
+            offset=write.offsets_in(batch).start + send.index,
         )
 
 

@@ -69,4 +69,4 @@ def _overtaken(writes: list[Write]) -> Iterator[Place]:
             if batch.written <= earliest.get(route, NOT_YET):
                 earliest[route] = batch.written
             elif len(write.attempts) > 1:  # two producers may share a name
-                yield from ((batch, offset) for offset in range(batch.base, batch.end))
+                yield from ((batch, offset) for offset in write.offsets_in(batch))

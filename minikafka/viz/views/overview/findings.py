@@ -97,7 +97,7 @@ class Findings:
         writes = {send.write for send in self.sends if send.write and send.write.kept}
         if writes:
             records = records_were(sum(write.count for write in writes))
-            batches = counted(len(writes), "batch")
+            batches = counted(len({write.kept[0] for write in writes}), "batch")
             yield Finding(f"{records} written in {batches}.", self._batching())
         for reader in self.readers:
             reads = (it for polls in reader.polls.values() for poll in polls for it in poll)
@@ -340,8 +340,9 @@ class Findings:
         return call_of("Groups", group=name if len(self.run.account.groups.by_name) > 1 else None)
 
     def _batching(self, node: str = "") -> str:
-        """`Batching` needs a producer that records its sends, which another library's does not."""
+        """`Batching` needs a producer that records its sends, or the timestamps of a real one."""
         producers = {send.producer for send in self.sends if send.settings is not None}
+        producers |= self.run.account.writes.outside & {send.producer for send in self.sends}
         if not producers or (node and node not in producers):
             return call_of("Offsets")
         return call_of("Batching", client=self.name(node) if node and len(producers) > 1 else None)
