@@ -177,7 +177,7 @@ class Connection:
         """Find this connection's node. Returns False if it had a wrong one, and is now closed."""
         names = self._ports.names
         if self.visit is None:
-            self.visit = names.welcome(self._waiting[0])
+            self.visit = names.welcome(self._waiting[0], self._socket)
             self._channel.server = names.broker_for(self.visit.client)
         names.recognise(self.visit, self._waiting)
         if self._client is None:
@@ -248,5 +248,5 @@ class Connection:
             self._ports.discard(self._socket)
         if self._client is not None:
             del self._client.connections[self._channel]
-        if self.visit is not None and self.is_answered:
-            self._ports.names.note_end(self.visit, self._channel.server, is_lost=is_lost)
+        if self.visit is not None:
+            self._ports.names.note_end(self.visit, self, self._channel.server, is_lost=is_lost)
