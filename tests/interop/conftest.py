@@ -1,7 +1,8 @@
-"""Servers for the tests of this folder: our broker and Apache Kafka, as real processes.
+"""Servers for the tests of this folder: our broker and Apache Kafka as real processes, and a
+listening simulator.
 
-A test that takes `server` runs against both. Apache Kafka validates the test itself: our broker is
-not required to do anything that Kafka does not.
+A test that takes `server` runs against all three. Apache Kafka validates the test itself: our
+broker is not required to do anything that Kafka does not.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import struct
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -16,8 +18,10 @@ import pytest
 
 from minikafka.bench.cluster_servers import Cluster
 from minikafka.bench.servers import ApacheKafka, Minikafka, Server, Unavailable, java
+from tests.conftest import SHARED
 
 from .calls import needs
+from .listening import Listening, listening_cluster
 
 # A killed Kafka broker is let in again only when its old session has run out.
 QUICK_RETURN = {
@@ -25,10 +29,37 @@ QUICK_RETURN = {
 }
 
 ours_first = pytest.mark.sample(where=lambda server_class=Minikafka: server_class is Minikafka)
-"""For tests in which Apache Kafka only validates the test: that half runs in `make soak`."""
+"""For tests in which Apache Kafka only validates the test. The other servers run in `make soak`."""
+
+IDS = {Minikafka: "minikafka", ApacheKafka: "apache", Listening: "listening"}
 
 
-@pytest.fixture(scope="session", params=[Minikafka, ApacheKafka], ids=["minikafka", "apache"])
+def only_on(*kinds: type[Server]) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("server_class", kinds, ids=IDS.get, indirect=True)
+
+
+needs_process = only_on(Minikafka, ApacheKafka)
+"""For tests that need real files, or that simulate a script, which a listener forbids."""
+
+
+@contextmanager
+def started(server: Server) -> Iterator[Server]:
+    """Run a server until the block ends. A process is then killed, which is faster than a stop."""
+    if isinstance(server, Listening):
+        with server:
+            yield server
+        return
+    try:
+        server.start()
+    except Unavailable as error:
+        pytest.skip(str(error))
+    try:
+        yield server
+    finally:
+        server.kill()
+
+
+@pytest.fixture(scope="session", params=IDS, ids=IDS.get)
 def server_class(request: pytest.FixtureRequest) -> type[Server]:
     """The server class for this run of the test."""
     kind: type[Server] = request.param
@@ -42,10 +73,17 @@ def stops_shared_servers(shared: Any) -> Iterator[None]:
     shared.stop()
 
 
-@pytest.fixture(scope="package")
-def server(server_class: type[Server], shared: Callable[[type[Server]], Server]) -> Server:
-    """A running broker that the tests of a session share; each uses topics of its own."""
-    return shared(server_class)
+@pytest.fixture(scope="module")
+def server(server_class: type[Server], shared: Any) -> Iterator[Server]:
+    """A running broker that the tests of a session share; each uses topics of its own.
+
+    A simulator listens for only one file, because no script can be simulated in the meantime.
+    """
+    if server_class is Listening:
+        with Listening(Path(), **SHARED) as simulated:
+            yield simulated
+    else:
+        yield shared(server_class)
 
 
 @pytest.fixture(scope="module")
@@ -55,19 +93,19 @@ def own_server(
     """A per-module broker that tests may kill and inspect. Each test must leave it running."""
     configs = {"log_retention_ms": "-1"}  # some records are dated 2023
     configs |= QUICK_RETURN.get(server_class, {})
-    server = server_class(tmp_path_factory.mktemp("own"), **configs)
-    try:
-        server.start()
-    except Unavailable as error:
-        pytest.skip(str(error))
-    yield server
-    server.kill()
+    with started(server_class(tmp_path_factory.mktemp("own"), **configs)) as server:
+        yield server
+
+
+@pytest.fixture(params=[Cluster, listening_cluster], ids=["minikafka", "listening"])
+def cluster_class(request: pytest.FixtureRequest) -> Any:
+    return request.param
 
 
 @pytest.fixture
-def nodes(tmp_path: Path) -> Iterator[dict[int, Server]]:
+def nodes(cluster_class: Any, tmp_path: Path) -> Iterator[dict[int, Server]]:
     """Three minikafka brokers that are also controllers."""
-    with Cluster(tmp_path, offsets_topic_num_partitions="5") as cluster:
+    with cluster_class(tmp_path, offsets_topic_num_partitions="5") as cluster:
         yield cluster.nodes
 
 

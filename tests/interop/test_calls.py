@@ -19,12 +19,13 @@ from minikafka.bench.servers import Server
 
 from . import calls
 from .conftest import ours_first
+from .listening import unaddressed
 
 pytestmark = ours_first
 
 TRANSCRIPT = """\
 topic: 2 partitions
-cluster: broker 1 at {address}
+cluster: broker 1 at ADDRESS
 produced: 0 1 2
 fetched: a b c
 offsets: 0 to 3, by time 1
@@ -46,8 +47,7 @@ CLIENTS = [
 @pytest.mark.timeout(900)  # the first time, Go builds its client
 @pytest.mark.parametrize("client", CLIENTS, ids=lambda client: client.__name__)
 def test_ordinary_calls(server: Server, client: Callable[[str, str], Iterable[str]]) -> None:
-    expected = TRANSCRIPT.format(address=server.address).splitlines()
     seen = []
     for line in client(server.address, f"calls-{client.__name__}"):
-        seen.append(line.lower())  # some languages write False
-    assert seen == expected
+        seen.append(unaddressed(server, line.lower()))  # some languages write False
+    assert seen == TRANSCRIPT.splitlines()

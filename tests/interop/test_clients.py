@@ -10,6 +10,7 @@ from minikafka.bench.servers import Server
 
 from .clients import CLIENTS, Client, Sent
 from .conftest import ours_first
+from .listening import first_segment
 
 pytestmark = ours_first
 
@@ -35,13 +36,13 @@ def test_everybody_reads_what_everybody_has_sent(server: Server, codec: str) -> 
     topic = f"codec-{codec}"
     clients = [kind(server.address) for kind in CLIENTS if kind.is_here()]
     clients[-1].create_topic(topic)
-    log = server.data / f"{topic}-0" / f"{0:020}.log"
     sent: list[Sent] = []
     for client in clients:
-        before = log.stat().st_size if log.exists() else 0
+        before = len(first_segment(server, f"{topic}-0"))
         client.produce(topic, codec)
+        appended = first_segment(server, f"{topic}-0")[before:]
         # A batch that compression would not make smaller may stay as it is.
-        assert CODECS[codec] in codecs_in(log.read_bytes()[before:]) <= {0, CODECS[codec]}
+        assert CODECS[codec] in codecs_in(appended) <= {0, CODECS[codec]}
         sent += client.records
     first, *others = [client.consume(topic, len(sent)) for client in clients]
     expected = [

@@ -62,9 +62,9 @@ def command(client: str, address: str, protocol: str) -> list[str]:
 
 
 @pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[Cluster]:
+def cluster(cluster_class: type[Cluster], tmp_path: Path) -> Iterator[Cluster]:
     configs = {"offsets_topic_num_partitions": "1", "group_min_session_timeout_ms": "1000"}
-    with Cluster(tmp_path, **configs, **consumer_times(HEARTBEAT_MS, SESSION_MS)) as cluster:
+    with cluster_class(tmp_path, **configs, **consumer_times(HEARTBEAT_MS, SESSION_MS)) as cluster:
         yield cluster
 
 
@@ -86,6 +86,7 @@ def stage(cluster: Cluster, admin: Admin) -> Iterator[Stage]:
             member.end(signal.SIGKILL)
 
 
+@pytest.mark.sample(where=lambda cluster_class: cluster_class is Cluster)
 def test_upgrade_join_leave_stall_failover_and_crash(
     kafka_tool: Callable[..., str], cluster: Cluster, admin: Admin, stage: Stage
 ) -> None:
@@ -122,7 +123,8 @@ def test_upgrade_join_leave_stall_failover_and_crash(
     describe = "--describe", "--group", "java"
     tool_prints(r"(?s)UPGRADED(?=.*true)(?=.*false)", *describe, "--members", "--verbose")
     tool_prints(r"uniform +Stable +2", *describe, "--state")
-    tool_prints(r"java +java +3 +\d+ +\d+ +-?\d+ +\S+ +/127.0.0.1", *describe)
+    host = "127.0.0.1" if isinstance(cluster, Cluster) else ""  # a simulated member has no address
+    tool_prints(rf"java +java +3 +\d+ +\d+ +-?\d+ +\S+ +/{host}", *describe)
     tool_prints(r"java +Consumer", "--list", "--type")
     phase(lambda group: group.members.pop(0).end(), "4")  # the classic member leaves
     phase(join, "2 2")

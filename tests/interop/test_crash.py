@@ -25,14 +25,14 @@ import pytest
 
 from minikafka.bench.servers import Server
 
-from .conftest import ours_first
+from .conftest import needs_process, ours_first
 
 pytestmark = ours_first
 
 TIMEOUT_S = 120
 # Apache Kafka takes seconds to come back (a JVM, and the old broker session that has to
 # run out), so it is killed less often.
-KILLS = {"minikafka": 10, "Apache Kafka": 1}
+KILLS = {"minikafka": 10, "listening": 10, "Apache Kafka": 1}
 
 
 def value(number: int) -> bytes:
@@ -160,6 +160,7 @@ def lose_power(partition: Path, random: Random) -> int:
     return max(int(segment.stem), whole_batches_end(log[:cut]))
 
 
+@needs_process
 @pytest.mark.soak
 def test_what_was_not_flushed_ends_in_a_clean_prefix(own_server: Server) -> None:
     random = Random(11)

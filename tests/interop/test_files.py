@@ -17,6 +17,9 @@ from minikafka.record.batch import batches, verify
 from minikafka.record.records import Record, decode
 
 from .clients import RECORDS, Confluent, Sent
+from .conftest import needs_process
+
+pytestmark = needs_process
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 REPEATS = 20

@@ -12,6 +12,7 @@ that it knows and whose size is wrong, a negative count of tagged fields, and a 
 from __future__ import annotations
 
 import socket
+from collections.abc import Iterator
 
 import pytest
 
@@ -31,15 +32,19 @@ METADATA, API_VERSIONS, CREATE_TOPICS = 3, 18, 19
 SURPLUS = b"\0\1\xff"
 
 
-def answer_to(server: Server, frame: bytes) -> bytes:
-    """The response to a frame, both without size prefixes, or nothing if the connection closed."""
+def answers_to(server: Server, *frames: bytes) -> Iterator[bytes]:
+    """The response to each frame, both without size prefixes, or nothing if the connection closed.
+
+    They share a connection, because a simulator tells each client different ports.
+    """
     with socket.create_connection(("127.0.0.1", server.port), timeout=120) as connection:
-        connection.sendall(len(frame).to_bytes(4, "big") + frame)
-        try:
-            with connection.makefile("rb") as answers:
-                return answers.read(int.from_bytes(answers.read(4), "big"))
-        except ConnectionResetError:
-            return b""
+        for frame in frames:
+            connection.sendall(len(frame).to_bytes(4, "big") + frame)
+            try:
+                with connection.makefile("rb") as answers:
+                    yield answers.read(int.from_bytes(answers.read(4), "big"))
+            except ConnectionResetError:
+                yield b""
 
 
 def test_surplus_bytes_are_ignored_in_every_api_and_version(server: Server) -> None:
@@ -56,7 +61,7 @@ def test_surplus_bytes_are_ignored_in_every_api_and_version(server: Server) -> N
             frame = joined(encode_request(request))[4:]
             # Some answers hold a new id each time, so only their lengths are compared. An answer
             # may also change between two requests, as when a coordinator becomes available.
-            before, answer, after = (answer_to(server, frame + end) for end in (b"", SURPLUS, b""))
+            before, answer, after = answers_to(server, frame, frame + SURPLUS, frame)
             assert len(answer) in (len(before), len(after)), f"{body.NAME} v{version}"
             assert len(answer) > 4, f"{body.NAME} v{version}"
 
@@ -134,11 +139,10 @@ CLOSED = {
 
 @pytest.mark.parametrize("case", READ_ALIKE)
 def test_what_is_read_all_the_same(server: Server, case: str) -> None:
-    odd, usual = READ_ALIKE[case]
-    answer = answer_to(server, odd)
-    assert answer and answer == answer_to(server, usual)
+    to_odd, to_usual = answers_to(server, *READ_ALIKE[case])
+    assert to_odd and to_odd == to_usual
 
 
 @pytest.mark.parametrize("case", CLOSED)
 def test_what_ends_the_connection(server: Server, case: str) -> None:
-    assert answer_to(server, CLOSED[case]) == b""
+    assert [*answers_to(server, CLOSED[case])] == [b""]

@@ -25,10 +25,10 @@ from threading import Event, Thread
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Minikafka, Server, Unavailable, java
+from minikafka.bench.servers import ApacheKafka, Server, Unavailable, java
 
 from .calls import HERE, built_in_go, installed_for_node, needs
-from .conftest import QUICK_RETURN, ours_first
+from .conftest import QUICK_RETURN, ours_first, started
 from .members import HEARTBEAT_MS, SESSION_MS
 
 pytestmark = ours_first
@@ -102,8 +102,8 @@ CLIENTS: dict[str, Callable[[str, str, str], list[str]]] = {
 }
 
 
-AT = {Minikafka: tuple(CLIENTS), ApacheKafka: ("confluent_kafka", "minikafka")}
-"""Who plays at which server. Two are enough to judge the story."""
+AT = {ApacheKafka: ("confluent_kafka", "minikafka")}
+"""Two clients are enough to judge the story. All of them play at the other servers."""
 
 
 class Member:
@@ -273,24 +273,20 @@ def test_groups_of_many_clients(server_class: type[Server], tmp_path: Path) -> N
     server = server_class(tmp_path, **configs)
     groups: dict[str, Group] = {}
     missing: list[str] = []
-    for client in AT[server_class]:
+    for client in AT.get(server_class, CLIENTS):
         try:
             groups[client] = Group(CLIENTS[client], server.address, f"topic-{client}")
         except (pytest.skip.Exception, Unavailable) as error:
             missing.append(f"{client}: {error}")
-    try:
-        server.start()
-    except Unavailable as error:
-        pytest.skip(str(error))
-    stage = Stage(server, groups)
-    try:
-        stage.play()
-    finally:
-        stage.is_over.set()
-        for group in groups.values():
-            for member in group.members:
-                member.end(signal.SIGKILL)
-        server.kill()
+    with started(server):
+        stage = Stage(server, groups)
+        try:
+            stage.play()
+        finally:
+            stage.is_over.set()
+            for group in groups.values():
+                for member in group.members:
+                    member.end(signal.SIGKILL)
     seen = {client: group.lines for client, group in groups.items()}
     assert seen == dict.fromkeys(groups, TRANSCRIPT.splitlines())
     if missing:

@@ -11,7 +11,8 @@ import pytest
 from minikafka.bench.servers import Minikafka, Server
 
 from .clients import Kcat
-from .conftest import ours_first
+from .conftest import only_on, ours_first
+from .listening import Listening
 
 pytestmark = ours_first
 
@@ -35,7 +36,7 @@ def text(size_bytes: int) -> bytes:
 
 
 # What has to come back is what was sent, so no other broker need be asked.
-@pytest.mark.parametrize("server_class", [Minikafka], ids=["minikafka"], indirect=True)
+@only_on(Minikafka, Listening)
 @pytest.mark.parametrize("codec", ["none", "zstd"])
 def test_50_mb_of_text_come_back_byte_identical(server: Server, codec: str) -> None:
     kcat, topic = Kcat(server.address), f"text-{codec}"

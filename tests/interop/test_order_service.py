@@ -11,9 +11,11 @@ from contextlib import closing, contextmanager
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Unavailable
+from minikafka.bench.servers import ApacheKafka
 from minikafka.lab.course.billing import NAMES, run
 from tests.lab.chapter_15 import SCRIPT, SERVICE, definitions
+
+from .conftest import needs_process, started
 
 IMPORTS = "import asyncio, json, os, signal, sqlite3, sys\nfrom aiokafka import AIOKafkaConsumer"
 KILL_AT_COMMIT = """
@@ -35,17 +37,10 @@ asyncio.run(version_1(db, servers))
 @pytest.fixture
 def address(server_class, tmp_path):
     """A fresh broker, because the services have fixed names for their topics and their group."""
-    server = server_class(tmp_path / "broker", group_initial_rebalance_delay_ms="0")
-    try:
-        server.start()
-    except Unavailable as error:
-        pytest.skip(str(error))
-    try:
+    with started(server_class(tmp_path / "broker", group_initial_rebalance_delay_ms="0")) as server:
         with mk.Admin(server.address) as admin:
             admin.create_topics([mk.NewTopic(it) for it in ("orders", "receipts", "dead-letters")])
         yield server.address
-    finally:
-        server.kill()
 
 
 @contextmanager
@@ -102,6 +97,7 @@ def test_the_final_service_runs_unchanged_and_stops_on_sigterm(address, tmp_path
     assert origins == [b"orders-0@0", b"orders-0@1", b"orders-0@2"]
 
 
+@needs_process
 @pytest.mark.soak  # the group waits 10 s for the killed member
 def test_a_kill_at_the_commit_repeats_the_same_order_as_in_the_simulator(address, tmp_path):
     script, chapter = tmp_path / "version_1.py", definitions(SCRIPT)

@@ -21,11 +21,14 @@ from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.membership import CommitFailed
 from minikafka.engine.producer.producer import Producer
 
+from .conftest import only_on, ours_first
+from .listening import Listening
+
 PATIENCE_S = 60
 PARTITIONS = 4
 
 # At Apache Kafka our consumer is one of the clients of test_groups.py.
-pytestmark = pytest.mark.parametrize("server_class", [Minikafka], ids=["minikafka"], indirect=True)
+pytestmark = [only_on(Minikafka, Listening), ours_first]
 
 
 class Group:

@@ -4,8 +4,6 @@ retries.
 
 from __future__ import annotations
 
-import os
-import signal
 from itertools import count
 from random import Random
 from time import monotonic, sleep, time
@@ -188,7 +186,7 @@ def test_a_broker_that_is_killed_gets_nothing_twice_and_misses_nothing(own_serve
         for number, value in enumerate(values[1:]):
             dies = number in deaths
             if dies:
-                os.kill(own_server.pid, signal.SIGSTOP)  # this record is sent and not answered
+                own_server.pause()  # this record is sent and not answered
             futures.append(producer.send(topic, value))
             if dies:
                 sleep(0.5)

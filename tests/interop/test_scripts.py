@@ -10,6 +10,7 @@ import minikafka as mk
 from minikafka.lab import search
 from tests.simulator.scripts.services import ORDERS, billing, written
 
+from .conftest import needs_process
 from .test_order_service import address, python, wait_for_commit  # noqa: F401
 
 LEDGER = """
@@ -26,6 +27,7 @@ def add(value):
 """
 
 
+@needs_process
 @pytest.mark.soak  # the group waits 10 s for the killed member
 @pytest.mark.parametrize(
     ("name", "when", "words", "times"),

@@ -12,12 +12,14 @@ from random import Random
 
 import pytest
 
+from minikafka.bench.cluster_servers import Cluster
 from minikafka.bench.servers import Server
 from minikafka.engine.admin import Admin
 from tests.cli.test_broker import Started
 from tests.engine.broker.judge import wait_until
 
 from .conftest import ours_first
+from .listening import Listening, unaddressed
 
 pytestmark = ours_first
 
@@ -184,16 +186,20 @@ def test_groups_are_described_reset_and_deleted(
             seen.append(line)
             reader.close()
     text = re.sub(r"r-[-0-9a-f]{36}", "r-ID", "\n".join(seen))
-    assert text.replace(server.address, "ADDRESS").splitlines() == GROUPS.splitlines()
+    expected = GROUPS
+    if isinstance(server, Listening):  # a simulated member has a name, but no IP address
+        expected, text = GROUPS.replace("/127.0.0.1", "HOST"), re.sub(r"/r?(?= )", "HOST", text)
+    assert unaddressed(server, text).splitlines() == expected.splitlines()
 
 
 def test_versions_are_told(server: Server, kafka_tool: Callable[..., str]) -> None:
     told = kafka_tool(f"{TOOLS}.BrokerApiVersionsCommand", "--bootstrap-server", server.address)
-    assert f"{server.address} (id: 1 rack: null isFenced: false) -> (" in told
+    assert "ADDRESS (id: 1 rack: null isFenced: false) -> (" in unaddressed(server, told)
     for line in ("Produce(0): 0 to 13", "Fetch(1): 4 to 18", "CreateTopics(19): 2 to 7"):
         assert line in told
 
 
+@pytest.mark.sample(where=lambda cluster_class: cluster_class is Cluster)
 def test_a_cluster_is_described_and_steered(
     nodes: dict[int, Server], kafka_tool: Callable[..., str], tmp_path: Path
 ) -> None:
@@ -236,7 +242,8 @@ def test_a_cluster_is_described_and_steered(
     told = kafka_tool(f"{TOOLS}.MetadataQuorumCommand", *at, "describe", "--status")
     leader = re.search(r"LeaderId: +(\d)", told)
     assert leader and "MaxFollowerLag: " in told and "CurrentObservers:       []" in told
-    assert told.count("CONTROLLER://127.0.0.1:") == 3
+    is_real = isinstance(nodes[1], Server)  # simulated controllers have no ports and no real files
+    assert told.count("CONTROLLER://127.0.0.1:" if is_real else "CONTROLLER://broker-") == 3
     endpoints = tool("ClusterTool", "list-endpoints")
     assert endpoints.count("unfenced") == 3
     levels = ("--entity-type", "broker-loggers", "--entity-name", "2")
@@ -245,12 +252,13 @@ def test_a_cluster_is_described_and_steered(
     assert "root=ERROR" in kafka_tool(configs, *at, "--describe", *levels)
 
     nodes[3].kill()
-    log = nodes[3].data / "__cluster_metadata-0" / "00000000000000000000.log"
-    dump = ("--cluster-metadata-decoder", "--files", str(log))
-    decoded = kafka_tool(f"{TOOLS}.DumpLogSegments", *dump)
-    for record in ("REGISTER_BROKER_RECORD", "TOPIC_RECORD", "PARTITION_CHANGE_RECORD"):
-        assert f'"type":"{record}"' in decoded
-    assert "LeaderChange" in decoded
+    if is_real:
+        log = nodes[3].data / "__cluster_metadata-0" / "00000000000000000000.log"
+        dump = ("--cluster-metadata-decoder", "--files", str(log))
+        decoded = kafka_tool(f"{TOOLS}.DumpLogSegments", *dump)
+        for record in ("REGISTER_BROKER_RECORD", "TOPIC_RECORD", "PARTITION_CHANGE_RECORD"):
+            assert f'"type":"{record}"' in decoded
+        assert "LeaderChange" in decoded
     while tool("ClusterTool", "list-endpoints").count("unfenced") == 3:
         pass
     assert "Broker 3 is no longer registered." in tool("ClusterTool", "unregister", "--id", "3")

@@ -22,7 +22,8 @@ from tests.cli.conftest import call as call
 from tests.engine.broker.judge import wait_until
 
 from . import transactions as clients
-from .conftest import ours_first
+from .conftest import needs_process, only_on, ours_first
+from .listening import Listening, first_segment
 from .test_files import complaints
 from .transactions import check, check_together, read
 
@@ -31,12 +32,12 @@ IN_PYTHON = [clients.confluent_kafka, clients.kafka_python, clients.aiokafka]
 PROGRAMS = [clients.java, clients.franz_go, clients.kafkajs]
 
 
+@ours_first
+@only_on(Minikafka, Listening)
 @pytest.mark.timeout(900)  # the first time, Go builds its client
 @pytest.mark.parametrize("kinds", [IN_PYTHON, PROGRAMS], ids=["python", "java-go-node"])
-def test_clients_commit_abort_and_are_fenced(
-    shared: Callable[[type[Server]], Server], kinds: list[clients.Client]
-) -> None:
-    check_together(kinds, shared(Minikafka).address, "story")
+def test_clients_commit_abort_and_are_fenced(server: Server, kinds: list[clients.Client]) -> None:
+    check_together(kinds, server.address, "story")
 
 
 def test_our_producer_commits_aborts_and_is_fenced(server: Server) -> None:
@@ -53,7 +54,7 @@ def test_our_producer_in_the_protocol_before_kip_890(server: Server) -> None:
         use(1)
         try:
             check(clients.minikafka, server.address, "old-protocol")
-            segment = next((server.data / "old-protocol-0").glob("*.log")).read_bytes()
+            segment = first_segment(server, "old-protocol-0")
             (_, record), (_, marker), *_ = batches(segment)
             assert record.producer_epoch == marker.producer_epoch  # KIP-890 would raise it
         finally:
@@ -172,6 +173,7 @@ def partition(server: Server) -> Path:
     return server.data / "files-0"
 
 
+@needs_process
 def test_kafkas_dump_tool_reads_markers_index_and_states(
     server: Server, partition: Path, kafka_tool: Callable[..., str]
 ) -> None:
@@ -193,6 +195,7 @@ def test_kafkas_dump_tool_reads_markers_index_and_states(
     assert numbers[:9] == [0, 1, 1, 2, 4, 1, 1, 3, 5]  # Empty, a commit and an abort
 
 
+@needs_process
 @pytest.mark.parametrize("clean", [True, False], ids=["closed", "killed"])
 def test_our_log_opens_a_transactional_partition(
     partition: Path, tmp_path: Path, clean: bool
