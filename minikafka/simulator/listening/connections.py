@@ -148,8 +148,8 @@ class Connection:
     def _serve(self) -> None:
         self._write()
         reason = self._read() if self._interest & selectors.EVENT_READ else ""
-        if self._waiting and not self._identify():
-            return
+        if self._waiting:
+            self._identify()
         if self._client is not None:
             with self._client.host.entered():
                 self._forward(is_last=bool(reason))
@@ -173,20 +173,32 @@ class Connection:
             return str(error)
         return "" if data else "closed"
 
-    def _identify(self) -> bool:
-        """Find this connection's node. Returns False if it had a wrong one, and is now closed."""
+    def _identify(self) -> None:
+        """Find this connection's node. If that corrects a guess, other connections move too."""
         names = self._ports.names
         if self.visit is None:
             self.visit = names.welcome(self._waiting[0], self._socket)
             self._channel.server = names.broker_for(self.visit.client)
+        guessed = self.visit.client
         names.recognise(self.visit, self._waiting)
-        if self._client is None:
-            self._client = self.visit.client
-            self._client.connections[self._channel] = self
-            self._channel.client = self._client.name
-        if self._client is not self.visit.client:
-            self.close("it belongs to another client")
-        return self._client is self.visit.client
+        self._attach()
+        for each in self._ports.connections if self.visit.client is not guessed else ():
+            if each._client is not None:
+                each._attach()
+
+    def _attach(self) -> None:
+        """Continue on a channel of the visit's node, unless responses are still on their way.
+
+        The socket stays open, because a client that loses it may bootstrap again.
+        """
+        if self.visit is None or self.visit.client is self._client or self._unanswered:
+            return
+        if self._client is not None:
+            del self._client.connections[self._channel]
+            self._tell_broker("it belongs to another client")
+        self._client = self.visit.client
+        self._channel = Channel(self._client.name, self._channel.server)
+        self._client.connections[self._channel] = self
 
     def _forward(self, *, is_last: bool = False) -> None:
         """Pass on the requests that may leave. The client's node is having a turn."""
@@ -194,6 +206,7 @@ class Connection:
             is_write = type(self._waiting[0].body) is ProduceRequest
             if is_write or not (self._unsent or self._unanswered >= MOST_UNANSWERED):
                 self._unanswered += 1
+                self._waiting[0].channel = self._channel
                 self._client.forward(self._waiting.popleft())
             elif is_last:  # nobody would read the response
                 self._waiting.popleft()
@@ -239,8 +252,11 @@ class Connection:
         """End the connection from the client's side, so that its broker hears of it."""
         self.hang_up(is_lost=False)
         if self._client is not None:
-            with self._client.host.entered():
-                self._client.outbox.append(Closed(self._channel, reason))
+            self._tell_broker(reason)
+
+    def _tell_broker(self, reason: str) -> None:
+        with self._client.host.entered():
+            self._client.outbox.append(Closed(self._channel, reason))
 
     def hang_up(self, *, is_lost: bool = True) -> None:
         del self._ports.connections[self]

@@ -37,6 +37,7 @@ LONG_AGO = -RECONNECT_US
 class Visit:
     client: OutsideClient
     began_at: int
+    is_guess: bool  # it was given to an earlier client, and no id has confirmed that yet
     is_settled: bool = False  # it has got a response on one of its own ports
 
 
@@ -61,6 +62,7 @@ class Names:
         self._clients: dict[str, OutsideClient] = sim._outside_clients
         self._processes: dict[OutsideClient, int] = {}
         self._endings: dict[OutsideClient, _Endings] = defaultdict(_Endings)
+        self._latest: dict[OutsideClient, Visit] = {}
         self._owners: dict[object, OutsideClient] = {}
 
     def welcome(self, request: Request, sock: socket.socket) -> Visit:
@@ -78,7 +80,8 @@ class Names:
         client = max(fitting, key=likelihood) if fitting else self._add(identity)
         if process:
             self._processes[client] = process
-        return Visit(client, self._sim.now)
+        self._latest[client] = visit = Visit(client, self._sim.now, is_guess=bool(fitting))
+        return visit
 
     def _add(self, identity: tuple[str, ...]) -> OutsideClient:
         name = identity[0][:LONGEST_NAME].replace(":", "_") or "client"  # a colon begins a port
@@ -102,7 +105,7 @@ class Names:
             return True
         if _is_working(client) or endings.unsettled_at > recently:
             return False
-        # After a loss, a client first tries the brokers that have never failed it.
+        # After a loss, a client first tries the other brokers that it knows.
         alive = {host.address for host in self._sim.broker_hosts() if host.alive}
         lost_at = endings.lost_at
         return alive <= lost_at.keys() or all(at <= recently for at in lost_at.values())
@@ -113,8 +116,9 @@ class Names:
         endings.last_at = now
         if connection.is_answered:
             endings.unsettled_at = LONG_AGO if visit.is_settled or is_lost else now
-        if is_lost and connection.is_bootstrap:  # it has no other broker, or it will keep this one
-            endings.lost_at.clear()
+        if connection.is_bootstrap:  # it knows the brokers that are alive, unless this has failed
+            unknown = [host for host in self._sim.broker_hosts() if is_lost or not host.alive]
+            endings.lost_at = {host.address: LONG_AGO for host in unknown}
         elif is_lost:
             endings.lost_at[broker] = now
         was_kept = is_lost or now > visit.began_at + RECONNECT_US
@@ -125,8 +129,20 @@ class Names:
         """Give a visit to the client that has used the same ids before."""
         for request in requests:
             for ident in _ids_in(request.body):
-                key = request.client_id, ident
-                visit.client = self._owners.setdefault(key, visit.client)
+                owner = self._owners.setdefault((request.client_id, ident), visit.client)
+                visit.is_guess = False
+                if owner is not visit.client:
+                    self._exchange(visit, owner)
+
+    def _exchange(self, visit: Visit, owner: OutsideClient) -> None:
+        """Correct a visit. If another one was guessed to be its owner, the two were confused."""
+        wrong, other, endings = visit.client, self._latest[owner], self._endings
+        if other.is_guess and other.client is owner:
+            other.client = wrong
+            self._latest[wrong] = other
+        endings[wrong], endings[owner] = endings[owner], endings[wrong]
+        visit.client = owner
+        self._latest[owner] = visit
 
     def broker_for(self, client: OutsideClient) -> str:
         """The address that a client would end up with if it had tried all brokers."""
