@@ -34,6 +34,10 @@ func until[T comparable](wanted T, ask func() T) T {
 }
 
 func main() {
+	if role := os.Args[1]; role == "produce" || role == "consume" {
+		lines(role, os.Args[2], os.Args[3], os.Args[4:])
+		return
+	}
 	address, topic := os.Args[1], os.Args[2]
 	if len(os.Args) > 3 && os.Args[3] == "--transactions" {
 		transactions(address, topic)
