@@ -204,6 +204,7 @@ def test_a_program_that_is_started_again_keeps_its_node() -> None:
         assert stage.kafka.clients == ["rdkafka"]
 
 
+@pytest.mark.sample(where=lambda brokers: brokers == 1)
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_idempotent_producers_in_one_process_keep_their_nodes(brokers: int) -> None:
     sim = with_topics(brokers, "orders")

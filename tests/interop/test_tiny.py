@@ -15,6 +15,7 @@ from minikafka.bench.servers import Tiny, free_port
 
 from .calls import needs
 from .clients import Kcat
+from .listening import Listening
 from .test_files import complaints
 
 TOOLS = "org.apache.kafka.tools"
@@ -153,6 +154,7 @@ def test_a_client_writes_reads_and_resumes_its_group(nodes, client, request):
     resumes(client, nodes[0].address, client.__name__, request)
 
 
+@pytest.mark.sample(where=lambda server_class: server_class is not Listening)
 def test_tinys_clients_work_with_other_brokers(server, request):
     resumes(with_tiny, server.address, "tiny", request)
 
