@@ -745,6 +745,7 @@ class Simulator(Transport):
 
         Keys and values are bytes. With `text`, they are strings, with an escape for each byte that
         is not UTF-8. None means that a time has not come, or that another library hides a fact.
+        A real client's `sent_ms` comes from the record's timestamp, if that is plausible.
 
         - `record`: the number of the row.
         - `producer`, `topic`, `partition`, `offset`, `key`, `value`: who sent what, and to where.

@@ -35,15 +35,19 @@ MOST_PORTS = 120
 
 
 class Ports:
-    """All sockets of one listener. Raises OSError if the bootstrap port is not free."""
+    """All sockets of one listener. Raises OSError if the bootstrap port is not free.
 
-    def __init__(self, sim: Any, port: int) -> None:
+    `catch_up` runs the simulator's events up to the present.
+    """
+
+    def __init__(self, sim: Any, port: int, catch_up: Callable[[], None]) -> None:
         try:
             server = socket.create_server((HOST, port))
         except OSError as error:
             error.add_note(f"Port {port} cannot be used. Without a port, listen finds a free one.")
             raise
         self.sim = sim
+        self.catch_up = catch_up
         self.selector = selectors.DefaultSelector()
         self.names = Names(sim)
         self.connections: dict[Connection, None] = {}
@@ -137,6 +141,7 @@ class Connection:
         limit = min(node.max_request_bytes, MAX_REQUEST_BYTES)
         self._frames = ServerConnection(self._channel, node.served, limit)
         self._client: Any = None
+        self._arrived: list[Request] = []  # until the simulator has reached their time
         self._waiting: deque[Request] = deque()
         self._unanswered = 0
         self._unsent = bytearray()
@@ -148,7 +153,12 @@ class Connection:
     def _serve(self) -> None:
         self._write()
         reason = self._read() if self._interest & selectors.EVENT_READ else ""
-        if self._waiting:
+        if self._arrived:
+            self._ports.catch_up()  # or a request could leave before its records' timestamps
+            if self not in self._ports.connections:  # its broker has closed it meanwhile
+                return
+            self._waiting += self._arrived
+            self._arrived.clear()
             self._identify()
         if self._client is not None:
             with self._client.host.entered():
@@ -163,7 +173,7 @@ class Connection:
             self._ports.size_bytes += len(data)
             self._frames.feed(data)
             while request := self._frames.next_request():
-                self._waiting.append(request)
+                self._arrived.append(request)
         except BlockingIOError:
             return ""
         except OSError:

@@ -1,6 +1,6 @@
 """Runs a simulator at the speed of real time, in a thread that also serves its sockets.
 
-      wait for a socket, or for the next event ─► run the events that are due ─► read the sockets
+      wait for a socket, or for the next event ─► read the sockets ─► run the events that are due
 
 **A stall is skipped.** A slow drawing or a sleeping laptop holds this thread up. If it then caught
 up, the brokers would expel healthy members whose heartbeats still wait in the sockets. So one round
@@ -57,7 +57,7 @@ class Listener:
                 f"this simulator already listens at {sim._listener.bootstrap_servers}"
             )
         self._sim = sim
-        self._ports = Ports(sim, port)
+        self._ports = Ports(sim, port, self._catch_up)
         self.bootstrap_servers = f"{HOST}:{self._ports.bootstrap}"
         self._alarm, bell = socket.socketpair()
         self._alarm.setblocking(False)
@@ -116,7 +116,8 @@ class Listener:
         except BaseException as error:
             self._error = error
             # The user's code may be waiting in a real client, which will never raise this error.
-            warn(self.bootstrap_servers, "the simulator has stopped listening", error)
+            text = f"the simulator has stopped listening: {error}"
+            warn(self.bootstrap_servers, text, None if self._limit_reached() else error)
         with LOCK:
             try:
                 self._alarm.close()
@@ -129,21 +130,27 @@ class Listener:
                 self._changed.notify_all()
 
     def _round(self, until: int = NEVER) -> None:
-        sim = self._sim
         sleep_us = min(self._wakes_at, until) + self._origin_us - monotonic_ns() // 1_000
         ready = self._ports.ready(max(0, min(sleep_us, LONGEST_SLEEP_US)) / 1e6)
         if not LOCK._is_owned():
             wait_for_turn()
         with LOCK:
-            sim._run_to(self._present(), None)
+            self._set_clock()
             for serve in ready:
                 serve()
+            self._catch_up()
             self._wakes_at = self._next_event()
             self._changed.notify_all()
-            if sim.trace is not None and len(sim.trace) > MOST_EVENTS:
-                raise RuntimeError(FULL.format(f"{MOST_EVENTS:,} events"))
-            if sim.trace is not None and self._ports.size_bytes > MOST_BYTES:
-                raise RuntimeError(FULL.format(f"{MOST_BYTES >> 20} MiB to and from real clients"))
+            if limit := self._limit_reached():
+                raise RuntimeError(FULL.format(limit))
+
+    def _limit_reached(self) -> str:
+        trace = self._sim.trace
+        if trace is not None and len(trace) > MOST_EVENTS:
+            return f"{MOST_EVENTS:,} events in its trace"
+        if trace is not None and self._ports.size_bytes > MOST_BYTES:
+            return f"{MOST_BYTES >> 20} MiB to and from real clients"
+        return ""
 
     # --- time; the caller holds the lock ---
     def _present(self) -> int:
@@ -158,6 +165,9 @@ class Listener:
             if sim.trace is not None:
                 sim.trace.add_report("listener", "date_set", {"ahead_us": ahead_us})
         return present
+
+    def _catch_up(self) -> None:
+        self._sim._run_to(self._present(), None)
 
     def _next_event(self) -> int:
         heap = self._sim._heap

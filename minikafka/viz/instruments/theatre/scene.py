@@ -279,7 +279,7 @@ class _SceneBuilder:
                 node = self._node(reader)
                 places = self.scene.positions.setdefault(node, {})
                 places[name] = sorted([*places.get(name, []), *rows(offsets)])
-                if is_library(reader):
+                if is_library(reader, self._account.outside):
                     self.scene.commits[node] = {}
         for reader, group, partition in library_groups(self._account):
             commits = self.scene.commits.setdefault(self._node(reader), {})
