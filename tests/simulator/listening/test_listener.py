@@ -14,6 +14,7 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Channel, Request
 from minikafka.simulator.listening import listener, lock
+from minikafka.simulator.simulator import without_collections
 from minikafka.wire.connection import ClientConnection
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
@@ -267,6 +268,7 @@ def test_a_log_with_both_clocks_is_searched_and_aged_by_each():
 
 
 @pytest.mark.parametrize("call", ["run", "send"])
+@without_collections()  # Python ignores an interrupt inside a finalizer
 def test_the_stop_button_leaves_the_cluster_running(sim, call):
     producer = sim.producer()
     producer.send("orders", b"tea").result()
@@ -276,7 +278,8 @@ def test_the_stop_button_leaves_the_cluster_running(sim, call):
             timer = threading.Timer(0.005, signal.raise_signal, [signal.SIGINT])
             with pytest.raises(KeyboardInterrupt):
                 timer.start()
-                while True:
+                end = time.monotonic() + 10
+                while time.monotonic() < end:
                     step()
             timer.join()
             assert wire.works()
