@@ -111,6 +111,8 @@ class Retries:
         send, earlier, moment, its_producer = failures[0]
         if its_producer == producer and producer[0] >= 0:  # a retry would have kept its number
             return None
+        if earlier.outcome == "acknowledged" and its_producer[0] != producer[0]:  # a new producer
+            return None
         if moment > write.opened:
             has_moved = self._channel_of(earlier) is not self._channel_of(write)
             is_same_client = earlier.producer == write.producer

@@ -18,8 +18,9 @@ from functools import partial
 from typing import Any
 
 from minikafka.engine.client.facade import warn
-from minikafka.node import Channel, Closed, Request, Response
+from minikafka.node import MS, Channel, Closed, Request, Response
 from minikafka.simulator.listening.names import Names, Visit
+from minikafka.trace import NO_CAUSE
 from minikafka.wire.connection import MAX_REQUEST_BYTES, ServerConnection, encode_response
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.produce import ProduceRequest
@@ -31,7 +32,9 @@ MOST_UNANSWERED = 8
 MOST_WAITING = 100
 """Then the connection is not read any more, so TCP makes its client wait."""
 MOST_PORTS = 120
-"""Beyond this, those that have been unused for longest are closed. macOS allows 256 open files."""
+"""Beyond this, the oldest ports of earlier visits are closed. macOS allows 256 open files."""
+SECOND_LOOK_US = 50 * MS
+"""How long a new client waits if an earlier one with its name is still connected."""
 
 
 class Ports:
@@ -73,8 +76,8 @@ class Ports:
     def _accept(self, server: socket.socket, visit: Visit | None, broker: str) -> None:
         sock, _ = server.accept()
         self.connections[Connection(self, sock, visit, broker)] = None
-        if visit in self._servers:
-            self._servers[visit] = self._servers.pop(visit)  # it is now the last one to be closed
+        if visit is not None:
+            visit.has_tried = True
 
     def with_real_addresses(self, body: Any, visit: Visit) -> Any:
         """A response in which each broker has this visit's port. The trace keeps the original."""
@@ -98,7 +101,9 @@ class Ports:
 
     def _close_unused(self) -> None:
         used = {connection.visit for connection in self.connections}
-        unused = [visit for visit in self._servers if visit not in used]
+        unused = [
+            visit for visit in self._servers if visit not in used and self.names.is_over(visit)
+        ]
         while sum(len(self._servers[visit]) for visit in unused) > MOST_PORTS:
             for server in self._servers.pop(unused.pop(0)).values():
                 self.discard(server)
@@ -159,12 +164,16 @@ class Connection:
                 return
             self._waiting += self._arrived
             self._arrived.clear()
-            self._identify()
-        if self._client is not None:
-            with self._client.host.entered():
-                self._forward(is_last=bool(reason))
+        self._pass_on(may_wait=not reason, is_last=bool(reason))
         if reason:
             self.close(reason)
+
+    def _pass_on(self, *, may_wait: bool = False, is_last: bool = False) -> None:
+        if self._waiting and self in self._ports.connections:
+            self._identify(may_wait=may_wait)
+        if self._client is not None and self in self._ports.connections:
+            with self._client.host.entered():
+                self._forward(is_last=is_last)
 
     def _read(self) -> str:
         """Returns the reason if the connection has ended."""
@@ -183,11 +192,15 @@ class Connection:
             return str(error)
         return "" if data else "closed"
 
-    def _identify(self) -> None:
+    def _identify(self, *, may_wait: bool) -> None:
         """Find this connection's node. If that corrects a guess, other connections move too."""
         names = self._ports.names
         if self.visit is None:
-            self.visit = names.welcome(self._waiting[0], self._socket)
+            self.visit = names.welcome(self._waiting[0], self._socket, may_wait=may_wait)
+            if self.visit is None:
+                sim = self._ports.sim
+                sim.push(sim.now + SECOND_LOOK_US, self._pass_on, None, NO_CAUSE)
+                return
             self._channel.server = names.broker_for(self.visit.client)
         guessed = self.visit.client
         names.recognise(self.visit, self._waiting)

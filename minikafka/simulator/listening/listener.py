@@ -19,8 +19,9 @@ from typing import Any, Self
 from minikafka.engine.client.facade import warn
 from minikafka.engine.runtime.system import monotonic_ns, time_ns
 from minikafka.node import MS, NEVER
+from minikafka.simulator.interrupts import Interrupt
 from minikafka.simulator.listening.connections import HOST, Ports
-from minikafka.simulator.listening.lock import LOCK, exclusively, listeners, wait_for_turn
+from minikafka.simulator.listening.lock import LOCK, exclusively, listeners, unlocked
 from minikafka.trace import warn_caller
 
 LONGEST_STEP_US = 250 * MS
@@ -100,7 +101,7 @@ class Listener:
             return
         with LOCK:
             while self in listeners:
-                self._changed.wait(LONGEST_SLEEP_US / 1e6)
+                self._wait_for_round(LONGEST_SLEEP_US)
         self._thread.join()
         self._raise_error()
 
@@ -131,9 +132,8 @@ class Listener:
 
     def _round(self, until: int = NEVER) -> None:
         sleep_us = min(self._wakes_at, until) + self._origin_us - monotonic_ns() // 1_000
-        ready = self._ports.ready(max(0, min(sleep_us, LONGEST_SLEEP_US)) / 1e6)
-        if not LOCK._is_owned():
-            wait_for_turn()
+        with unlocked():
+            ready = self._ports.ready(max(0, min(sleep_us, LONGEST_SLEEP_US)) / 1e6)
         with LOCK:
             self._set_clock()
             for serve in ready:
@@ -205,22 +205,39 @@ class Listener:
             if sim.now >= deadline:
                 return False
             if is_scheduled_call:
-                self._wakes_at = self._next_event()
-                self._round(until=deadline)
+                self._round_within_call(deadline)
             else:  # a slow condition, such as one that reads a table, leaves as much time to events
                 rest_us = min((monotonic_ns() - began_ns) // 1_000, LONGEST_STEP_US)
                 exclusively(self._rest, min(sim.now + rest_us, deadline), deadline)
         self._raise_error()
         return bool(sim._run_to(deadline, done))
 
+    def _round_within_call(self, deadline: int) -> None:
+        """A scheduled function blocks. The user can act meanwhile, for example to heal its link."""
+        self._wakes_at = self._next_event()
+        if arriving := self._sim.arriving:
+            arriving.leave()
+        try:
+            self._round(until=deadline)
+        finally:
+            if arriving:
+                arriving.enter()
+
     def _rest(self, until: int, deadline: int) -> None:
         """Let the listener's thread make at least one round, and go on until this time."""
         while self in listeners:
             self._wake()
-            self._changed.wait(min(deadline - self._sim.now, LONGEST_SLEEP_US) / 1e6)
+            self._wait_for_round(min(deadline - self._sim.now, LONGEST_SLEEP_US))
             self._set_clock()
             if self._sim.now >= until:
                 return
+
+    def _wait_for_round(self, timeout_us: int) -> None:
+        interrupt = Interrupt(self._sim)  # Ctrl-C must not strike while the lock is changing hands
+        try:
+            self._changed.wait(timeout_us / 1e6)
+        finally:
+            interrupt.release()
 
     def _raise_error(self) -> None:
         error, self._error = self._error, None

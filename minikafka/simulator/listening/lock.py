@@ -11,7 +11,8 @@ Nobody takes it while nothing listens.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import wraps
 from typing import Any, TypeVar, cast
 
@@ -35,6 +36,18 @@ def wait_for_turn() -> None:
     """Python's locks are not fair, so a thread that calls in a loop would starve the others."""
     with _QUEUE, LOCK:
         pass
+
+
+@contextmanager
+def unlocked() -> Iterator[None]:
+    """A listener's thread waits for its sockets in this block, and then for its turn."""
+    state = LOCK._release_save() if LOCK._is_owned() else None
+    try:
+        yield
+    finally:
+        wait_for_turn()
+        if state is not None:
+            LOCK._acquire_restore(state)
 
 
 def exclusively(function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:

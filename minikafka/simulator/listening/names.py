@@ -38,7 +38,8 @@ class Visit:
     client: OutsideClient
     began_at: int
     is_guess: bool  # it was given to an earlier client, and no id has confirmed that yet
-    is_settled: bool = False  # it has got a response on one of its own ports
+    has_tried: bool = False  # to connect to one of its own ports
+    is_settled: bool = False  # it has got a response there
 
 
 @dataclass
@@ -65,8 +66,11 @@ class Names:
         self._latest: dict[OutsideClient, Visit] = {}
         self._owners: dict[object, OutsideClient] = {}
 
-    def welcome(self, request: Request, sock: socket.socket) -> Visit:
-        """Begin a visit, given its first request."""
+    def welcome(self, request: Request, sock: socket.socket, *, may_wait: bool) -> Visit | None:
+        """Begin a visit, given its first request. None means that the caller should ask again.
+
+        When a cell runs again, its new client may connect just before the old one is closed.
+        """
         fields = "client_software_name", "client_software_version"
         identity = request.client_id or "", *(getattr(request.body, each, "") for each in fields)
         earlier = [each for each in self._clients.values() if _are_alike(each.identity, identity)]
@@ -77,6 +81,8 @@ class Names:
             return is_same_process, not _is_working(client), self._endings[client].last_at
 
         fitting = [each for each in earlier if self._may_return(each, process)]
+        if may_wait and not fitting and any(each.connections for each in earlier):
+            return None
         client = max(fitting, key=likelihood) if fitting else self._add(identity)
         if process:
             self._processes[client] = process
@@ -105,10 +111,19 @@ class Names:
             return True
         if _is_working(client) or endings.unsettled_at > recently:
             return False
+        latest = self._latest.get(client)
+        if process and latest and not latest.has_tried:  # aiokafka waits for its first record
+            return not latest.began_at <= endings.unsettled_at <= latest.began_at + RECONNECT_US
         # After a loss, a client first tries the other brokers that it knows.
         alive = {host.address for host in self._sim.broker_hosts() if host.alive}
         lost_at = endings.lost_at
         return alive <= lost_at.keys() or all(at <= recently for at in lost_at.values())
+
+    def is_over(self, visit: Visit) -> bool:
+        """Whether its client will not use its ports again. Some clients never ask for new ones."""
+        process = self._processes.get(visit.client)
+        has_exited = process is not None and not any(_open_files(process))
+        return has_exited or self._latest[visit.client] is not visit
 
     def note_end(self, visit: Visit, connection: Any, broker: str, *, is_lost: bool) -> None:
         """A connection has ended. `is_lost` means that the client has not closed it."""

@@ -6,7 +6,7 @@ import sys
 from typing import Any
 
 from minikafka.engine.client.arguments import whole_number
-from minikafka.simulator.listening.lock import exclusively
+from minikafka.simulator.listening.lock import is_beside
 
 
 def check_listen(sim: Any, port: object) -> int:
@@ -21,7 +21,7 @@ def check_listen(sim: Any, port: object) -> int:
             "a fork, a search or a sweep repeats its story from a seed, but no seed repeats what a "
             "real client does, so a story cannot listen. Use sim.process or mk.script in it"
         )
-    if exclusively(lambda: sim.is_advancing):
+    if sim.is_advancing and not is_beside(sim):
         raise RuntimeError("call listen from your own code, and not from a scheduled function")
     sim.address()  # there must be a broker
     for host in sim.broker_hosts():
