@@ -208,7 +208,7 @@ class Server(Tasks):
         _, last_version = self.served[kind.API_KEY]
         version = request.version
         body: schema.Message | None
-        if version > last_version:
+        if not 0 <= version <= last_version:
             # A new client begins with an ApiVersions request that is too new. Every client can
             # read a response of version 0, and then asks again (KIP-511).
             version = 0

@@ -37,6 +37,19 @@ def test_a_run_continues_as_if_it_had_not_been_interrupted():
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
 
+def test_an_interrupted_close_does_not_wait_for_its_whole_timeout():
+    sim, _ = shop()
+    consumer = sim.consumer(client_id="billing", group_id="billing", auto_offset_reset="earliest")
+    consumer.subscribe("orders")
+    assert consumer.poll(10_000)
+    sim.cut("billing", "broker-1")
+    sim.call_later(100, press)
+    began = sim.now
+    with pytest.raises(KeyboardInterrupt):
+        consumer.close()
+    assert sim.now - began < 2_000_000
+
+
 def test_arrivals_continue_after_an_interrupt_that_a_call_raises():
     sim, calls = mk.Simulator(seed=7), []
 

@@ -660,6 +660,9 @@ class Consumer(Lookups):
         except WorldStopped:
             if self._is_running():  # a listener has used another client, which was closed
                 raise
+        except KeyboardInterrupt:  # the user does not want to wait for the whole timeout
+            left_ms = min(left_ms, 1_000)
+            raise
         finally:
             await self._shut_down(left_ms)
         self._call_callbacks()  # for commits in `on_revoke`

@@ -17,9 +17,9 @@ from contextlib import suppress
 from typing import Any, Self
 
 from minikafka.engine.client.facade import warn
+from minikafka.engine.runtime.interrupts import Interrupts
 from minikafka.engine.runtime.system import monotonic_ns, time_ns
 from minikafka.node import MS, NEVER
-from minikafka.simulator.interrupts import Interrupt
 from minikafka.simulator.listening.connections import HOST, Ports
 from minikafka.simulator.listening.lock import LOCK, exclusively, listeners, unlocked
 from minikafka.trace import warn_caller
@@ -233,11 +233,12 @@ class Listener:
                 return
 
     def _wait_for_round(self, timeout_us: int) -> None:
-        interrupt = Interrupt(self._sim)  # Ctrl-C must not strike while the lock is changing hands
+        interrupts = Interrupts()  # Ctrl-C must not strike while the lock is changing hands
         try:
+            interrupts.hold()
             self._changed.wait(timeout_us / 1e6)
         finally:
-            interrupt.release()
+            interrupts.release()
 
     def _raise_error(self) -> None:
         error, self._error = self._error, None

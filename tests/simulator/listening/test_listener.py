@@ -13,11 +13,12 @@ import pytest
 import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Channel, Request
-from minikafka.simulator.listening import listener, lock
+from minikafka.simulator.listening import connections, listener, lock
 from minikafka.simulator.simulator import without_collections
 from minikafka.wire.connection import ClientConnection
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from minikafka.wire.messages.metadata import MetadataRequest
 
 PATIENCE_MS = 60_000
 HOUR_NS = 3_600 * 10**9
@@ -125,6 +126,52 @@ def test_a_cut_holds_back_only_its_own_client(sim):
     assert kafka.clients == ["till", "till#2"]
 
 
+def ask_for_broker(kafka, client_id):
+    """Bootstrap as aiokafka does, which then has no connection until it sends a record."""
+    with Wire(kafka.bootstrap_servers, client_id) as wire:
+        wire.send(MetadataRequest(topics=[]), 1)
+        (broker,) = wire.receive().brokers
+    return f"{broker.host}:{broker.port}"
+
+
+def test_an_idle_client_keeps_its_ports_while_others_come_and_go(sim, monkeypatch):
+    monkeypatch.setattr(connections, "MOST_PORTS", 2)
+    with sim.listen() as kafka:
+        idle, others = ask_for_broker(kafka, "idle"), []
+        for _ in range(6):
+            others.append(ask_for_broker(kafka, "busy"))
+            with Wire(others[-1], "busy") as wire:
+                assert wire.works()
+            assert sim.run_until(lambda: not kafka._ports.connections, PATIENCE_MS)
+        with Wire(idle, "idle") as wire:
+            assert wire.works()
+        assert sum(not is_free(address) for address in set(others)) <= 4
+    assert kafka.clients == ["idle", "busy"]
+
+
+def test_an_idle_client_keeps_its_name(sim, skip):
+    with sim.listen() as kafka:
+        ask_for_broker(kafka, "shop")
+        end = sim.now + 3_000_000
+        while sys.platform == "linux" and sim.now < end:  # elsewhere, that holds only for 2 s
+            skip(10**9)
+            sim.run(1)
+        ask_for_broker(kafka, "shop")
+    assert kafka.clients == ["shop", "shop#2"]
+
+
+def test_a_cell_that_replaces_its_client_keeps_the_name(sim, monkeypatch):
+    monkeypatch.setattr(connections, "SECOND_LOOK_US", 500_000)
+    with sim.listen() as kafka, Wire(ask_for_broker(kafka, "till")) as old:
+        assert old.works()
+        with Wire(kafka.bootstrap_servers) as new:
+            new.send(ApiVersionsRequest(), 0)
+            sim.run(10)
+            old.socket.close()
+            assert new.receive()
+    assert kafka.clients == ["till"]
+
+
 def test_programs_and_loops_go_on_without_a_call_that_waits(sim, recwarn):
     async def echo(app):
         await (await app.producer().send("orders", b"tea")).result()
@@ -218,6 +265,17 @@ def test_a_scheduled_function_may_block_and_close(sim):
     sim.run(3_600_000)  # nearly all of it in virtual time
     kafka.close()
     assert offsets == [0]
+
+
+def test_the_user_can_heal_the_link_that_a_scheduled_function_waits_for(sim):
+    producer, offsets = sim.producer(client_id="shop"), []
+    producer.send("orders", b"tea").result()
+    sim.cut("shop", "broker-1")
+    with sim.listen():
+        sim.call_later(0, lambda: offsets.append(producer.send("orders", b"jam").result().offset))
+        assert sim.run_until(lambda: len(sim.records()) == 2, PATIENCE_MS)
+        sim.heal()
+        assert sim.run_until(lambda: offsets == [1], PATIENCE_MS)
 
 
 def test_two_hours_of_sleep_expel_nobody_and_move_the_date(sim, skip):
@@ -348,6 +406,14 @@ def test_a_bad_frame_closes_only_its_connection(sim, caplog, data):
                 assert bad.socket.recv(1) == b""
             assert good.works()
     assert caplog.text.count("closed a connection") == 1
+
+
+def test_the_tiny_kafka_survives_a_negative_version():
+    sim = mk.Simulator()
+    tiny.cluster(sim, brokers=1)
+    with sim.listen() as kafka, Wire(kafka.bootstrap_servers) as wire:
+        wire.socket.sendall(bytes.fromhex("0000000a 0012 ffff 00000000 ffff"))
+        assert wire.socket.recv(100)[8:10] == b"\0\x23"  # UNSUPPORTED_VERSION
 
 
 def test_a_client_that_does_not_read_holds_up_nobody(sim):
