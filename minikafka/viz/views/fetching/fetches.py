@@ -55,7 +55,7 @@ class Fetch:
     sent: int
     asked: Entries  # a session remembers them between requests
     settings: dict[str, Any]  # of its consumer, if that records its calls
-    hang_ups: int  # how often its real client has disconnected before
+    habits: tuple[int, ...]  # the settings that a real client's first fetch shows after each start
     broker: str = ""
     since: int = 0
     until: int | None = None
@@ -77,7 +77,7 @@ class Fetch:
     @property
     def sender(self) -> str:
         """It tells its consumer from another one that takes the same name later."""
-        return f"{self.consumer} {self.settings} {self.hang_ups}"
+        return f"{self.consumer} {self.settings} {self.habits}"
 
     def replace(self, time: int) -> None:
         if self.replaced is None:
@@ -97,11 +97,11 @@ class Fetches:
         self._latest: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # by consumer
         self._held: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # the latest with records
         self._arrived: dict[int | None, Fetch] = {}  # by the moment of each response
-        self._hang_ups: Counter[str] = Counter()
+        self._habits: dict[str, tuple[int, ...]] = {}
         for moment, event in enumerate(run.account.events):
             self._on_event(moment, event)
             if moment in run.account.hang_ups:
-                self._hang_ups[event.node] += 1
+                self._habits.pop(event.node, None)
         for fetch in self._open.values():
             self._add_waiting_records(fetch, run.last)
             fetch.reason = "waiting"
@@ -182,7 +182,10 @@ class Fetches:
         count = bisect_left(starts, moment, key=lambda call: call.after)
         settings = starts[count - 1].what if count else {}
         asked = self._asked_by(request)
-        fetch = Fetch(consumer, body, time, asked, settings, self._hang_ups[consumer])
+        if consumer in self._account.outside:
+            habits = body.min_bytes, body.max_wait_ms, body.isolation_level
+            self._habits.setdefault(consumer, habits)
+        fetch = Fetch(consumer, body, time, asked, settings, self._habits.get(consumer, ()))
         self._open[request.channel, request.correlation_id] = fetch
         latest = self._latest[consumer]
         for key, entry in fetch.asked.items():

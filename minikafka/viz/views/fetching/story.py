@@ -2,6 +2,7 @@
 
 A consumer fetches from several brokers at once, but the picture has only one row. It therefore
 shows a *route*: the fetches from the broker that serves one partition, whichever that is.
+A route goes on when a real client starts again, unless that client then has other fetch settings.
 """
 
 from __future__ import annotations
@@ -133,7 +134,9 @@ class Story:
         self.request = self.drawn[0].request
         self.clients = None if client is None else self.choice.nodes
         self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
-        self.consumers = [fetches[0].consumer for fetches in senders]
+        rest = [fetches[0] for fetches in senders if fetches is not self.own]
+        self.other_starts = [it for it in rest if it.habits and it.consumer == self.first.consumer]
+        self.consumers = [it.consumer for it in (self.first, *rest) if it not in self.other_starts]
 
     def scene(self) -> Scene:
         fetches = [self._draw(fetch) for fetch in self.drawn]
@@ -206,6 +209,10 @@ class Story:
             yield "This consumer does not record its polls. Each fetched record counts once."
         if self.other_keys:
             yield self._other_route()
+        if self.other_starts:
+            since_ms = self.other_starts[0].since // MS
+            yield f"Left out: its fetches with other settings, from {since_ms} ms on."
+            yield "since_ms= and until_ms= choose them."
         yield self.choice.note("consumer", self.first.consumer, self.consumers)
 
     def _other_route(self) -> str:
