@@ -7,6 +7,9 @@
 Any other consumer takes its partitions with SyncGroup, and gives them up with JoinGroup. With
 KIP-848, it takes them with a heartbeat's response, and gives them up with a later heartbeat. If a
 coordinator reports no removal, the next message that lacks the member or refuses it stands for one.
+
+A real client is one consumer. If it joins without its member id, or with the epoch 0, it has given
+up its partitions by then, although the group may keep its old id until the session ends.
 """
 
 from __future__ import annotations
@@ -87,11 +90,14 @@ class Groups:
         member = self._member(message.channel.client, request.group_id)
         if request.NAME == "JoinGroup":
             member.note_detail(moment, "joining")
+            if request.member_id not in member.shares:
+                self._maybe_rejoin(moment, member, request.member_id)
             self._on_join(moment, member, request.member_id, request.reason)
             if member.name in self._outside:
                 member.group.sessions_ms[member.name] = request.session_timeout_ms
         elif request.NAME == HEARTBEAT and request.member_epoch == 0:
             member.note_detail(moment, "heartbeat", why="join")
+            self._maybe_rejoin(moment, member, request.member_id)
             self._on_join(moment, member, request.member_id, reason=None)
         elif request.NAME in ("Heartbeat", HEARTBEAT):
             member.note_detail(moment, "heartbeat")
@@ -127,6 +133,10 @@ class Groups:
         awaited = self._awaited[group.name]
         awaited.pop(member_id, None)
         group.awaited.set(moment, next(iter(awaited.values()), ""))
+
+    def _maybe_rejoin(self, moment: int, member: Member, member_id: str) -> None:
+        if member.name in self._outside and member.is_present and member.shares:
+            member.rejoin(moment, member_id)
 
     def _on_join(self, moment: int, member: Member, member_id: str, reason: str | None) -> None:
         if not member.is_present:
@@ -272,7 +282,8 @@ class Groups:
         if has_asked and not is_unaware and "timeout" not in why:
             member.note_detail(moment, "removal", "left")
             return
-        member.note_detail(moment, "removal", why)
+        is_back = member.name in self._outside and member.is_present and not is_unaware
+        member.note_detail(moment, "old removal" if is_back else "removal", why)
         if is_unaware:
             self._note_fault(member, coordinator)
         member.remove(moment, member_id, why)
@@ -285,8 +296,11 @@ class Groups:
             member.end(paused, "paused")
         elif cut > member.changed:
             owned = member.partitions()
-            member.end(cut, "cut", coordinator)
-            for partition in self._history.partitions.values():
+            partitions = self._history.partitions.values()
+            brokers = {coordinator}.union(*(partition.logs for partition in partitions))
+            unreachable = sorted(broker for broker in brokers if self._cut_since(member, broker))
+            member.end(cut, "cut", ", ".join(unreachable))
+            for partition in partitions:
                 leader = partition.leader.at(cut)
                 if partition.name in owned and not self._cut_since(member, leader):
                     member.hold(cut, [partition.name], "read")

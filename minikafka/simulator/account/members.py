@@ -22,7 +22,7 @@ SILENCES = ("killed", "disconnected", "silent", "cut", "paused", "unplugged")
 A real client is "disconnected" if it has closed its connections, or "unplugged" by the listener.
 """
 ENDS = (*SILENCES, "slow", "removed", "left")
-CAUSES = ("drop", *ENDS, "join", "grow", "ask")
+CAUSES = ("drop", *ENDS, "rejoin", "join", "grow", "ask")
 """Why a group changes, the most surprising first."""
 
 
@@ -116,6 +116,15 @@ class Member:
         self.group.states[self.name] = self.state
         self._note(moment, "join")
 
+    def rejoin(self, moment: int, member_id: str) -> None:
+        """A real client begins again, so it has nothing left of its earlier membership."""
+        self.id = member_id
+        self.shares.clear()
+        self.granted = []
+        self._note(moment, "rejoin", self.partitions())
+        self.revoke(moment, self.partitions())
+        self.state.set(moment, "joining")
+
     def ask(self, moment: int) -> None:
         """It asks for a rebalance. An eager member has given up its partitions just before."""
         changes = self.group.changes
@@ -189,5 +198,5 @@ class Member:
         change = Change(moment, kind, self.name, names, why)
         self.group.changes.append(change)
         self.changed = moment
-        if kind in ENDS:
+        if kind in (*ENDS, "rejoin"):
             self._last_end = kind

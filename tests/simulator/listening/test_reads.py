@@ -19,6 +19,17 @@ import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account import account_of
 from minikafka.viz.views.overview.widget import Overview
+from minikafka.wire.messages.consumer_protocol import (
+    ConsumerProtocolAssignment,
+    ConsumerProtocolSubscription,
+    TopicPartitions,
+    pack,
+)
+from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
+from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
+from minikafka.wire.messages.leave_group import LeaveGroupRequest
+from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from tests.simulator.listening.test_listener import Wire
 
 pytestmark = pytest.mark.slow
 
@@ -214,3 +225,89 @@ def test_a_client_that_asks_for_metadata_is_no_reader():
         sim.admin().delete_topics(["orders"])
     assert not sim.reads()
     assert not re.search("admin|poll", words(sim))
+
+
+def ask(wire, request, version=1):
+    wire.send(request, version)
+    return wire.receive()
+
+
+def join_alone(sim, wire, assignor="range"):
+    """Join without a member id, and take the only partition. Returns the new id."""
+    wait(sim, lambda: not ask(wire, FindCoordinatorRequest(key="billing")).error_code)
+    protocol = JoinGroupRequestProtocol(assignor, pack(ConsumerProtocolSubscription(["orders"])))
+    join = JoinGroupRequest("billing", 60_000, 200, protocol_type="consumer", protocols=[protocol])
+    while (joined := ask(wire, join)).error_code:
+        sim.run(50)
+    share = pack(ConsumerProtocolAssignment([TopicPartitions("orders", [0])]))
+    shares = [SyncGroupRequestAssignment(joined.member_id, share)]
+    sync = SyncGroupRequest("billing", joined.generation_id, joined.member_id, assignments=shares)
+    assert not ask(wire, sync).error_code
+    return joined.member_id
+
+
+@pytest.mark.parametrize("assignor", ["range", "cooperative-sticky"])
+def test_a_member_that_joins_without_its_id_has_given_up_its_partitions_and_can_leave(assignor):
+    sim = shop()
+    with sim.listen() as kafka, Wire(kafka.bootstrap_servers, "A") as wire:
+        join_alone(sim, wire, assignor)
+        ask(wire, LeaveGroupRequest("billing", join_alone(sim, wire, assignor)))
+    view = viz.Groups(sim)
+    assert view.text().startswith(
+        "A asked to join again as a new member. Partition 0 had no reader"
+    )
+    assert "In the end, A left, and told the group." in view.text()
+    assert [span["who"] for span in view.film["times"]["lanes"][0]] == ["A", "", "A", ""]
+    assert "disconnected" not in words(sim)
+    assert "the group removes the old A" in str(viz.GroupView(sim).get_state())
+
+
+def test_the_summary_of_several_rebalances_agrees_with_itself_and_with_the_legend():
+    sim = shop()
+    with sim.listen() as kafka:
+        with Wire(kafka.bootstrap_servers, "A") as wire:
+            join_alone(sim, wire)
+            ask(wire, LeaveGroupRequest("billing", join_alone(sim, wire)))
+        with Wire(kafka.bootstrap_servers, "B") as wire:
+            ask(wire, LeaveGroupRequest("billing", join_alone(sim, wire)))
+    sim.run(100_000)
+    text = viz.Groups(sim).text()
+    assert re.match(r"A asked .* no reader for .* Later, A left.* no reader for .* B got", text)
+    assert "changed hands" not in text
+    assert "The longest time without a reader was" in text
+
+
+def fetch_twice(commits=False, **changes):
+    """A gets all records and closes. Then it starts again, from the beginning of the log."""
+    sim = shop()
+    with sim.listen() as kafka:
+        for settings in {}, changes:
+            settings = CLASSIC | {"enable.auto.commit": False} | settings
+            with Consumer(member(kafka, "A", settings)) as consumer:
+                first = [TopicPartition("orders", 0, 0)]
+                consumer.subscribe(
+                    ["orders"], on_assign=lambda it, _, first=first: it.assign(first)
+                )
+                assert len(consumer.consume(4, PATIENCE_S)) == 4
+                if commits:
+                    consumer.commit(offsets=[TopicPartition("orders", 0, 3)], asynchronous=False)
+            wait(sim, lambda: has_hung_up(sim))
+    return sim
+
+
+@pytest.mark.parametrize(("commits", "count"), [(False, "4"), (True, "1")])
+def test_a_later_member_fetches_the_uncommitted_records_again(commits, count):
+    sim = fetch_twice(commits)
+    assert f"A later member fetched {count} uncommitted record" in viz.Groups(sim).text()
+    assert "may not have read" in viz.Groups(sim).text()
+    assert not GUESSES.search(words(sim))
+    view = viz.Fetching(sim)
+    assert view.scene["total"]["reasons"]["bytes"] == 2
+    assert "Left out" not in view.text()
+
+
+def test_fetching_says_how_to_see_a_start_with_other_settings():
+    sim = fetch_twice(**{"fetch.wait.max.ms": 70})
+    since = re.search(r"with other settings, from (\d+) ms on", viz.Fetching(sim).text())
+    assert "other consumer" not in viz.Fetching(sim).text()
+    assert "fetch.max.wait.ms = 70" in viz.Fetching(sim, since_ms=int(since[1])).settings

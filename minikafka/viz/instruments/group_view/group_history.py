@@ -182,6 +182,8 @@ class GroupHistory:
                 if why:
                     self.events.append((now, "rule", HANG_UPS[why].format(name)))
                 member.enter("gone" if member.state == "removed" else silence, now)
+            case "old removal":
+                self.events.append((now, "lost", f"the group removes the old {name} ({why})"))
             case "removal":
                 has_ended = member.state in ("dead", "disconnected", "gone")
                 member.enter("gone" if has_ended else "removed", now)

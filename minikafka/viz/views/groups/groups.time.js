@@ -21,6 +21,7 @@ export const EVENTS = {
   "session timeout": "timed out",
   removed: "removed",
   left: "left",
+  rejoin: "rejoins",
   join: "joins",
   ask: "asked to rebalance",
   seek: "seeks",

@@ -9,6 +9,7 @@ from typing import NamedTuple, TypedDict
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
 from minikafka.simulator.account.members import ENDS, Change, Group, Owner
+from minikafka.simulator.account.reads import Read
 from minikafka.simulator.history import ABSENT, NOT_YET, Partition, Timeline
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading, polled
@@ -74,6 +75,8 @@ class Plot:
         ]
         """Each read of a record that the group has read before."""
         self.repeats.sort(key=moment_of)
+        pairs = (pair for reads in self.reads for pair in pairwise(reads))
+        self.refetches = [later for first, later in pairs if self._is_refetch(first, later)]
         self.seeks = [
             deed
             for deed in logs.cursors.deeds
@@ -95,6 +98,16 @@ class Plot:
         if self.group.assignor in ("range", "roundrobin", "sticky"):
             return "eager"
         return {"": "KIP-848", "cooperative-sticky": "cooperative"}.get(self.group.assignor, "")
+
+    def _is_refetch(self, first: Read, later: Read) -> bool:
+        """Whether a new real owner has fetched what an earlier one has left uncommitted."""
+        who = later.consumer
+        if not {first.consumer, who} <= self.run.account.outside or later.moment <= self.run.before:
+            return False
+        is_owner = self.group.owners[later.partition.name].at(later.moment) == (who, "read")
+        if not is_owner or later.offset < self.committed(later.partition, later.moment):
+            return False
+        return who != first.consumer or self.group.states[who].since(later.moment) > first.moment
 
     def _closed(self) -> int:
         """If the listener has unplugged the last members, their removals are no news."""

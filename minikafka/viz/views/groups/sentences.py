@@ -25,6 +25,7 @@ BY_KIND = {
     "grow": "{} got more partitions.",
     "ask": "{} asked for a rebalance.",
     "join": "{} asked to join.",
+    "rejoin": "{} asked to join again as a new member.",
     "killed": "{} was killed.",
     "disconnected": "{} disconnected without leaving the group.",
     "unplugged": "The listener closed the connections of {}.",
@@ -50,6 +51,7 @@ class Sentences:
         self.plot = plot
         self.group = plot.group
         self.name = plot.logs.name
+        self._outside = plot.run.account.outside.intersection(self.group.states)
         topics = {name.rpartition("-")[0] for name in self.group.owners}
         self.topic = topics.pop() if len(topics) == 1 else ""
         causes = {self._causes(episode)[0] for episode in plot.told}
@@ -109,7 +111,8 @@ class Sentences:
         sentence = BY_REASON.get(last.why, BY_KIND[last.kind])
         if len(clients) > 1:
             sentence = sentence.replace("was", "were").replace("topic", "topics")
-        return sentence.format(who, last.why)
+            sentence = sentence.replace("a new member", "new members")
+        return sentence.format(who, listed(last.why.split(", "), "brokers"))
 
     def _seek(self, moment: int) -> str:
         """The seeks of the member that has made the latest one up to this moment."""
@@ -137,17 +140,19 @@ class Sentences:
         said = (
             self._storm() if self._is_storm else self._episodes() or [self.sharing(plot.run.last)]
         )
-        gap = self._gap()
-        said += [gap, self._late_start(), self._pauses(), self._seek(plot.run.last)]
+        said += [self._last_leaves(said), self._longest_gap(said)]
+        said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
         if plot.repeats:
             said.append(self._repeats())
+        said.append(self._refetches())
         said.append(unfinished_text(plot.logs, plot.partitions.values(), self.group.states))
         text = paragraph(*said, self._unread(), *self._state())
         if self._is_storm:
             return text
         count = sum(map(plot.has_paused, plot.partitions))
         total = len(plot.partitions)
-        if count and total > 1 and not gap and len(text.split()) <= MOST_WORDS:
+        has_gap = any(map(self._gap, plot.told))
+        if count and total > 1 and not has_gap and len(text.split()) <= MOST_WORDS:
             text += f" Reading paused in {count} of {total} partitions."
         return paragraph(text, self._reason()) or "No member reads in this time."
 
@@ -166,35 +171,73 @@ class Sentences:
             f"The group rebalanced {count}." if plot.rebalances else "",
             self.step(alike),
             often,
+            self._gap(changes),
         ]
 
     def _episodes(self) -> list[str]:
-        said = []
+        said: list[str] = []
         for episode in self.plot.told:
-            causes = self._causes(episode)
-            said += causes if episode is self.plot.focus else causes[:1]
-            said.append(self._result(episode))
+            cause, *reactions = self._causes(episode)
+            said.append(later(cause) if said and self._outside else cause)
+            if episode is self.plot.focus:
+                said += reactions
+            said += [self._gap(episode), self._result(episode)]
         return said
 
-    def _gap(self) -> str:
+    def _last_leaves(self, said: list[str]) -> str:
+        """The real members that have left after the episodes that are told."""
+        plot = self.plot
+        changes = (it for each in plot.episodes for it in each if it.kind == "left")
+        since = plot.focus[-1].moment if plot.focus else 0
+        leaves = [it for it in changes if it.who in self._outside and it.moment > since]
+        if not leaves or self.step(leaves) in said:
+            return ""
+        return f"In the end, {self.step(leaves)}"
+
+    def _refetches(self) -> str:
+        count = count_records(self.plot.refetches)
+        if not count:
+            return ""
+        them = "them" if count > 1 else "it"
+        return (
+            f"A later member fetched {records_text(count, 'uncommitted ')} again."
+            f" The program may not have read {them} the first time."
+        )
+
+    def _gap(self, changes: list[Change]) -> str:
         """For how long the partitions of a real client that has gone have waited for a reader."""
         plot = self.plot
         time_of = plot.run.history.time_of
-        gaps = {}
-        for moment, kind, who, partitions, _ in plot.focus:
-            if kind in ("disconnected", "left") and who in plot.run.account.outside:
+        gaps: dict[str, list[int]] = defaultdict(list)
+        for moment, kind, who, partitions, _ in changes:
+            if kind in ("disconnected", "left", "rejoin") and who in self._outside:
                 for name in plot.partitions.keys() & partitions:
                     owners = self.group.owners[name]
                     taken = [at for at, owner in owners if at > moment and owner.hold == "read"]
                     if taken:
-                        gaps[name] = time_of(taken[0]) - time_of(moment)
+                        gaps[name].append(time_of(taken[0]) - time_of(moment))
         if not gaps:
             return ""
-        length = f"{'up to ' if len(gaps) > 1 else ''}{duration(max(gaps.values()))}"
+        lengths = sorted(length for each in gaps.values() for length in each)
+        longest = duration(lengths[-1])
+        length = longest if duration(lengths[0]) == longest else f"up to {longest}"
         subject = self.partitions(sorted(gaps))
         if self.topic:
             subject = subject.capitalize()
         return f"{subject} had no reader for {length}."
+
+    def _longest_gap(self, said: list[str]) -> str:
+        """The legend has this figure, so a summary must not name only a shorter one."""
+        plot = self.plot
+        gaps = [sentence for sentence in said if " had no reader for " in sentence]
+        if not gaps:
+            return ""
+        spans = (it for name in plot.partitions for it in plot.spans(name))
+        drawn = (it for it in spans if it["lacks"] and it["until"] >= plot.run.since)
+        longest = duration(max((it["until"] - it["since"] for it in drawn), default=0))
+        if any(sentence.endswith(f" {longest}.") for sentence in gaps):
+            return ""
+        return f"The longest time without a reader was {longest}."
 
     def _late_start(self) -> str:
         """The longest time for which an added partition has had no reader."""
@@ -276,6 +319,8 @@ class Sentences:
         if moves or last.kind != "assign":
             owners = {name: move.new for name, move in moves.items()}
             return self._assignments(owners, most_words=12 // len(plot.told))
+        if self._outside and episode is not plot.focus:
+            return ""  # it would seem to deny what the next episode has moved
         if len(plot.partitions) < len(self.group.owners):  # the user has chosen some
             return f"The owner of {self.partitions(plot.partitions)} stayed the same."
         if not self.group.assignor and episode is plot.episodes[-1]:
@@ -355,6 +400,13 @@ class Sentences:
                 if value:
                     said.append(settings_text({name: value}))
         return ", ".join(dict.fromkeys(said))
+
+
+def later(sentence: str) -> str:
+    """A name at the beginning of the sentence keeps its capital letter."""
+    if sentence.startswith(("The ", "No ", "A member ")):
+        sentence = sentence[0].lower() + sentence[1:]
+    return f"Later, {sentence}"
 
 
 def count_records(reads: Iterable[Read]) -> int:

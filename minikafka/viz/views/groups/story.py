@@ -113,7 +113,7 @@ class Story:
         """Prefer the partitions with repeats, then those that have moved, then the unread ones."""
         plot = self.plot
         last = self.run.last
-        repeated = {read.partition.name for read in plot.repeats}
+        repeated = {read.partition.name for read in plot.repeats + plot.refetches}
         readers = self.group.readers_at(last)
 
         def rank(name: str) -> tuple[bool, ...]:
@@ -215,6 +215,6 @@ class Story:
 
 def _subject_of(change: Change) -> object:
     """Several members join, give up or get partitions in one step."""
-    if change.kind in ("join", "revoke", "assign", "unplugged"):
+    if change.kind in ("join", "rejoin", "revoke", "assign", "unplugged"):
         return change.kind
     return change.kind, change.who
