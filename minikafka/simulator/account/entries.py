@@ -47,6 +47,20 @@ class Entries:
         return deaths
 
     @cached_property
+    def idle_kills(self) -> set[int]:
+        """The moments at which a node was killed although none of its name was running."""
+        kills = set()
+        running: dict[str, int] = defaultdict(int)  # several clients may have one name
+        for moment, (_, node, kind, _, _) in enumerate(self.events):
+            if kind == "started":
+                running[node] += 1
+            elif kind in ("killed", "crashed", "stopped") and running[node]:
+                running[node] -= 1
+            elif kind == "killed":
+                kills.add(moment)
+        return kills
+
+    @cached_property
     def outside(self) -> set[str]:
         return outside_clients(self.history.trace)
 

@@ -517,3 +517,21 @@ def test_a_write_during_its_deletion_does_not_revive_a_topic(linger_ms):
     overview = viz.Overview(sim)
     assert not overview.scene["topics"] and not re.search("leader|lost|sync", overview.text())
     assert viz.Segments(sim).missing
+
+
+def test_idle_faults_are_not_drawn_and_a_cut_names_all_its_brokers():
+    sim, brokers = start(brokers=3)
+    write(sim, 10)
+    member = join(sim, "A")
+    sim.run(5_000)
+    with pytest.warns(UserWarning, match="tlil"):
+        sim.cut("tlil", "broker-1")
+    for _ in range(2):
+        brokers[2].kill()
+        sim.run(1_000)
+    assert [words for *_, words in viz.Overview(sim).scene["faults"]] == ["broker 3 killed"]
+    assert [event["who"] for event in viz.Groups(sim).film["times"]["events"]] == ["broker-3"]
+    for broker in brokers:
+        sim.cut(member.name, broker.name)
+    sim.run(40_000)
+    assert "A was cut off from broker-1, broker-2 and broker-3." in viz.Groups(sim).text()

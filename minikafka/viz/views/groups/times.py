@@ -72,6 +72,6 @@ def _events(plot: Plot) -> Iterator[Event]:
             time=run.history.time_of(seek.moment), kind="seek", who=plot.logs.name(seek.who)
         )
     brokers = {name for each in run.history.partitions.values() for name in each.logs}
-    for _, event in run.events("killed", "crashed", "paused", "stopped"):
-        if event.node in brokers:
+    for moment, event in run.events("killed", "crashed", "paused", "stopped"):
+        if event.node in brokers and moment not in run.account.idle_kills:
             yield Event(time=event.time, kind=event.kind, who=event.node)

@@ -55,10 +55,11 @@ def _outages(run: Run) -> Iterator[Fault]:
     """A program stands for its clients. A client that is closed is no fault."""
     current: dict[str, Fault] = {}
     in_programs = set()
-    for time, node, kind, _, what in run.trace.of(*WORDS, *RETURNS):
+    for moment, (time, node, kind, _, what) in run.events_so_far(*WORDS, *RETURNS):
         if kind == "started" and what.get("process"):
             in_programs.add(node)
-        if node in in_programs and not kind.startswith("process_"):
+        is_in_program = node in in_programs and not kind.startswith("process_")
+        if is_in_program or moment in run.account.idle_kills:
             continue
         if node in current:
             yield current.pop(node)._replace(until=time)
@@ -68,11 +69,14 @@ def _outages(run: Run) -> Iterator[Fault]:
 
 
 def _cuts(run: Run) -> Iterator[Fault]:
-    """The links that are cut and healed together are one fault."""
+    """The links that are cut and healed together are one fault. A mistyped name cuts nothing."""
+    known = {event.node for event in run.trace.of("started", "process_started")}
     current: dict[tuple[str, str], int] = {}
     spans: dict[tuple[int, int], set[frozenset[str]]] = defaultdict(set)
     for time, node, kind, _, what in run.trace.of("cut", "healed"):
         link = node, what["to"]
+        if not known.issuperset(link):
+            continue
         if kind == "cut":
             current.setdefault(link, time)
         elif link in current:
