@@ -311,3 +311,13 @@ def test_fetching_says_how_to_see_a_start_with_other_settings():
     since = re.search(r"with other settings, from (\d+) ms on", viz.Fetching(sim).text())
     assert "other consumer" not in viz.Fetching(sim).text()
     assert "fetch.max.wait.ms = 70" in viz.Fetching(sim, since_ms=int(since[1])).settings
+
+
+def test_a_leave_is_told_although_the_group_still_waits_for_a_killed_member():
+    sim = shop(partitions=2)
+    with sim.listen() as kafka, Consumer(member(kafka, "A")) as first:
+        first.subscribe(["orders"])
+        with process(member(kafka, "B")):
+            wait(sim, lambda: owners(sim) == ["A", "B"], first)
+        wait(sim, lambda: owners(sim) == ["A"], first)
+    assert re.search("B disconnected .* In the end, A left", viz.Groups(sim).text())

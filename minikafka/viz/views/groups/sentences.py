@@ -185,14 +185,17 @@ class Sentences:
         return said
 
     def _last_leaves(self, said: list[str]) -> str:
-        """The real members that have left after the episodes that are told."""
+        """The real members that have left for good, in the latest episode that is told or later."""
         plot = self.plot
-        changes = (it for each in plot.episodes for it in each if it.kind == "left")
-        since = plot.focus[-1].moment if plot.focus else 0
-        leaves = [it for it in changes if it.who in self._outside and it.moment > since]
-        if not leaves or self.step(leaves) in said:
-            return ""
-        return f"In the end, {self.step(leaves)}"
+        leaves = []
+        for episode in plot.episodes:
+            own = [it for it in episode if it.kind == "left" and it.who in self._outside]
+            if own and episode[0].moment > plot.before:
+                is_told = any(sentence.endswith(self.step(own)) for sentence in said)
+                leaves += [] if is_told else own
+        states = self.group.states
+        leaves = [it for it in leaves if states[it.who].since(plot.run.last) == it.moment]
+        return f"In the end, {self.step(leaves)}" if leaves else ""
 
     def _refetches(self) -> str:
         count = count_records(self.plot.refetches)
