@@ -126,6 +126,21 @@ def test_a_cut_holds_back_only_its_own_client(sim):
     assert kafka.clients == ["till", "till#2"]
 
 
+def test_the_overview_draws_a_loop_of_cuts_as_one_fault():
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka.viz import Overview
+
+    sim = mk.Simulator(seed=7)
+    brokers = sim.cluster(brokers=3)
+    with sim.listen() as kafka, mk.Producer(kafka.bootstrap_servers, client_id="shop") as shop:
+        shop.send("orders", b"tea").result()
+    for broker in brokers:
+        sim.cut("shop", broker.name)
+        sim.run(1)
+    sim.run(1_000)
+    assert "3 links of shop cut" in Overview(sim).svg()
+
+
 def ask_for_broker(kafka, client_id):
     """Bootstrap as aiokafka does, which then has no connection until it sends a record."""
     with Wire(kafka.bootstrap_servers, client_id) as wire:

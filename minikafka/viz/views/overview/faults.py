@@ -73,7 +73,10 @@ def _cuts(run: Run) -> Iterator[Fault]:
     known = {event.node for event in run.trace.of("started", "process_started")}
     current: dict[tuple[str, str], int] = {}
     spans: dict[tuple[int, int], set[frozenset[str]]] = defaultdict(set)
-    for time, node, kind, _, what in run.trace.of("cut", "healed"):
+    together_us = 50_000 if run.account.outside else 0  # real time passes in a loop of cuts
+    time = -together_us
+    for exact, node, kind, _, what in run.trace.of("cut", "healed"):
+        time = exact if exact >= time + together_us else time
         link = node, what["to"]
         if not known.issuperset(link):
             continue
