@@ -312,3 +312,18 @@ def test_a_follower_that_is_down_while_its_topic_is_replaced_loses_nothing():
     scene = Replication(sim).runs[""]
     assert not scene["deletions"]
     assert max(end for _, end in scene["ends"]["broker-3"]) == 1
+
+
+def test_a_slow_link_to_the_leader_does_not_make_the_followers_look_slow():
+    sim = mk.Simulator(seed=7)
+    sim.cluster(brokers=3)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+    shop = sim.producer(client_id="shop")
+    shop.send("orders", b"tea").result()
+    sim.network.set_link("shop", "broker-1", mk.Link(latency_us=200_000))
+    shop.send("orders", b"cake").result()
+    view = Replication(sim)
+    assert view.text().startswith("“cake” reached the leader’s log only after 200 ms. Broker 2")
+    labels = steps_of(view)[-1]["labels"]
+    assert "sends; written" in labels and "after 200 ms" in labels
+    assert len([it for it in labels if re.fullmatch(r"(fetched )?0\.\d ms later", it)]) == 2

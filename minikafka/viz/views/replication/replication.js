@@ -75,15 +75,22 @@ function factsOf(run) {
   const middle = original?.name ?? leaderAt(run, sent);
   const after = moment => `after ${elapsed(run, sent, moment)}`;
   const copied = Math.min(...copies.map(each => each.since));
-  return { run, write, sent, original, copies, copied, committed, middle, after };
+  // If the batch was slow to get into the leader's log, the copies count from there, or the followers would look slow.
+  const hops = copies.map(({ left, since }) => timeOf(run, since) - timeOf(run, left));
+  const isHeldUp = original && timeOf(run, original.since) - timeOf(run, sent) > 2 * Math.min(...hops) + SLOWER_US;
+  const copyTime = moment => (isHeldUp ? `${elapsed(run, original.since, moment)} later` : after(moment));
+  return { run, write, sent, original, copies, copied, committed, middle, after, isHeldUp, copyTime };
 }
 
-function copyingOf({ run, write, original, copies, after }) {
-  const name = named(write);
+function copyingOf({ run, write, original, copies, isHeldUp, copyTime }) {
+  const name = isHeldUp ? itOf(write) : named(write);
   if (Object.keys(run.logs).length === 1) return `${who(original.name)} is the only replica, so nobody copies ${name}`;
   if (copies.length > 2)
-    return `${copies.length} followers fetched ${name}, the last ${after(Math.max(...copies.map(each => each.since)))}`;
-  const times = copies.map(({ name: each, since }, i) => `${who(each)} ${i ? "" : `fetched ${name} `}${after(since)}`);
+    return `${copies.length} followers fetched ${name}, the last ${copyTime(Math.max(...copies.map(each => each.since)))}`;
+  const again = isHeldUp ? "did so " : "";
+  const times = copies.map(
+    ({ name: each, since }, i) => `${who(each)} ${i ? again : `fetched ${name} `}${copyTime(since)}`,
+  );
   return listOf(times) || `no follower has fetched ${name}`;
 }
 
@@ -115,7 +122,7 @@ function outcomeOf(facts, name) {
 
 // The outcome and the changes of the ISR, in the order in which they have happened.
 function summaryOf(facts) {
-  const { run, write, original } = facts;
+  const { run, write, original, isHeldUp, after } = facts;
   const moved = new Set();
   const moves = isrMoves(run).map(({ moment, name, joins }, _, all) => {
     const hasLeft = moved.has(name);
@@ -126,7 +133,8 @@ function summaryOf(facts) {
   });
   const isPlain = original && !moves.length && !write.lost && !write.refused;
   const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(([moment, words]) => ({ moment, words }));
-  if (isPlain) return sentences(copyingOf(facts), ...outcome.map(each => each.words));
+  const arrival = isHeldUp && `${named(write)} reached the leader’s log only ${after(original.since)}`;
+  if (isPlain) return sentences(arrival, copyingOf(facts), ...outcome.map(each => each.words));
   const parts = inOrder([...moves, ...outcome]);
   if (parts.length > 4)
     return sentences(...outcome.map(each => each.words), "the in-sync replicas changed several times");
@@ -204,11 +212,12 @@ function pictureOf(_, width, frame, { facts }) {
 
 // The numbered messages of one batch. They are drawn only if the run ends with it, because they belong to its moment.
 function drawJourney(p, high, facts) {
-  const { write, copies, middle, after } = facts;
+  const { write, original, copies, middle, after, isHeldUp } = facts;
   const { moment } = p;
   const { to, answered, known, error } = write.tries.findLast(each => each.left <= moment) ?? {};
   const sends = fitting([`sends ${named(write)}`], p.left - p.shopWide - 12, 13) || "sends";
-  if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, [sends], "write");
+  const lines = isHeldUp && original.since <= moment ? ["sends; written", after(original.since)] : [sends];
+  if (to) drawExchange(p, 1, p.wayTo(to, -10), -18, lines, "write");
   if (write.acks && answered < moment && known) {
     const words = moment < known ? [] : [ANSWERS[error] ?? "error", after(known)];
     drawExchange(p, orderOf(facts, known), p.wayTo(to, 10).reverse(), 18, words, error ? "lost" : "commit");
@@ -233,9 +242,8 @@ function drawExchange(p, number, way, away, lines, idea) {
   p.arrow(way, idea);
   if (!p.isWide) return;
   callOut(p, `${number}`, x, y + away);
-  lines.forEach((words, i) =>
-    p.text(x, y + 2 * away + 4 + 16 * i, words, `${idea}-text`, p.width < 760 ? 11 : 13, CENTRED),
-  );
+  const top = y + 2 * away + 4 - (away < 0 ? 16 * (lines.length - 1) : 0);
+  lines.forEach((words, i) => p.text(x, top + 16 * i, words, `${idea}-text`, p.width < 760 ? 11 : 13, CENTRED));
 }
 
 // A follower's fetch travels to the leader, and waits there for the next record. Its words end before `right`.
@@ -288,11 +296,11 @@ function drawCopy(p, { name, source, offset, since, until }, facts) {
   const isLate = since > facts.committed;
   const verb = isLate ? "caught up" : "fetched";
   if (p.isWide && !isLate) callOut(p, `${orderOf(facts, facts.copied)}`, x - 16, y);
-  const when = facts.after(since);
-  const wordings = gap
-    ? [`${verb} ${when}`, when, when.slice(6)]
-    : [`${who(name)} ${verb} ${when}`, `${who(name)}: ${when.slice(6)}`];
-  if (gap && until && until <= p.moment) wordings.unshift(`fetched ${when}, deleted later`);
+  const when = facts.copyTime(since);
+  const brief = when.replace(/after | later/, "");
+  const wordings = gap ? [`${verb} ${when}`, when, brief] : [`${who(name)} ${verb} ${when}`, `${who(name)}: ${brief}`];
+  if (gap && until && until <= p.moment)
+    wordings.unshift(`fetched ${when}, ${facts.isHeldUp ? "then deleted" : "deleted later"}`);
   const right = p.xOf(offset + facts.write.count) + 8;
   const edge = x - (p.isWide ? 28 : 8);
   const fitted = fitting(wordings, p.width - right, 13);
