@@ -605,3 +605,13 @@ def test_no_arrow_crosses_the_label_of_a_wait():
             assert not (
                 0 < arrow["x1"] - label["x"] < 25 and arrow["y1"] < label["y"] < arrow["y2"]
             )
+
+
+def test_the_sentence_counts_the_batches_that_got_an_error():
+    sim = mk.Simulator()
+    sim.broker(message_max_bytes=300)
+    producer = sim.producer()
+    for _ in range(2):
+        with suppress(mk.KafkaError):
+            producer.send("orders", b"x" * 500).result()
+    assert "2 batches got the error MESSAGE_TOO_LARGE." in Batching(sim).text()

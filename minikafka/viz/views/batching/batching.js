@@ -1,6 +1,6 @@
 // Each record's wait, why each batch leaves, and the broker's answer. In its film, the time passes.
 
-import { actOn, element, hasModifier, Picture, textWidth, whole } from "../../widgets/drawing.js";
+import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, NO_KERNEL, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
@@ -276,6 +276,18 @@ function drawLegend({ p, x, put, now, scene, colourOf }, top) {
   return y;
 }
 
+// A band stands for the batches that are not drawn, so that their lane does not look idle. It keeps clear of the `boxes`.
+function drawOmitted({ p, x, put, now }, { count, since, until }, boxes, top) {
+  let [left, right] = [x(since) - 6, x(Math.min(now, until)) + 6];
+  if (x(since) < Math.min(...boxes.map(box => box.start))) right = Math.min(right, ...boxes.map(box => box.start - 9));
+  else left = Math.max(left, ...boxes.map(box => box.end + 9));
+  if (since > now || right - left < 8) return;
+  p.rect(left, top + 1, right - left, 16, { rx: 3, fill: "surface", stroke: "edge", stroke_dasharray: "2 3" });
+  const more = `${thousands(count)} more`;
+  const wordings = [`${counted(count, "more batch")}, not drawn`, more, `+${thousands(count)}`];
+  put((left + right) / 2, top + 13, wordings, "ink-2", { size: 12, align: 0.5, room: right - left - 4 });
+}
+
 // The lanes share the height `tall`, but each takes only what it needs. Returns their batches, and their lower end.
 function drawLanes(frame, top, tall) {
   const { p, x, put, scene } = frame;
@@ -286,6 +298,7 @@ function drawLanes(frame, top, tall) {
     const nameY = bottom + (scene.lanes.length > 1 ? 14 : 31);
     if (i) p.line(0, bottom - 3, p.width, bottom - 3, { stroke: "line" });
     put(0, nameY, [name], "ink-2", { size: 12 });
+    for (const group of scene.omitted ?? []) if (group.lane === i) drawOmitted(frame, group, lane, bottom);
     bottom = Math.max(nameY + 4, ...lane.map(box => box.bottom)) + 3;
     return lane;
   });

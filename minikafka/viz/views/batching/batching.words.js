@@ -50,13 +50,22 @@ function longestText({ total: { longest, obstacle, slowest }, most_in_flight: mo
   return `The longest wait${where} was ${longest < 1e3 ? "under 1 ms" : waitText(longest)}${why}.`;
 }
 
+function errorsText(errors) {
+  const parts = Object.entries(errors).map(([error, count], i) =>
+    i
+      ? `${thousands(count)} got ${error}`
+      : `${count > 1 ? counted(count, "batch") : "A batch"} got the error ${error}`,
+  );
+  return parts.length && `${listed(parts)}.`;
+}
+
 export function summaryOf(scene) {
   const { total, blocks } = scene;
   const { records, batches, requests, reasons, slowest, retried, outcomes, unsent, errors, blocked, raised } = total;
   const { waiting, flying, failed, dropped, unconfirmed, unknown } = outcomes;
   const troubles = [
     outageText(scene),
-    errors.length && `A batch got the error ${errors[0]}.`,
+    errorsText(errors),
     retried && `${counted(retried, "batch")} ${were(retried)} sent again.`,
     failed && `The producer gave up on ${counted(failed, unsent === failed ? "unsent record" : "record")}.`,
     dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from itertools import groupby
 from typing import NotRequired, TypedDict
 
 from minikafka.node import MS
@@ -58,6 +59,15 @@ class Batch(TypedDict):
     is_untimed: NotRequired[bool]  # its `times` are only its departure
 
 
+class Omitted(TypedDict):
+    """Neighbouring batches of a lane that are inside the time axis, but are not drawn."""
+
+    lane: int
+    count: int
+    since: int
+    until: int
+
+
 class Total(TypedDict):
     records: int
     batches: int
@@ -70,7 +80,7 @@ class Total(TypedDict):
     retried: int
     outcomes: dict[str, int]
     unsent: int
-    errors: list[str]
+    errors: dict[str, int]  # how many batches got each
     blocked: int
     raised: int
 
@@ -87,6 +97,7 @@ class Scene(TypedDict):
     lanes: list[str]
     brokers: list[str]
     batches: list[Batch]
+    omitted: NotRequired[list[Omitted]]
     blocks: list[Block]
     outages: list[Outage]
     total: Total
@@ -106,15 +117,20 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
     until = max(run.until if end is None else end for end in ends)
     brokers = _brokers(run, drawn, since)
     has_filled = any(batch["reason"] in ("full", "split") for batch in batches)
-    stride = sum(write.count for write in drawn) // MOST_DOTS + 1
+    omitted = list(_omitted(run, sender.writes, drawn, since, until))
+    others = [write for writes in omitted for write in writes]
+    sends = [send for write in others if is_timed(write) for send in write.sends]
+    sends = [send for send in sends if since <= _entered_us(send) <= until]
+    stride = (sum(write.count for write in drawn) + len(sends)) // MOST_DOTS + 1
     dotted = [send for write in drawn if is_timed(write) for send in write.sends[::stride]]
-    return Scene(
+    dotted += sends[::stride]
+    scene = Scene(
         has_sizes=(sender.is_compressed or has_filled) and not is_built_in,
         since=since,
         until=until,
         linger=sender.settings.get("linger_ms", 0) * MS,
         most_in_flight=sender.settings.get("max_in_flight_requests_per_connection", 1),
-        keys=_keys(run, drawn),
+        keys=_keys(run, drawn + others),
         dots=[[_entered_us(send), run.colours.of_key(send.key)] for send in dotted],
         strip=_strip(run, sender.writes, since, until) if len(drawn) < len(sender.writes) else None,
         lanes=[lane.name for lane in lanes],
@@ -124,6 +140,30 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
         outages=outages(run, brokers),
         total=_total(run, sender),
     )
+    for writes in omitted:
+        first = max(since, min(opened_us(run, write) for write in writes))
+        last = min(until, max(_left_us(run, write) for write in writes))
+        lane = lanes.index(writes[0].partition)
+        group = Omitted(lane=lane, count=len(writes), since=first, until=last)
+        scene.setdefault("omitted", []).append(group)
+    return scene
+
+
+def _omitted(
+    run: Run, writes: list[Write], drawn: list[Write], since: int, until: int
+) -> Iterator[list[Write]]:
+    """The other batches of each lane that wait in this time. One slow batch can span many."""
+    for lane in lanes_of(drawn):
+        own = [write for write in writes if write.partition is lane]
+        inside = [it for it in own if opened_us(run, it) <= until and _left_us(run, it) >= since]
+        for is_drawn, neighbours in groupby(inside, drawn.__contains__):
+            if not is_drawn:
+                yield list(neighbours)
+
+
+def _left_us(run: Run, write: Write) -> int:
+    """When a batch has stopped waiting in the producer."""
+    return run.history.time_of(write.attempts[0].left) if write.attempts else ended_us(run, write)
 
 
 def lanes_of(writes: list[Write]) -> list[Partition]:
@@ -302,6 +342,7 @@ def _total(run: Run, sender: Sender) -> Total:
     tries = []
     outcomes = Counter[str]()
     reasons = Counter[str]()
+    refusals = set()  # the parts of a split batch share its request, so they count once
     unsent = 0
     for write in sender.writes:
         outcomes[_outcome(write)] += write.count
@@ -309,11 +350,15 @@ def _total(run: Run, sender: Sender) -> Total:
             sent.append(write)
             reason = _reason(run, write)
             reasons.update(sorted({reason, _obstacle(run, write) or reason}))
-            tries += [_try(run, write, attempt) for attempt in write.attempts]
+            own = [_try(run, write, attempt) for attempt in write.attempts]
+            tries += own
+            firsts = {each["error"]: each["request"] for each in reversed(own)}
+            refusals |= {(error, firsts[error], write.partition) for error in firsts}
         elif write.outcome == "failed":
             unsent += write.count
     longest = max(sent, key=lambda write: _wait_us(run, write), default=None)
     longest_us = _wait_us(run, longest) if longest else 0
+    errors = sorted(error for error, *_ in refusals if error not in ("", "no answer"))
     answers = [it["ended"] - it["left"] for it in tries if it["ended"] and not it["error"]]
     return Total(
         records=sum(write.count for write in sent),
@@ -327,7 +372,7 @@ def _total(run: Run, sender: Sender) -> Total:
         retried=sum(len(write.attempts) > 1 for write in sent),
         outcomes=dict(outcomes),
         unsent=unsent,
-        errors=sorted({each["error"] for each in tries} - {"", "no answer"}),
+        errors=dict(Counter(errors)),
         blocked=sum(block["reason"] == "memory" for block in sender.troubles),
         raised=sum(bool(block["error"]) for block in sender.troubles),
     )

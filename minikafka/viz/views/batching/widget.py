@@ -188,6 +188,8 @@ def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterat
         every = len(lanes_of(sender.writes))
         lanes = f", in {some} of {every} partitions" if some < every else ""
         yield f"Enlarged: {counted(len(drawn), 'batch')}{lanes}."
+        if count := sum(each["count"] for each in scene.get("omitted", ())):
+            yield f"Not drawn: {counted(count, 'other batch')} in the same time."
         yield "since_ms= and partition= choose others."
     if any(write.count > MOST_RECORDS for write in drawn):
         yield f"A batch shows at most {MOST_RECORDS} of its records."
