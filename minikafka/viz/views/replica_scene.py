@@ -103,6 +103,7 @@ class Scene(TypedDict):
 
     name: str
     producer: str
+    place: str  # the name under which its links are cut: its own, or that of its process
     producers: int
     since_us: int
     until_us: int
@@ -180,6 +181,7 @@ class Excerpt:
         return Scene(
             name=self.partition.name,
             producer=self.focus.producer,
+            place=self.run.sim.network.place(self.focus.producer),
             producers=len({write.producer for write in self.replicas.writes}),
             since_us=self.run.since,
             until_us=self.run.until,

@@ -498,3 +498,23 @@ def test_the_labels_of_a_late_parting_keep_clear_of_the_frame_and_the_rows():
     tops = {text: top for text, _, top, _, _ in last["labels"]}
     assert rights["logs differ from offset 100"] < 296
     assert tops["broker 2"] - tops["epoch 0"] > 18
+
+
+def test_a_duplicate_is_not_explained_by_the_link_of_another_producer():
+    sim = mk.Simulator(seed=7)
+    sim.cluster(brokers=3)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+    shop = sim.producer(client_id="shop", enable_idempotence=False, request_timeout_ms=500)
+    till = sim.producer(client_id="till")
+    for producer in shop, till:
+        producer.send("orders", b"tea").result()
+    sim.cut("broker-1", "shop", both_ways=False)
+    sent = shop.send("orders", b"cake")
+    sim.run(700)
+    sim.heal()
+    sent.result()
+    sim.cut("till", "broker-1")
+    sim.run(100)
+    said = Failover(sim).text()
+    assert said.startswith("The link from broker 1 to shop was cut")
+    assert "“cake” is written twice" in said

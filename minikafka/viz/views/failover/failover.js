@@ -50,10 +50,17 @@ const RIBBON = 66; // the room for an epoch
 
 const runOf = ({ runs, acks, fault }) => runs[""] ?? runs[`${acks}:${fault}`];
 
+// The faults that a sentence may name. Another client's link does not explain the retry of the chosen batch.
+function faultsOf(run) {
+  const { twice, recognised } = run.writes[run.focus];
+  const isInvolved = name => isServer(run, name) || name === run.place;
+  return faultSteps(run).filter(({ past, names }) => past && (!(twice || recognised) || names.every(isInvolved)));
+}
+
 // Each leader that has had a `fault` or a `successor`. Its last fault counts, but a cut link to a client explains no
 // takeover. A broker that stops cleanly hands over first.
 function failuresOf(run) {
-  const faults = faultSteps(run).filter(each => each.past);
+  const faults = faultsOf(run);
   const rows = faults.flatMap(fault => fault.names.map(name => [fault.moment, fault, name]));
   const byNode = grouped(rows, row => row[2]);
   return run.leaders.flatMap(([since, old], i) => {
@@ -93,7 +100,7 @@ function riskOf(run, moment) {
 
 // The last faults of a run whose leader has had none.
 function otherFaultsOf(run) {
-  const faults = faultSteps(run).filter(each => each.past && each.moment > run.before);
+  const faults = faultsOf(run).filter(each => each.moment > run.before);
   const different = [...new Set(faults.map(each => each.past))];
   const past = different.length > 2 ? `there were ${faults.length} faults` : different.join(" and ");
   const leader = isVacant(run, run.end) ? "nobody" : `${who(leaderAt(run, run.end))} still`;
