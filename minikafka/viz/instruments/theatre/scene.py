@@ -103,6 +103,7 @@ class Scene:
     brokers: list[str] = field(default_factory=list)
     controllers: list[str] = field(default_factory=list)  # without the broker role
     producers: list[str] = field(default_factory=list)
+    libraries: list[str] = field(default_factory=list)  # producers known only by their requests
     consumers: list[str] = field(default_factory=list)
     programs: dict[str, list[Row]] = field(default_factory=dict)  # [time, state, error]
     replicas: list[Replica] = field(default_factory=list)
@@ -391,6 +392,8 @@ class _SceneBuilder:
             scene.waiting.setdefault(producer, {})[name] = waiting
             scene.filling[f"{producer} {name}"] = filling
         scene.producers = list(scene.waiting)
+        foreign = {name for (name, _), writes in queues.items() if writes[-1].is_foreign}
+        scene.libraries = sorted(foreign)
 
     def _read_consumers(self) -> None:
         scene = self.scene

@@ -566,14 +566,12 @@ function drawClient(p, state, layout, name) {
   p.text(left + used, y + 17, fitting(kind, room - used, 11), "ink-3", 11);
   if (hasGeneration) hexagon(p, x + w - 20, y + h / 2, `${group[1]}`);
   const lines = isRunning ? linesOf(state, layout, name, isProducer) : [];
+  // Another library may hold batches that no request has shown yet.
+  const idle = scene.libraries?.includes(name)
+    ? ["no request awaits an ack", "no ack is due"]
+    : [layout.isPlain ? `no ${layout.noun} is waiting` : "no pending batches", "idle"];
   if (!lines.length)
-    lines.push({
-      words: !isRunning
-        ? ["not running"]
-        : isProducer
-          ? [layout.isPlain ? `no ${layout.noun} is waiting` : "no pending batches", "idle"]
-          : [layout.isBrief ? "" : "no partition"],
-    });
+    lines.push({ words: !isRunning ? ["not running"] : isProducer ? idle : [layout.isBrief ? "" : "no partition"] });
   drawLines(p, lines, left, y, room);
 }
 

@@ -24,7 +24,7 @@ from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.simulator.stories import Story
-from minikafka.trace import Trace
+from minikafka.trace import Trace, trace_of
 from minikafka.viz.engine import run, still
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
@@ -33,6 +33,12 @@ from minikafka.viz.instruments.theatre.stage import Run, Stage, detailed_scene, 
 from minikafka.viz.replay import Take, find, name_of
 from minikafka.viz.static import MARGIN, svg, with_small_print
 from minikafka.viz.timeouts import shortened, shortened_in, timeouts_of
+
+HAS_LISTENED = (
+    "This run cannot fork, because it has listened to real clients, and no seed repeats what they "
+    "do."
+)
+"""It gives no advice, because a story cannot listen either."""
 
 
 class Theatre(Stage, files="theatre"):
@@ -164,7 +170,16 @@ class Auditorium(Theatre):
 
     def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Run, str]:
         problem = "A view only shows your run; use Theatre(sim) to break it."
+        if _has_listened(source):
+            problem = HAS_LISTENED
+        elif source.recording.problem:
+            problem = str(CannotFork(source.recording.problem))
         return [], Run.of([source], [detailed_scene(source)]), problem
+
+
+def _has_listened(source: Simulator | Trace) -> bool:
+    """Only a listener sets the date, and it does so when it opens."""
+    return any(report.kind == "date_set" for report in trace_of(source).reports)
 
 
 def _open(
@@ -175,12 +190,15 @@ def _open(
         if rules is not None:
             raise TypeError("a trace is a finished run, so its rules cannot be replaced")
         problem = "A trace cannot fork, because it has no program; use Theatre(sim) to break it."
+        if _has_listened(source):
+            problem = HAS_LISTENED
         return [], Run.of((), [add_details(scene(source), source)]), problem
     if isinstance(source, Simulator):
         try:
             forks = Forks(source, seed, rules)
         except CannotFork as error:
-            return [], Run.of([source], [detailed_scene(source)]), str(error)
+            problem = HAS_LISTENED if _has_listened(source) else str(error)
+            return [], Run.of([source], [detailed_scene(source)]), problem
         return [forks], Run.of([source], [detailed_scene(source, forks.decisions[()])]), ""
     forks = Forks(source, seed, rules, network)
     return [forks], Run.played([forks], ()), ""
