@@ -17,7 +17,7 @@ export function causesAndEffects(story, { steps }) {
 }
 
 // The "Look for" items, each [anchor, first words, the rest]: the author's sentences, or facts about the visible
-// messages.
+// messages. These may be only a part of the run.
 export function looksOf({ lanes }, { messages, waits }, given) {
   if (given.length) return given.map(([first, rest]) => ["", first, rest]);
   const looks = [],
@@ -28,19 +28,23 @@ export function looksOf({ lanes }, { messages, waits }, given) {
   for (const { api } of requests) counts.set(api, (counts.get(api) ?? 0) + 1);
   const [api, count] = [...counts].sort((a, b) => b[1] - a[1])[0] ?? [],
     first = requests.find(message => message.api === api);
-  if (first) looks.push(["", `The run has ${plural(count, `${api} request`)}.`, `The first goes ${route(first)}.`]);
+  if (first) {
+    const [name, ...senders] = api.split(" "); // such as "Fetch by followers"
+    const some = [plural(count, `${name} request`), ...senders].join(" ");
+    looks.push(["", `This diagram has ${some}.`, `The first goes ${route(first)}.`]);
+  }
   const length = wait => wait.until - wait.since,
     [longest] = waits.filter(wait => wait.row === "waiting").sort((a, b) => length(b) - length(a));
   if (longest)
     looks.push([
       "parked",
-      `Requests wait for up to ${timeText(length(longest))}.`,
+      `Here, requests wait for up to ${timeText(length(longest))}.`,
       `The longest wait ends at ${timeText(longest.until)} on ${lanes[longest.lane].name}.`,
     ]);
   if (lost.length)
     looks.push([
       "lost",
-      `The network loses ${plural(lost.length, "message")}.`,
+      `Here, the network loses ${plural(lost.length, "message")}.`,
       `The first is sent ${route(lost[0])} at ${timeText(lost[0].sent)}.`,
     ]);
   return looks;
