@@ -14,21 +14,26 @@ record explains only one retry, so equal records that a program sends twice stay
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from minikafka.node import MS, Channel
+from minikafka.node import MS, NEVER, Channel, Request
 from minikafka.record.batch import read_header
 from minikafka.record.records import Record
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.simulator.history import History
+from minikafka.trace import Call, Event
+from minikafka.wire.messages.metadata import MetadataResponse
 
 CLOSING_US = 1_000 * MS
 """How late a busy listener may see the end of a connection. It is four of its longest rounds."""
+SLOW_US = 100 * MS
+"""We assume that no client's request timeout is shorter."""
 
 
 class Place(NamedTuple):
@@ -47,8 +52,50 @@ class Failure(NamedTuple):
     producer: tuple[int, int]  # its id and epoch
 
 
+class HangUps:
+    """Finds the connections that a real client may have closed with a response unread.
+
+    Such a connection has had a slow or unanswered request. Or the listener has stalled while it was
+    open, which hides how long the client has waited. Or a broker has left the client's metadata,
+    because librdkafka then closes even a healthy connection.
+    """
+
+    def __init__(self, reports: list[Call]) -> None:
+        self.hasty: dict[Channel, int] = {}
+        dates = pairwise(each for each in reports if each.kind == "date_set")
+        jumps = [(new.time, new.what["ahead_us"] - old.what["ahead_us"]) for old, new in dates]
+        self._stalls_us = [time for time, jump_us in jumps if jump_us >= SLOW_US] + [NEVER]
+        self._brokers: dict[str, set[int]] = defaultdict(set)  # all that each client has heard of
+        self._missed_us: dict[str, int] = {}  # when its metadata has last lacked one of them
+        self._opened_us: dict[Channel, int] = {}
+        self._asked_us: dict[Channel, dict[int, int]] = defaultdict(dict)  # by correlation id
+
+    def note_message(self, event: Event) -> None:
+        """Read a client's request or its response. Only a quick response removes the request."""
+        message = event.what
+        asked_us = self._asked_us[message.channel]
+        if isinstance(message, Request):
+            self._opened_us.setdefault(message.channel, event.time)
+            asked_us[message.correlation_id] = event.time
+        elif event.time - asked_us.get(message.correlation_id, -SLOW_US) < SLOW_US:
+            del asked_us[message.correlation_id]
+        if type(message.body) is MetadataResponse:
+            listed = {broker.node_id for broker in message.body.brokers}
+            if self._brokers[event.node] - listed:
+                self._missed_us[event.node] = event.time
+            self._brokers[event.node] |= listed
+
+    def note_hang_up(self, moment: int, event: Event) -> None:
+        channel = event.what.channel
+        opened_us = self._opened_us.pop(channel, event.time)
+        stall_us = self._stalls_us[bisect_left(self._stalls_us, opened_us)]
+        has_missed = self._missed_us.get(event.node, -1) >= opened_us
+        if self._asked_us.pop(channel, None) or stall_us <= event.time or has_missed:
+            self.hasty[channel] = moment
+
+
 class Retries:
-    """`hang_ups` says when a client has closed each connection."""
+    """`hang_ups` says when a client has closed each connection that it may have given up."""
 
     def __init__(self, history: History, hang_ups: dict[Channel, int]) -> None:
         self.copies: set[Send] = set()  # they only repeat an earlier send

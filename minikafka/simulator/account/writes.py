@@ -21,7 +21,7 @@ from minikafka.record.records import Record
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.fates import Fates
 from minikafka.simulator.account.producers import Producers, valid_records
-from minikafka.simulator.account.retries import Retries, acknowledge_earlier
+from minikafka.simulator.account.retries import HangUps, Retries, acknowledge_earlier
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.timestamps import Timestamps
 from minikafka.simulator.history import Batch, Key, Partition, in_order
@@ -52,7 +52,7 @@ class Writes:
         self._to_retry: dict[object, list[Write]] = defaultdict(list)
         self._endings: dict[tuple[Channel, int], tuple[int, EndTxnRequest]] = {}
         self._outside_batches: dict[Write, list[Record]] = {}
-        self._hang_ups: dict[Channel, int] = {}
+        self._hang_ups = HangUps(entries.reports)
         self._shared: dict[Batch, list[Write]] = {}
         self._read(entries)
         self._join_retries()
@@ -85,7 +85,7 @@ class Writes:
         return self._shared.get(batch) or ([self.by_batch[batch]] if batch in self.by_batch else [])
 
     def _join_retries(self) -> None:
-        retries = Retries(self._history, self._hang_ups)
+        retries = Retries(self._history, self._hang_ups.hasty)
         for write, records in self._outside_batches.items():
             retries.add(write, records)
         self._outside_batches.clear()
@@ -112,6 +112,8 @@ class Writes:
         message = event.what
         exchange = message.channel, message.correlation_id
         kind = type(message.body)
+        if event.node in self.outside:
+            self._hang_ups.note_message(event)
         if kind is ProduceRequest:
             self._requests[moment] = self._read_request(moment, event)
             self._exchanges[exchange] = self._requests[moment]
@@ -215,6 +217,8 @@ class Writes:
             self.by_batch[batch] = write
 
     def on_delivered(self, moment: int, event: Event) -> None:
+        if event.node in self.outside:
+            self._hang_ups.note_message(event)
         if event.cause in self._requests:
             for _, attempt in self._requests[event.cause].values():
                 attempt.arrived = moment
@@ -247,7 +251,7 @@ class Writes:
         self._fates.note_closing(moment, event)
         if event.node == event.what.channel.client:
             if event.what.reason == "closed":
-                self._hang_ups[event.what.channel] = moment
+                self._hang_ups.note_hang_up(moment, event)
             for write, attempt in self._on_channel.pop(event.what.channel, ()):
                 if attempt.known is None:
                     attempt.broken = moment

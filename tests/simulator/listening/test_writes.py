@@ -8,6 +8,7 @@ from minikafka.record.compression import Compression
 from minikafka.simulator.account import account_of
 from minikafka.simulator.losses import Tally
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
+from minikafka.wire.messages.metadata import MetadataRequest
 from minikafka.wire.messages.produce import ProduceRequest
 from minikafka.wire.topics import with_partitions
 from tests.engine.log.helpers import NOW_MS, batch
@@ -48,6 +49,12 @@ class Client(Library):
             self.produce(values, **options)
         self.reconnect()
         self.sim.heal()
+
+    def produce_slowly(self, *arguments, **options):
+        self.sim.network.set_link("broker-1", self.name, mk.Link(latency_us=300_000))
+        self.produce(*arguments, **options)
+        self.sim.run_until(lambda: self.response, 2_000)
+        self.sim.network.set_link("broker-1", self.name, mk.Link())
 
     def hang_up(self):
         self.reconnect("closed")
@@ -153,14 +160,51 @@ def test_the_retry_may_be_read_before_the_end_of_the_old_connection(sim, shop):
 
 
 @pytest.mark.parametrize(
-    ("pause_ms", "age_ms", "attempts"), [(0, 0, [2]), (1_000, 0, [1, 1]), (0, HOUR_MS, [1, 1])]
+    ("pause_ms", "age_ms", "attempts"), [(0, 0, [2]), (1_100, 0, [1, 1]), (0, HOUR_MS, [1, 1])]
 )
 def test_a_client_may_hang_up_without_reading_its_response(sim, shop, pause_ms, age_ms, attempts):
-    shop.produce("tea", shop.began_ms - age_ms)
+    shop.produce_slowly("tea", shop.began_ms - age_ms)
     sim.run(pause_ms)
     shop.hang_up()
     shop.produce("tea", shop.began_ms - age_ms)
     assert [row["attempts"] for row in sim.records()] == attempts
+
+
+@pytest.mark.parametrize(
+    ("trouble", "attempts"), [("none", [1, 1]), ("stall", [2]), ("unanswered request", [2])]
+)
+def test_only_a_connection_with_trouble_can_have_timed_out(sim, shop, trouble, attempts):
+    sim.run(10)
+    shop.produce("tea")
+    if trouble == "stall":
+        shop.stall(5_000)
+    elif trouble == "unanswered request":
+        sim.cut("broker-1", "shop", both_ways=False)
+        shop.ask(InitProducerIdRequest(None, 60_000), version=1)
+    shop.hang_up()
+    sim.heal()
+    shop.produce("tea")
+    assert [row["attempts"] for row in sim.records()] == attempts
+
+
+def test_a_client_may_close_a_healthy_connection_when_its_metadata_loses_a_broker():
+    sim, _, follower = two_brokers()
+    shop = Client(sim)
+    shop.ask(MetadataRequest(), version=9)
+    follower.kill()
+    sim.run(2_000)
+    shop.ask(MetadataRequest(), version=9)
+    shop.produce("tea")
+    shop.hang_up()
+    shop.produce("tea")
+    assert rows(sim, "attempts") == [(2,)]
+
+
+def test_a_new_idempotent_producer_does_not_retry_an_acknowledged_record(sim, shop):
+    for _ in range(2):
+        shop.produce_slowly("tea", producer=(shop.producer_id(), 0, 0))
+        shop.hang_up()
+    assert rows(sim) == [("tea", 1, 1, 0), ("tea", 1, 1, 1)]
 
 
 def test_sequence_numbers_tell_a_retry_from_an_equal_record(sim, shop):
@@ -269,3 +313,31 @@ def test_segments_judges_each_timestamp_by_its_own_clock(sim, viz):
     ages_s = [round(bar[end] / 1e6) for bar in ruler["bars"] for end in ("near", "far")]
     assert ages_s == [6, 6, 4, 4]  # the largest timestamp counts, and a stall ages a date
     assert not ruler["backdated"]
+
+
+def test_batching_marks_the_batches_that_it_leaves_out_of_its_time_axis(sim, shop, viz):
+    sim.admin().create_topics([mk.NewTopic("u")])
+    for _ in range(20):
+        shop.produce("tea", shop.date_ms, topic="u")
+    shop.produce("cake")  # it has waited since the beginning
+    for _ in range(20):
+        shop.produce("soup", shop.date_ms, topic="u")
+    view = viz.Batching(sim)
+    assert "18 more batches, not drawn" in view.svg()
+    assert "Not drawn: 18 other batches in the same time." in view.note
+    assert len(view.scene["dots"]) == 12 + 18
+
+
+def test_the_theatre_claims_no_knowledge_of_batches_that_have_not_left(sim, shop, viz):
+    shop.produce("tea")
+    picture = viz.Theatre(sim, at_ms=sim.now // MS).svg()
+    assert "no request awaits an ack" in picture and "pending" not in picture
+
+
+def test_no_theatre_advises_another_for_a_run_that_has_listened(sim, shop, viz):
+    shop.produce("tea")
+    sim.listen().close()
+    views = viz.Failover(sim), viz.Replication(sim), viz.Election(sim)
+    theatres = [view._open_instrument() for view in views]
+    for theatre in *theatres, viz.Theatre(sim), viz.Theatre(sim.trace):
+        assert "no seed repeats" in theatre.problem and "Theatre" not in theatre.problem
