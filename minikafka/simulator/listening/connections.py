@@ -155,13 +155,16 @@ class Connection:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         ports.watch(sock, self._serve)
 
+    @property
+    def _is_open(self) -> bool:
+        """The broker's end may close it in any event, and in any turn of its client's node."""
+        return self in self._ports.connections
+
     def _serve(self) -> None:
         self._write()
         reason = self._read() if self._interest & selectors.EVENT_READ else ""
         if self._arrived:
             self._ports.catch_up()  # or a request could leave before its records' timestamps
-            if self not in self._ports.connections:  # its broker has closed it meanwhile
-                return
             self._waiting += self._arrived
             self._arrived.clear()
         self._pass_on(may_wait=not reason, is_last=bool(reason))
@@ -169,9 +172,9 @@ class Connection:
             self.close(reason)
 
     def _pass_on(self, *, may_wait: bool = False, is_last: bool = False) -> None:
-        if self._waiting and self in self._ports.connections:
+        if self._waiting and self._is_open:
             self._identify(may_wait=may_wait)
-        if self._client is not None and self in self._ports.connections:
+        if self._client is not None and self._is_open:
             with self._client.host.entered():
                 self._forward(is_last=is_last)
 
@@ -205,8 +208,8 @@ class Connection:
         guessed = self.visit.client
         names.recognise(self.visit, self._waiting)
         self._attach()
-        for each in self._ports.connections if self.visit.client is not guessed else ():
-            if each._client is not None:
+        for each in list(self._ports.connections) if self.visit.client is not guessed else ():
+            if each._client is not None and each._is_open:
                 each._attach()
 
     def _attach(self) -> None:
@@ -273,6 +276,8 @@ class Connection:
 
     def close(self, reason: str) -> None:
         """End the connection from the client's side, so that its broker hears of it."""
+        if not self._is_open:
+            return
         self.hang_up(is_lost=False)
         if self._client is not None:
             self._tell_broker(reason)

@@ -423,6 +423,16 @@ def test_a_bad_frame_closes_only_its_connection(sim, caplog, data):
     assert caplog.text.count("closed a connection") == 1
 
 
+def test_both_ends_may_close_a_connection_at_once(sim):
+    with sim.listen() as kafka:
+        with Wire(kafka.bootstrap_servers) as wire:
+            assert wire.works()
+            sim._outside_clients["till"].host.busy_until = sim.now + 600 * 10**6
+            sim.broker_hosts()[0].kill()
+            sim.run(5)  # the node has the news, but has not had a turn yet
+        assert sim.run_until(lambda: not kafka._ports.connections, PATIENCE_MS)
+
+
 def test_the_tiny_kafka_survives_a_negative_version():
     sim = mk.Simulator()
     tiny.cluster(sim, brokers=1)
