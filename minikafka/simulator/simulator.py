@@ -62,9 +62,9 @@ from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
 from minikafka.simulator.listening.lock import exclusive, is_beside
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
-from minikafka.simulator.message_faults import MessageFaults
 from minikafka.simulator.network import Network
 from minikafka.simulator.recording import Recording, recorded
+from minikafka.simulator.transport import Transport
 from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 
 if TYPE_CHECKING:
@@ -134,7 +134,7 @@ class Copy(NamedTuple):
     not_copied: Sequence[str]
 
 
-class Simulator(MessageFaults):
+class Simulator(Transport):
     """A world of nodes in virtual time.
 
         sim = mk.Simulator(seed=7)
