@@ -29,6 +29,7 @@ from minikafka.lab.course.chapters import IN_READING_ORDER, LESSONS, MINUTES, Ch
 from minikafka.lab.course.exercises import RULES
 from minikafka.lab.course.predictions import question_of
 from minikafka.lab.course.scratch import IDS, OPTIONAL, REQUIRED
+from minikafka.lab.course.scratch.judging import stages_of
 from minikafka.lab.course.scratch.lessons import show_tiny
 from minikafka.lab.course.source import show_rule
 
@@ -101,7 +102,7 @@ def _length_of_cells(cells: list[Any]) -> Length:
         predictions=len(cards),
         exercises=len(exercises) - rules,
         rules=rules,
-        stages=len(re.findall(r"\*\*Stage [2-9]:", prose)),
+        stages=sum(len(stages_of(REQUIRED[name])[1:]) for name in exercises & {*REQUIRED}),
     )
 
 

@@ -1,9 +1,10 @@
 """What the notebooks of *Build Kafka* use to try out a learner's Kafka.
 
-    run = Run(my_kafka())           a simulator in which a message takes a millisecond
-    run.start()                     starts one broker
-    run.create()                    creates the topic `orders`
-    run.produce(batch(3)).outcome   "success"
+    run = Run(my_kafka())               a simulator in which a message takes a millisecond
+    run.start()                         starts one broker
+    run.create()                        creates the topic `orders`
+    run.produce(batch(3)).outcome       "success"
+    whose_functions(run.kafka, "B1")    prints which of B1's functions have run
 
 The checks prepare their runs with the same helpers, so a learner can repeat what a check has done.
 
@@ -21,7 +22,7 @@ from minikafka.lab.course.scratch.stories.coordinator import start_pair
 from minikafka.lab.course.scratch.stories.failover import shop
 from minikafka.lab.course.scratch.stories.partitions import lone_replica
 from minikafka.lab.course.scratch.stories.raft import Voter, elect, lead, stand, start, vote
-from minikafka.lab.course.scratch.way import follow_record
+from minikafka.lab.course.scratch.way import follow_record, whose_functions
 
 __all__ = [
     "Run",
@@ -36,4 +37,5 @@ __all__ = [
     "start",
     "start_pair",
     "vote",
+    "whose_functions",
 ]

@@ -7,7 +7,7 @@ from html.parser import HTMLParser
 
 HEADINGS = {"h1": 1, "h2": 2, "h3": 3}
 BLOCKS = {"p", "li", "tr", "pre", "summary", *HEADINGS}
-ANSWERS = "Answer", "Hint", "One solution", "What should you see?", "정답", "힌트"
+ANSWERS = "Answer", "Hint", "One solution", "The obvious", "What should you see?", "정답", "힌트"
 """A folded part whose summary begins so is left out."""
 BREAK = "\0"
 """Marks the end of a line or of a table's cell, because a newline in HTML is only a space."""

@@ -13,151 +13,95 @@
 # %% [markdown]
 # # B5 · The coordinator: sharing the work
 #
-# **You need:** [B1](1_segments.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 105
-# minutes, in two sittings.
-#
-# A topic has one or more logs, its [partitions](../glossary.ipynb#partition). The consumers of a
-# [group](../glossary.ipynb#group) share them, so that each partition has one reader. One broker,
-# the [coordinator](../glossary.ipynb#coordinator), keeps the list of the group's *members*. You
-# write four of its functions, for Kafka's *classic* group protocol.
+# Two billing services, A and B, share the shop's orders, until B crashes. This coordinator does not
+# watch its members. Run the two collapsed cells. Who bills B's customers now?
 
-# %%
-from minikafka.lab import ask, check, my_kafka, show_case, show_map
-from minikafka.lab.build_kafka import Run, batch, start_pair
+# %% jupyter={"source_hidden": true}
+# The shop, and the names that your functions use
+import minikafka as mk
+from minikafka.lab import check, my_kafka, show_case, show_map
+from minikafka.lab.build_kafka import whose_functions
 from minikafka.node import MS
 from minikafka.tiny.coordinator import COMPLETING, EMPTY, PREPARING, STABLE, Coordinator, Group
-from minikafka.viz import Groups, Offsets
+from minikafka.viz import Groups
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages import offset_commit, sync_group
+from minikafka.wire.messages import sync_group
 
-kafka = my_kafka()
-show_map("B5")
+
+async def sell(app):
+    shop = app.producer()
+    for number, order in enumerate([b"tea", b"cake", b"soup", b"pie", b"bun", b"jam"] * 2):
+        await shop.send("orders", order, partition=number % 2)
+        await app.sleep(1_500)
+
+
+async def bill(app):
+    settings = {"auto_offset_reset": "earliest", "session_timeout_ms": 6_000}
+    consumer = app.consumer(group_id="billing", heartbeat_interval_ms=1_000, **settings)
+    consumer.subscribe("orders")
+    while True:
+        if await consumer.poll(timeout_ms=500):
+            consumer.commit_async()
+
+
+# %% jupyter={"source_hidden": true}
+# The run, with a coordinator that does not watch its members
+def b_crashes(kafka):
+    sim = mk.Simulator(seed=7)
+    kafka.cluster(sim, brokers=1, num_partitions=2)
+    sim.process(sell, "shop")
+    sim.run(500)
+    sim.process(bill, "A")
+    b = sim.process(bill, "B")
+    sim.run(5_000)
+    b.kill()
+    sim.run(13_000)
+    return sim
+
+
+async def do_nothing(self, name):
+    pass
+
+
+careless = my_kafka()
+careless.coordinator.Group.watch = do_nothing
+Groups(b_crashes(careless), title="Nobody notices that B is dead")
 
 # %% [markdown]
-# ## Without this piece
+# **You need:** chapter [09](../09_groups.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 90
+# minutes, in two sittings.
 #
-# Two consumers without a group write a bill for each order that they read. There are 8 orders.
-
-# %%
-run = Run(kafka)  # a simulator with a client
-run.start()  # starts one broker
-run.create()  # creates the topic "orders"
-run.produce(batch(8))
-for name in "a", "b":
-    reader = kafka.Consumer(run.sim, "broker-1:9092", "orders", name, auto_offset_reset="earliest")
-    reader.poll(1_000)
-ask("B5.bills", Offsets(run.sim, title="Without a group"))
-
-# %% [markdown]
-# ## How a group changes
+# Four orders get no bill, because the dead B keeps its partition for ever. For A to take over, the
+# coordinator has to know how far B had come, notice that B is dead, gather the remaining members,
+# and give them their partitions. Those are your four tasks.
 #
-# A consumer that crashes cannot say goodbye. So each member regularly sends a *heartbeat*, a
-# request that means "I am alive". If a member is silent for its whole *session timeout*, the
-# coordinator *expels* it: it removes the member from the group.
+# You saw an eager rebalance in the chapter. Inside the coordinator, it takes the group through
+# these states. The group also counts its rebalances, and that number is its *generation*.
 #
-# When a member comes or goes, the group divides the partitions again. This is a *rebalance*, in
-# which all members must join the group again. The group counts its rebalances, and that number is
-# its *generation*. A rebalance goes through the first three of these states:
-#
-# | state | what happens |
+# | state | what the members do |
 # |---|---|
-# | `PREPARING` | Each member finishes its records, and then sends the request JoinGroup. |
-# | `COMPLETING` | A new generation has begun. Each member asks for its partitions with SyncGroup. |
-# | `STABLE` | The members read their partitions. |
-# | `EMPTY` | The group has no members. |
+# | `PREPARING` | Each finishes its records, gives up its partitions, and sends JoinGroup. |
+# | `COMPLETING` | A new generation has begun. Each asks for its new partitions with SyncGroup. |
+# | `STABLE` | They read. |
+# | `EMPTY` | There are none. |
 #
-# The helper `pair` makes a group with two members, `a` and `b`, whose requests we send by hand.
-# This cell plays one rebalance. `a` decides who reads what (task 4), so its SyncGroup ends the
-# rebalance:
-
-
-# %%
-def pair(kafka):
-    run = Run(kafka)
-    a, b = start_pair(run)  # the group "g" is now COMPLETING, in generation 2
-    coordinator = run.hosts[1].node.parts[0]  # the part of broker 1 that handles groups
-    return coordinator, coordinator.group("g"), a, b
-
-
-coordinator, group, a, b = pair(kafka)
-names = {PREPARING: "PREPARING", COMPLETING: "COMPLETING", STABLE: "STABLE"}
-a.join()
-print("a has sent JoinGroup:", names[group.state], "in generation", group.generation)
-b.join()
-print("b has sent JoinGroup:", names[group.state], "in generation", group.generation)
-a.generation = group.generation  # the response tells a member its new generation
-a.sync()
-print("a has sent SyncGroup:", names[group.state], "in generation", group.generation)
-
-# %% [markdown]
 # ## Task 1 · `Coordinator.commit_offset`: save the progress
 #
-# A member saves its progress: it sends the offset of the next record that it will read. The
-# coordinator stores that offset in a log, and the partition's next reader starts there. Kafka calls
-# this a *commit*. It is a second meaning of the word, besides B2's committed record.
+# A commit arrives, and `asked` has its offset for one partition. That partition's next owner must
+# begin at the right order. So when your function ends, the offset is either safe in the log, or you
+# have refused it with an error.
 #
-# **The hard case** is a commit from a member that has lost its partition, and does not know that
-# yet:
-
-# %%
-show_case("B5.late")
-
-# %% [markdown]
-# The next cell plays that case. Each commit carries its sender's generation, and the function below
-# wrongly accepts an earlier one. A request can commit several partitions, and `asked` is its entry
-# for one of them.
-
-
-# %%
-async def trusting(self, request, topic, index, asked):
-    group = self.group(request.group_id)
-    generation = request.generation_id_or_member_epoch
-    if generation > group.generation:
-        raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
-    await self.store_offset(request.group_id, topic, index, asked)
-    is_member = request.member_id in group.members
-    print("stored", asked.committed_offset, "from generation", generation, "- member:", is_member)
-
-
-coordinator, group, a, b = pair(kafka)
-a.beat(for_ms=1_200)  # only a sends heartbeats, so b is expelled
-a.join()
-a.generation = group.generation
-a.sync()
-for sender, offset in (a, 8), (b, 3):
-    request = offset_commit.OffsetCommitRequest("g", sender.generation, sender.id)
-    asked = offset_commit.OffsetCommitRequestPartition(committed_offset=offset)
-    work = trusting(coordinator, request, "orders", 0, asked)
-    sender.run.begin(work, broker=1)  # awaits it inside the broker
-
-# %% [markdown]
-# The next reader would start at 3, and write the bills 3 to 7 again.
+# The coordinator does not know which member has which partition. Its three refusals are
+# `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `REBALANCE_IN_PROGRESS`, and if several fit, the
+# first one counts. An administrator's tool can commit too, and sends the generation -1.
 #
-# But do not refuse too much. In `PREPARING`, a member still has its partitions, and commits for the
-# last time before it joins. In `COMPLETING`, no member has its new partitions yet, so refuse
-# commits then.
+# Write the simplest version first, and let the check show you what it lacks.
 #
-# **Goal.** Store the offset in `asked`, or raise a `KafkaError`.
-#
-# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
-# next stage to the same function.
-#
-# - **Stage 1: store the offset.** Return only when it is safe in the log. If storing raises an
-#   error, do not catch it.
-# - **Stage 2: refuse a sender without partitions.** Store nothing, and raise the first error that
-#   applies. A sender that is not a member gets `UNKNOWN_MEMBER_ID`. A member with a wrong
-#   generation gets `ILLEGAL_GENERATION`. In `COMPLETING`, the error is `REBALANCE_IN_PROGRESS`.
-# - **Stage 3: let a tool commit.** An administrator's tool can set the offset, so that the group
-#   reads old orders again. A tool is not a member, and sends the generation -1. Accept its commit,
-#   but only while the group is `EMPTY`.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.group(request.group_id)` | the group, with `members`, `generation` and `state` |
+# | `await self.store_offset(request.group_id, topic, index, asked)` | waits until it is safe |
+# | `self.group(request.group_id)` | has `generation`, `state`, and `members`, a dict by name |
 # | `request.member_id`, `request.generation_id_or_member_epoch` | the sender, and its generation |
-# | `await self.store_offset(request.group_id, topic, index, asked)` | returns when it is safe |
 # | `KafkaError(ErrorCode.ILLEGAL_GENERATION)` | an error to raise |
 
 
@@ -172,15 +116,15 @@ check("Coordinator.commit_offset", commit_offset)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# You need three `if` statements that raise, and one more around them for the tool.
+# Go through the four states. In each of them, who can still own a partition?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Look up the group.
-# 2. If the generation is -1 and the group is `EMPTY`, skip step 3.
-# 3. Test the member, the generation and the state, in that order.
-# 4. Store the offset.
+# 1. Look up the group. If it is `EMPTY` and the generation is -1, skip step 2.
+# 2. Refuse a sender that is not a member, then one with another generation, and then anybody in the
+#    state `COMPLETING`.
+# 3. Store the offset. If that raises an error, do not catch it.
 # </details>
 
 # %% [markdown]
@@ -203,69 +147,42 @@ check("Coordinator.commit_offset", commit_offset)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def commit_offset(self, request, topic, index, asked):
+#     await self.store_offset(request.group_id, topic, index, asked)
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, the commit of a member in COMPLETING gets success
+# > instead of REBALANCE_IN_PROGRESS.
+# </details>
+#
+# A commit can come from somebody who no longer has the partition. In the diagram, that makes the
+# next owner bill five orders again. Nobody has a partition in `COMPLETING` either. But in
+# `PREPARING`, the members still have theirs, and you need their last commits. A tool must wait
+# until the group is empty, because a running member would overwrite its offset.
+
+# %%
+show_case("B5.late")
+
+# %% [markdown]
 # ## Task 2 · `Group.watch`: expel a silent member
 #
-# The coordinator expels a member that has been silent for its whole session timeout. But silence
-# does not always mean death. In a rebalance, each member sends JoinGroup, and gets the response
-# only when all members have joined.
+# The coordinator starts `watch` once for each new member. From then on, a dead member must be
+# expelled within 100 ms after its session has timed out, and a healthy one must stay. A member can
+# also leave by itself.
 #
-# **The hard case** is a member that waits for that response. Below, the session timeout is 1000 ms,
-# and the coordinator makes a mistake:
-
-# %%
-show_case("B5.waiting")
-
-# %% [markdown]
-# The next cell plays that case with the right `watch`, so `b` stays. The coordinator gives each
-# member a name, and keeps notes under that name. The clock counts microseconds, and `MS` is 1000.
-
-
-# %%
-coordinator, group, a, b = pair(kafka)  # in your function, `group` is `self`
-b.join()  # b sends JoinGroup
-a.beat(for_ms=1_500)  # a sends a heartbeat every 100 ms
-member = group.members[b.id]
-print("b is called", b.id, "and may be silent for", member.request.session_timeout_ms, "ms")
-print("b has been silent for", (group.broker.now - member.heard_at) / MS, "ms")
-print("b waits in JoinGroup:", member.has_joined)
-
-# %% [markdown]
-# The coordinator calls `watch` once for each new member. The version below is only a timer, so it
-# expels even a member that sends heartbeats. Each call of `my_kafka()` makes a new copy of the
-# code, so we can replace a method in one copy without harm.
-
-
-# %%
-async def only_a_timer(self, name):
-    await self.broker.sleep(self.members[name].request.session_timeout_ms)
-    await self.leave(name)
-
-
-broken = my_kafka()
-broken.coordinator.Group.watch = only_a_timer
-coordinator, group, a, b = pair(broken)
-print("a's last heartbeat gets", a.beat(for_ms=1_500))
-
-# %% [markdown]
-# **Goal.** Watch one member for as long as `name` is in `self.members`.
-#
-# **Promise.**
-#
-# - **Stage 1: expel a silent member.** Do that when its silence reaches its session timeout, or at
-#   most 100 ms later. Use a loop that sleeps, and read `self.members` again after each sleep. The
-#   member may have left. Also, each join replaces `self.members[name]` with a new object.
-# - **Stage 2: keep a member that waits.** A member is never expelled while it waits in JoinGroup.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.members` | a dict from a name to the notes on that member |
+# | `self.members[name]` | the `member`; each JoinGroup puts a new object here |
 # | `member.heard_at`, `self.broker.now` | its last sign of life, and the time, in microseconds |
-# | `member.request.session_timeout_ms` | how long it may be silent |
-# | `member.has_joined` | true only while it waits in JoinGroup |
+# | `member.request.session_timeout_ms`, `MS` | its timeout; 1000, the microseconds in a ms |
+# | `member.has_joined` | true from its JoinGroup until the response |
 # | `await self.broker.sleep(ms)` | pauses this function |
-# | `await self.leave(name)` | expels the member, and begins a rebalance |
+# | `await self.leave(name)` | removes it from `self.members`, and begins a rebalance |
 
 
 # %%
@@ -279,8 +196,7 @@ check("Group.watch", watch)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# A member may be silent for 1000 ms, and has been silent for 300 ms. How long can you sleep before
-# you must look again?
+# What can have changed while you slept? And when does a healthy member send no heartbeats?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -307,71 +223,52 @@ check("Group.watch", watch)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def watch(self, name):
+#     while name in self.members:
+#         member = self.members[name]
+#         if self.broker.now - member.heard_at >= member.request.session_timeout_ms * MS:
+#             await self.leave(name)
+#         await self.broker.sleep(50)
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, b has sent JoinGroup, but is expelled.
+# >
+# > The story: b waits for 1.5 s until a has joined too. b sends no heartbeats, neither then nor
+# > later.
+# </details>
+#
+# Silence does not always mean death. A member that has sent JoinGroup sends nothing more until it
+# has the response, and that depends on the slowest member. So if you count that time, you expel the
+# quickest ones.
+
+# %%
+show_case("B5.waiting")
+
+# %% [markdown]
 # ## Break
 #
 # Your coordinator stores offsets, and notices a dead member. Next comes the rebalance itself. When
 # you return, run all cells above this one.
 
 # %% [markdown]
-# ## Task 3 · `Group.begin_generation`: wait for all members
+# ## Task 3 · `Group.begin_generation`: end the old generation
 #
-# The coordinator calls your function when the state `PREPARING` begins. The function waits until
-# all members have sent JoinGroup, and then adds 1 to the generation. At that moment, the
-# coordinator responds to the waiting requests.
+# Your function starts whenever the group enters `PREPARING`. When it ends, the group must be in its
+# next generation and state, and no member may still be reading its old partitions. Members can come
+# and go meanwhile, and there may be none.
 #
-# **The hard case** is a member that never joins. A consumer sends its heartbeats in the background,
-# even while its program hangs. So `watch` does not expel it.
-
-# %%
-show_case("B5.stuck")
-
-# %% [markdown]
-# Each member therefore has a second limit, its *rebalance timeout*: how long it may take to join.
-# But the group must not give up too early. This function goes on after 100 ms, and keeps all
-# members:
-
-
-# %%
-async def impatient(self):
-    await self.broker.wait(lambda: False, 100)  # never true, so the wait ends after 100 ms
-    self.generation += 1
-    self.state = COMPLETING if self.members else EMPTY
-
-
-broken = my_kafka()
-coordinator, group, a, b = pair(broken)
-broken.coordinator.Group.begin_generation = impatient
-joining = a.join()
-b.beat(for_ms=200)
-member = group.members[b.id]
-print("b may take", member.request.rebalance_timeout_ms, "ms. It has joined:", member.has_joined)
-print("after 200 ms, a already has", joining.outcome)
-
-# %% [markdown]
-# `b` has not joined, so it may still be reading. If `a` now gets the same partition, both would
-# write the same bills.
-#
-# **Goal.** End the state `PREPARING`, and begin the next generation.
-#
-# **Promise.**
-#
-# - **Stage 1: wait for all members.** Members can come and go during the wait. When all have
-#   joined, add 1 to the generation. Set the state to `COMPLETING`, or to `EMPTY` if no member is
-#   left. Set each `has_joined` back to False, for the next rebalance.
-# - **Stage 2: limit the wait.** Wait at most for the longest rebalance timeout among the members.
-#   Then keep only the members that have joined. Members are silent while they wait, so always set
-#   their `heard_at` to now after the wait. Otherwise `watch` could expel them.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.members` | as in task 2; it may be empty from the start |
-# | `member.has_joined`, `member.heard_at`, `self.broker.now` | as in task 2 |
-# | `self.generation`, `self.state` | a number; one of the four states |
-# | `await self.broker.wait(condition)` | waits until `condition()` is true |
-# | `await self.broker.wait(condition, ms)` | the same, but at most for `ms` |
-# | `member.request.rebalance_timeout_ms` | how long the member may take to join |
+# | `self.generation` | when it changes, each waiting JoinGroup gets its response |
+# | `self.state`, `self.members`, `member.heard_at`, `self.broker.now` | as before |
+# | `member.has_joined` | JoinGroup sets it, and only your function clears it |
+# | `member.request.rebalance_timeout_ms` | the consumer's `max.poll.interval.ms` |
+# | `await self.broker.wait(condition, ms)` | waits until `condition()` is true; `ms` is optional |
 
 
 # %%
@@ -385,16 +282,17 @@ check("Group.begin_generation", begin_generation)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Read `self.members` inside your condition, so that it sees each change. For an empty group,
-# `all([])` is True, and `max([], default=0)` is 0.
+# How does a member tell you that it has stopped reading, and what if it never does? Then think of
+# your `watch`: what does it see just after a long wait?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Wait until all members have joined, at most for the longest timeout.
+# 1. Wait until all members have joined, at most for the longest rebalance timeout. Read
+#    `self.members` inside the condition, so that it sees each change.
 # 2. Keep only the members that have joined.
 # 3. For each of them, set `has_joined` to False, and `heard_at` to now.
-# 4. Set the generation and the state.
+# 4. Add 1 to the generation. The state becomes `COMPLETING`, or `EMPTY` if nobody is left.
 # </details>
 
 # %% [markdown]
@@ -418,78 +316,51 @@ check("Group.begin_generation", begin_generation)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def begin_generation(self):
+#     await self.broker.wait(lambda: all(each.has_joined for each in self.members.values()))
+#     for member in self.members.values():
+#         member.has_joined = False
+#     self.generation += 1
+#     self.state = COMPLETING if self.members else EMPTY
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, generation 3 must begin now, but c's JoinGroup has no
+# > response.
+# >
+# > The story: a and c have a rebalance timeout of 2 s, and join. b has 3 s, and only sends
+# > heartbeats.
+# </details>
+#
+# A consumer sends its heartbeats in the background, even while its program hangs. So `watch` keeps
+# it, and the whole group waits. That is why there is a second timeout, after which the group goes
+# on without that member. The others have been silent for all that time, so their sessions have to
+# begin again.
+
+# %%
+show_case("B5.stuck")
+
+# %% [markdown]
 # ## Task 4 · `Group.sync`: hand out the partitions
 #
-# One member, the group's *leader*, decides who reads which partition. (It is a consumer, and not a
-# partition's leader.) Its *plan* has a *share* for each member. The code calls a share an
-# `assignment`. For the coordinator, a share is just bytes.
+# The assignor runs in one of the consumers, the group's *leader*, whose SyncGroup brings a *plan*
+# with a *share* for each member. The members' requests arrive in any order. Each must get its share
+# of this generation, or an error, so that no partition has two owners. A member that the plan
+# leaves out gets `b""`.
 #
-# In the state `COMPLETING`, each member asks for its share with a SyncGroup request. The leader's
-# request also brings the plan. Below, `b` asks before the leader, and the function does not wait:
-
-
-# %%
-async def hasty(self, request):
-    sender = "the leader" if request.member_id == self.leader else "another member"
-    print(sender, "asks in generation", request.generation_id)
-    for each in request.assignments:
-        self.assignments[each.member_id] = each.assignment
-    self.state = STABLE
-    return sync_group.SyncGroupResponse(assignment=self.assignments.get(request.member_id, b""))
-
-
-broken = my_kafka()
-broken.coordinator.Group.sync = hasty
-coordinator, group, a, b = pair(broken)
-print("b gets", b.sync().value.assignment)  # `value` is the response
-plan = {a.id: b"partition 0", b.id: b"partition 1"}
-print("a gets", a.sync(**plan).value.assignment)  # its request has the plan
-
-# %% [markdown]
-# `b` gets an empty share, so nobody reads partition 1. `b` must wait for the plan.
-#
-# **The hard case** is a rebalance that begins during that wait:
-
-# %%
-show_case("B5.overtaken")
-
-# %% [markdown]
-# Now `b` needs an error, which tells it to join again. The method `hear` raises such an error for
-# an unknown member, for a wrong generation, and in the state `PREPARING`:
-
-# %%
-coordinator, group, a, b = pair(kafka)
-group.hear(b.id, 2)  # b is a member of generation 2, so this raises nothing
-a.join()  # a new rebalance begins
-try:
-    group.hear(b.id, 2)
-except KafkaError as error:
-    print("now b gets", error.code.name)
-
-# %% [markdown]
-# **Goal.** Respond with the sender's share, or with `b""` if the plan has none for it.
-#
-# **Promise.**
-#
-# - **Stage 1: pass on the leader's plan.** The leader's request stores the plan, and makes the
-#   group `STABLE`. The other members wait for that.
-# - **Stage 2: keep one plan for each generation.** In `COMPLETING`, `self.assignments` still has
-#   the plan of the previous generation. The leader's first plan replaces all of it. Ignore a second
-#   plan, because members may already use the first.
-# - **Stage 3: refuse a member that must join again.** Call `hear` before you store anything, and
-#   again after the wait. The wait must also end when a new rebalance begins. Do not call `hear`
-#   inside the wait's condition, because a condition must not raise.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
 # | `request.member_id`, `request.generation_id` | the sender's name and generation |
-# | `request.assignments` | the plan: a list whose items have `member_id` and `assignment` |
-# | `self.leader`, `self.assignments` | the leader's name; a dict from a name to a share |
-# | `self.state`, `await self.broker.wait(condition)` | as in task 3 |
-# | `self.hear(name, generation)` | raises an error if the member must join again |
-# | `sync_group.SyncGroupResponse(assignment=share)` | the response |
+# | `request.assignments` | the plan: items with `member_id`, and the share as `assignment` |
+# | `self.leader`, `self.assignments` | a name; a dict for the shares, which only you change |
+# | `self.state` | only your function makes it `STABLE` |
+# | `await self.broker.wait(condition)` | as before; the condition must not raise |
+# | `self.hear(name, generation)` | raises the right error if the member must join again |
+# | `sync_group.SyncGroupResponse(assignment=share)` | what you return |
 
 
 # %%
@@ -503,8 +374,8 @@ check("Group.sync", sync)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `COMPLETING` can end in two ways: with `STABLE`, or with `PREPARING`. Your wait must end in both
-# cases.
+# What can you tell a member that asks before the leader? And in which two ways can `COMPLETING`
+# end?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -532,24 +403,32 @@ check("Group.sync", sync)
 # </details>
 
 # %% [markdown]
-# ## Your group
+# ### After your attempt
 #
-# Press **kill a consumer**. Nobody reads its partition until `watch` expels that consumer.
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def sync(self, request):
+#     name = request.member_id
+#     if name == self.leader:
+#         self.assignments = {each.member_id: each.assignment for each in request.assignments}
+#         self.state = STABLE
+#     await self.broker.wait(lambda: self.state == STABLE)
+#     return sync_group.SyncGroupResponse(assignment=self.assignments.get(name, b""))
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, a's SyncGroup gets the share "1" instead of the share
+# > "0".
+# >
+# > The story: a, the leader, sends two different plans in one generation.
+# </details>
+#
+# If the leader sends a second plan, some members may already be following the first, so a partition
+# could get two owners. Stage 3 has the opposite trouble: no plan comes at all. The group can change
+# during any `await`, so what you checked before the wait has to be checked again after it.
 
 # %%
-kafka = my_kafka()
-print(kafka)
-Groups(kafka=kafka)
-
-# %% [markdown]
-# ## What the engine and Apache Kafka add
-#
-# - **Many coordinators**, which also store the members
-#   ([engine/group/shard.py](../../minikafka/engine/group/shard.py)).
-# - **A member that waits in SyncGroup is not expelled** for its silence. The tiny Kafka expels it,
-#   and it must join again.
-# - **A newer protocol**, in which a rebalance does not stop the whole group
-#   ([engine/group/consumer.py](../../minikafka/engine/group/consumer.py)).
+show_case("B5.overtaken")
 
 # %% [markdown]
 # ## Two questions
@@ -561,7 +440,8 @@ Groups(kafka=kafka)
 # A join says that the member has stopped reading. A member that has not joined may still read its
 # old partition. If another member got that partition now, it would have two readers.
 # </details>
-#
+
+# %% [markdown]
 # **2.** A member pauses, is expelled, wakes up, and writes a bill. What can the coordinator
 # prevent?
 #
@@ -569,6 +449,31 @@ Groups(kafka=kafka)
 #
 # It refuses the member's commit, which would overwrite the next reader's progress. But it never
 # sees the bill. The next reader gets the same order, so that bill is written twice.
+# </details>
+#
+# ## Your coordinator
+#
+# Here is the first run again. This time, B is expelled after six seconds, and A continues at B's
+# last commit. To stop and kill consumers yourself, run `Groups(kafka=kafka)`.
+
+# %%
+kafka = my_kafka()
+sim = b_crashes(kafka)
+whose_functions(kafka, "B5")
+Groups(sim, title="A takes over")
+
+# %%
+show_map("B5")
+
+# %% [markdown]
+# <details><summary>What the engine and Apache Kafka add</summary>
+#
+# - **Many coordinators**, which also store the members
+#   ([engine/group/shard.py](../../minikafka/engine/group/shard.py)).
+# - **A member that waits in SyncGroup is not expelled** for its silence. The tiny Kafka expels it,
+#   and it must join again.
+# - **A newer protocol**, in which a rebalance does not stop the whole group
+#   ([engine/group/consumer.py](../../minikafka/engine/group/consumer.py)).
 # </details>
 
 # %% [markdown]

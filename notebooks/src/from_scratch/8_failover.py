@@ -14,7 +14,7 @@
 # # B8 · Failover: no order is lost
 #
 # **You need:** `await` from [B2](2_broker.ipynb), and the ISR from [B6](6_partitions.ipynb).
-# [B7](7_raft.ipynb) helps. **Time:** 105 minutes, in two sittings, without the optional task.
+# [B7](7_raft.ipynb) helps. **Time:** 85 minutes, in two sittings, without the optional task.
 #
 # A partition has copies on several brokers, its *replicas*. One replica leads, and the *followers*
 # copy from it. One broker is also the [controller](../glossary.ipynb#controller). When a leader

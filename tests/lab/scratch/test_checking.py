@@ -30,15 +30,15 @@ def cell(name, first="pass", before="", code=None):
 
 
 def test_the_numbers_of_the_exercises():
-    assert (len(REQUIRED), len(OPTIONAL), len(FUNCTIONS)) == (28, 3, 24)
+    assert (len(REQUIRED), len(OPTIONAL), len(FUNCTIONS)) == (27, 4, 24)
 
 
 def test_a_pass_lists_its_runs_and_counts():
     verdict = run_cell(cell("Log.append"))
-    assert verdict.why.count("✓") >= 3 and verdict.why.endswith("1 of 28.")
+    assert verdict.why.count("✓") >= 3 and verdict.why.endswith("1 of 27.")
     assert len(verdict.outputs()) == 2
-    assert run_cell(cell("Producer.seal")).why.endswith("1 of 28. An optional task does not count.")
-    assert run_cell(cell("Log.read")).why.endswith("2 of 28.")
+    assert run_cell(cell("Producer.seal")).why.endswith("1 of 27. An optional task does not count.")
+    assert run_cell(cell("Log.read")).why.endswith("2 of 27.")
 
 
 def test_a_constant_of_the_cell_hides_that_of_the_file():
@@ -308,7 +308,7 @@ def test_an_export_has_a_readme_marks_and_a_score(tmp_path):
     assert (folder / "segments.py").read_text(encoding="utf-8").count("# Written by me") == 2
     command = [sys.executable, "-m", "pytest", "-q", "ada"]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
-    assert "score: 1 of 28 required functions pass" in output
+    assert "score: 1 of 27 required functions pass" in output
     assert "2 failed, 1 passed" in output and "may have an endless loop." in output
     assert json.loads((folder / ".exported.json").read_text()).keys() > {"README.md"}
 

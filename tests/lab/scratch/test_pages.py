@@ -1,4 +1,4 @@
-"""A page shows a task's hard case and its names before it asks for the function."""
+"""A lesson opens with its trouble, and explains a hard case only after the reader has tried."""
 
 import re
 import tomllib
@@ -11,56 +11,87 @@ from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.lab.course.scratch import READING_ORDER, TASKS
 from minikafka.lab.course.scratch.diagrams import CASES
 from minikafka.lab.course.scratch.judging import stages_of
-from minikafka.lab.course.scratch.lessons import STORIES
+from minikafka.lab.course.scratch.kafka import OURS
 
-from .test_stories import NOTEBOOKS, cells_of, place_of
+from .test_stories import NOTEBOOKS, cells_of, place_of, run_cell
 
-each_hard_task = pytest.mark.parametrize(
-    "exercise", [each for each in TASKS if each == "B2.2" or each > "B4"]
-)
+FILES = {each.number: each.file for each in IN_READING_ORDER}
+PIECES = {
+    "B1": ("02", "Segments"),
+    "B2": ("01", "Offsets"),
+    "B3": ("04", "Batching"),
+    "B4": ("05", "Fetching"),
+    "B5": ("09", "Groups"),
+    "B6": ("06", "Replication"),
+    "B7": ("07", "Election"),
+    "B8": ("08", "Failover"),
+}
+each_lesson = pytest.mark.parametrize("lesson", READING_ORDER)
+each_task = pytest.mark.parametrize("exercise", TASKS)
 
 
-def section_of(exercise):
-    """The cells from a task's heading up to the learner's cell, and their text."""
-    cells, texts = cells_of(exercise[:2])
-    end = place_of(exercise)
-    start = max(i for i in range(end) if "## Task " in texts[i])
-    return cells[start:end], "\n".join(texts[start:end])
+def around(exercise):
+    """The text of a task above the learner's cell, and the text below it."""
+    _, texts = cells_of(exercise[:2])
+    at = place_of(exercise)
+    above, below = "\n".join(texts[:at]), "\n".join(texts[at + 1 :])
+    return above.rpartition("## Task ")[2], below.partition("\n## ")[0]
 
 
-@pytest.mark.parametrize("lesson", READING_ORDER)
+def is_drawn(cell):
+    return any("image/png" in each.get("data", {}) for each in cell.get("outputs", []))
+
+
+@each_lesson
 def test_tasks_are_counted_in_reading_order(lesson):
     order = READING_ORDER[lesson]
     assert order == sorted((each for each in TASKS if each[:2] == lesson), key=place_of)
     text = "\n".join(cells_of(lesson)[1])
-    headings = re.findall(r"^## (?:Task |B1\.)(\d) · .*?`(.+?)`", text, re.MULTILINE)
+    headings = re.findall(r"^## Task (\d) · .*?`(.+?)`", text, re.MULTILINE)
     assert headings == [(str(number), TASKS[each]) for number, each in enumerate(order, 1)]
-    assert not re.search(r"B[2-8]\.\d", text), "a stored id would be a second number"
+    assert not re.search(r"B\d\.\d", text), "a stored id would be a second number"
 
 
-@each_hard_task
-def test_a_picture_comes_before_the_task(exercise):
-    outputs = [each for cell in section_of(exercise)[0] for each in cell.get("outputs", [])]
-    assert any("image/png" in each.get("data", {}) for each in outputs)
+@each_lesson
+def test_a_lesson_and_its_chapter_link_each_other(lesson):
+    chapter = FILES[PIECES[lesson][0]]
+    assert f"(../{chapter})" in "".join(cells_of(lesson)[1][:5])
+    assert f"({FILES[lesson]})" in (NOTEBOOKS / chapter).read_text("utf-8")
 
 
-@each_hard_task
-def test_the_page_has_the_stages_of_the_check(exercise):
-    text = " ".join(section_of(exercise)[1].split())
-    titles = enumerate(stages_of(TASKS[exercise]), 1)
-    assert re.findall(r"\*\*Stage (.+?)\.\*\*", text) == [f"{n}: {title}" for n, title in titles]
-    assert len({bool(each.stage) for each in STORIES[TASKS[exercise]]}) == 1
+@each_lesson
+def test_a_lesson_opens_and_ends_with_the_view_of_its_chapter(lesson):
+    cells, texts = cells_of(lesson)
+    first = next(i for i, cell in enumerate(cells) if is_drawn(cell))
+    assert first <= 3 and all("jupyter" in cell["metadata"] for cell in cells[1 : first + 1])
+    last = next(i for i, text in enumerate(texts) if f'whose_functions(kafka, "{lesson}")' in text)
+    assert last > place_of(READING_ORDER[lesson][-1]) and is_drawn(cells[last])
+    assert all(f"{PIECES[lesson][1]}(" in texts[at] for at in (first, last))
+    assert f'show_map("{lesson}")' in texts[last:] and "## Two questions" in "".join(texts)
 
 
-@each_hard_task
-def test_each_name_in_the_table_has_been_at_work(exercise):
-    cells = cells_of(exercise[:2])[0][: place_of(exercise)]
-    code = "\n".join("".join(it["source"]) for it in cells if it["cell_type"] == "code")
-    code = re.sub(r"(?m)^(from|import) .*|#.*", "", code)
-    table = section_of(exercise)[1].partition("**You may use**")[2]
+@each_task
+def test_a_task_offers_real_names_and_keeps_its_hard_case_for_later(exercise):
+    above, _ = around(exercise)
+    assert "show_case(" not in above and "Stage 2" not in above
+    table = above.partition("| you may use |")[2]
     first_column = " ".join(re.findall(r"^\| (.*?) \|", table, re.MULTILINE))
     names = {*re.findall(r"(?<=\.)\w+|\w+(?=\()|\b[A-Z_]{2,}\b", first_column)}
-    assert names and names <= {*re.findall(r"\w+", code)}
+    assert names and names <= {*re.findall(r"\w+", " ".join(OURS.values()))}
+
+
+@pytest.mark.slow
+@each_task
+def test_the_obvious_version_fails_in_the_words_that_the_page_quotes(exercise):
+    fold = around(exercise)[1].partition("<summary>The obvious version")[2]
+    code, quoted = re.search(r"```python\n(.*?)```(.*?)</details>", fold, re.DOTALL).groups()
+    _, texts = cells_of(exercise[:2])
+    verdict = run_cell(code + texts[place_of(exercise)].splitlines()[-1])
+    assert not verdict and verdict.failed_story
+    assert verdict.stages_held or not stages_of(TASKS[exercise]), "it must pass stage 1"
+    paragraphs = "\n".join(re.findall(r"(?m)^> ?(.*)", quoted)).split("\n\n")
+    for paragraph in paragraphs:
+        assert paragraph and "".join(paragraph.split()) in "".join(repr(verdict).split()), verdict
 
 
 @pytest.mark.parametrize("file", sorted(CASES.glob("*.toml")), ids=lambda file: file.stem)

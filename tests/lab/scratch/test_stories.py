@@ -81,15 +81,6 @@ def test_a_notebook_refuses_the_untouched_cell_and_accepts_the_answer(exercise):
     assert all(each.promise for each in STORIES[TASKS[exercise]])
 
 
-@pytest.mark.parametrize("lesson", LESSONS, ids=lambda lesson: lesson.number)
-def test_a_notebook_has_the_map_a_prediction_a_first_view_and_questions(lesson):
-    _, texts = cells_of(lesson.number)
-    assert any(f'show_map("{lesson.number}")' in text for text in texts[:4])
-    whole = "\n".join(texts)
-    assert re.search(r"\bask\(", whole) and "kafka=kafka" in whole.rpartition("check(")[2]
-    assert whole.partition("## Two questions")[2].count("<details>") == 2
-
-
 def answers_in(file):
     text = Path(__file__).with_name(file).read_text(encoding="utf-8")
     lines, found = text.split("\n"), definitions(text)

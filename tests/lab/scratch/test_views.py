@@ -1,7 +1,6 @@
 """The first views say only what is true of a learner's Kafka, however its functions are written."""
 
 import pickle
-import sys
 
 import pytest
 
@@ -9,15 +8,14 @@ import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.lab import my_kafka, search
 from minikafka.lab.course import progress
-from minikafka.lab.course.scratch import TASKS
 from minikafka.lab.course.scratch.kafka import Kafka, our_code, texts_with
 from minikafka.lab.course.scratch.stories.failover import shop
-from minikafka.lab.course.scratch.way import follow_record
+from minikafka.lab.course.scratch.way import follow_record, whose_functions
 from tests.viz.first_views import steps_of
 
 from .attempts import ANSWERS
 from .test_own_kafka import beginning_with
-from .test_stories import answer_of, cells_of, run_cell, verdict_of
+from .test_stories import answer_of, run_cell, verdict_of
 
 pytestmark = pytest.mark.slow
 
@@ -170,37 +168,26 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
 
 
 # --- whose code runs, and what it prints ---
-@pytest.mark.sample(where=lambda lesson: lesson not in ("B5", "B8"))
-@pytest.mark.parametrize(
-    ("lesson", "view", "left_out"),
-    [
-        ("B1", viz.Segments, ["Log.recover_segment"]),
-        ("B2", viz.Offsets, []),
-        ("B3", viz.Batching, ["Partition.find_duplicate"]),
-        ("B4", viz.Fetching, []),
-        ("B5", viz.Groups, []),
-        ("B6", viz.Replication, []),
-        ("B7", viz.Election, []),
-        ("B8", viz.Failover, []),
-    ],
-)
-def test_a_page_names_the_functions_that_its_view_does_not_run(lesson, view, left_out):
-    kafka, called, before = my_kafka(), set(), sys.getprofile()
+def test_a_run_is_credited_only_with_the_functions_that_it_has_called(capsys):
+    for name in "Log.append", "Log.recover_segment", "Tasks.poll", "Group.sync":
+        progress.keep(name, our_code(name))
+    kafka, unused = my_kafka(), my_kafka()
+    viz.Segments(kafka=kafka)
+    whose_functions(kafka, "B1")
+    whose_functions(unused, "B1")
+    assert capsys.readouterr().out.splitlines() == [
+        "Your functions that ran: Log.append.",
+        "Our functions that ran: Segment.position_of.",
+        "This run did not call: Log.recover_segment.",
+        "Yours from other lessons that ran: Tasks.poll.",
+        "This run did not call: Log.append, Segment.position_of, Log.recover_segment.",
+    ]
 
-    def note(frame, event, _):
-        if event == "call" and frame.f_code.co_filename.startswith("<my_kafka"):
-            called.add(frame.f_code.co_qualname)
 
-    sys.setprofile(note)
-    try:
-        view(kafka=kafka)
-    finally:
-        sys.setprofile(before)
-    names = [name for task, name in TASKS.items() if task.startswith(lesson)]
-    assert [name for name in names if name not in called] == left_out
-    _, texts = cells_of(lesson)
-    at = next(i for i, text in enumerate(texts) if f"{view.__name__}(kafka=kafka)" in text)
-    assert all(f"`{name.partition('.')[2]}`" in texts[at - 1] for name in left_out)
+def test_a_run_warns_of_a_stored_function_that_it_cannot_use(capsys):
+    progress.keep("Log.append", "def append(): pass")
+    whose_functions(my_kafka(), "B5")
+    assert "Your Log.append stays stored, but does not fit" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

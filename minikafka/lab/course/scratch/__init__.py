@@ -12,7 +12,7 @@ diagnosis.py  says what went wrong, and where
 stories/      the stories, in a file for each notebook
 lessons.py    checks a learner's functions, keeps them, and shows ours
 diagrams.py   draws the hard case of a task
-way.py        draws a record's way, and follows one through their functions
+way.py        draws a record's way, follows one through their functions, and says which have run
 folder.py     writes their Kafka to a folder, with its tests
 """
 
@@ -58,5 +58,5 @@ READING_ORDER = {
     "B8": ["B8.4", "B8.1", "B8.2", "B8.3"],
 }
 """The tasks of each notebook. A reader knows a task by its place here, and by its function."""
-OPTIONAL = ("B3.3", "B7.1", "B8.3")
+OPTIONAL = ("B3.3", "B7.1", "B8.1", "B8.3")
 REQUIRED = {exercise: name for exercise, name in TASKS.items() if exercise not in OPTIONAL}

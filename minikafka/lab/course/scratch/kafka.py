@@ -72,12 +72,16 @@ class Kafka:
 
     It has the names of that package, such as `cluster` and `Producer`, and a module for each file.
     `own` names the learner's functions in it, whose events it corrects (events.py).
+    `called` has the name of each exercise's function that has run in it. `warning` is the part of
+    `about` that names stored functions which need the learner's attention.
     """
 
     def __init__(
         self, texts: Mapping[str, str], about: str = "a tiny Kafka", own: Sequence[str] = ()
     ) -> None:
         self.texts, self.about, self.own = dict(texts), about, tuple(own)
+        self.warning = ""
+        self.called: set[str] = set()
         self.package = package = ModuleType(f"my_kafka_{next(_packages)}")
         package.__path__ = []
         own_print = partial(_print, count())
@@ -86,6 +90,7 @@ class Kafka:
             for name in FILES:
                 module = package if name == "__init__" else ModuleType(f"{package.__name__}.{name}")
                 vars(module).update(__package__=package.__name__, **_GUARDS)
+                vars(module)["__note_call__"] = self.called.add
                 sys.modules[module.__name__] = vars(package)[name] = module
                 exec(_compiled(name, texts[name]), vars(module))
                 if module is not package:  # a dataclass in a function needs a name in sys.modules
@@ -168,10 +173,10 @@ def fits(node: Any, ours: Function) -> bool:
 
 @lru_cache(maxsize=64)
 def _compiled(name: str, text: str) -> CodeType:
-    """Compile a file with two guards, which are not in its text.
+    """Compile a file with additions, which are not in its text.
 
     Each turn of a loop counts against the budget of a check, so an endless loop ends. And the
-    function of an exercise raises NoReturn if it forgets its result.
+    function of an exercise notes that it runs, and raises NoReturn if it forgets its result.
     """
     path = f"<my_kafka {sha256(text.encode()).hexdigest()[:6]}>/{name}.py"
     linecache.cache[path] = len(text), None, text.splitlines(keepends=True), path
@@ -183,7 +188,12 @@ def _compiled(name: str, text: str) -> CodeType:
         elif isinstance(node, ast.comprehension):
             node.ifs.insert(0, ast.copy_location(counting, node.iter))
     for function, node in _definitions_in(tree).items():
-        if function in TASKS.values() and "None" not in ast.unparse(find(function)[1].returns):
+        if function not in TASKS.values():
+            continue
+        noting = ast.Call(ast.Name("__note_call__", ast.Load()), [ast.Constant(function)], [])
+        start = 1 if ast.get_docstring(node) else 0
+        node.body.insert(start, ast.copy_location(ast.Expr(noting), node))
+        if "None" not in ast.unparse(find(function)[1].returns):
             raising = ast.Raise(ast.Name("__NoReturn__", ast.Load()))
             node.body.append(ast.copy_location(raising, node))
     return compile(ast.fix_missing_locations(tree), path, "exec", dont_inherit=True)

@@ -57,12 +57,15 @@ def my_kafka() -> Kafka:
     if own:
         about = f"This Kafka uses your {', '.join(own)}"
         about += f", and ours for the other {others} exercises." if others else ". That is all!"
+    warning = ""
     if unusable := [name for name in stored if name not in own]:
-        about += f" Your {', '.join(unusable)} stays stored, but does not fit this version."
+        warning += f" Your {', '.join(unusable)} stays stored, but does not fit this version."
     if outdated := [name for name, code in own.items() if not _passes_today(name, code)]:
-        about += f" Your {', '.join(outdated)} keeps its tick and its text, but fails a newer"
-        about += " story. Run its `check` again to see which."
-    return Kafka(texts_with(own), fill(about, 92), own=list(own))
+        warning += f" Your {', '.join(outdated)} keeps its tick and its text, but fails a newer"
+        warning += " story. Run its `check` again to see which."
+    kafka = Kafka(texts_with(own), fill(about + warning, 92), own=list(own))
+    kafka.warning = warning.strip()
+    return kafka
 
 
 def show_tiny(name: str, *others: str, folded: bool = False) -> Source:

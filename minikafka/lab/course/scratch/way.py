@@ -1,12 +1,13 @@
-"""A record's way from `send` to `poll`: as a map, and call by call."""
+"""A record's way from `send` to `poll`: as a map, and call by call. And whose functions ran."""
 
 from __future__ import annotations
 
 import sys
 from dataclasses import dataclass
+from textwrap import fill
 from types import FrameType
 
-from minikafka.lab.course.scratch import OPTIONAL, TASKS
+from minikafka.lab.course.scratch import OPTIONAL, READING_ORDER, TASKS
 from minikafka.lab.course.scratch.kafka import Kafka
 from minikafka.lab.course.scratch.lessons import own_functions
 from minikafka.node import MS
@@ -86,9 +87,34 @@ def show_map(lesson: str) -> Map:
 
     Use it as the last line of a cell. Raises ValueError unless `lesson` is from "B1" to "B8".
     """
+    _check_lesson(lesson)
+    return Map(lesson, tuple(own_functions()))
+
+
+def _check_lesson(lesson: str) -> None:
     if lesson not in PIECES:
         raise ValueError(f"there is no notebook {lesson!r}; they are B1 to B8")
-    return Map(lesson, tuple(own_functions()))
+
+
+def whose_functions(kafka: Kafka, lesson: str) -> None:
+    """Print which of a lesson's functions have run in a Kafka of `my_kafka()`, and whose they are.
+
+    Raises ValueError unless `lesson` is from "B1" to "B8".
+    """
+    _check_lesson(lesson)
+    names = [TASKS[task] for task in READING_ORDER[lesson]]
+    yours = [name for name in kafka.own if name in kafka.called]
+    rows = {
+        "Your functions that ran": [name for name in names if name in yours],
+        "Our functions that ran": [name for name in names if name in kafka.called - {*yours}],
+        "This run did not call": [name for name in names if name not in kafka.called],
+        "Yours from other lessons that ran": [name for name in yours if name not in names],
+    }
+    for words, found in rows.items():
+        if found:
+            print(fill(f"{words}: {', '.join(found)}.", 92))
+    if kafka.warning:
+        print(fill(kafka.warning, 92))
 
 
 def follow_record(kafka: Kafka) -> None:
