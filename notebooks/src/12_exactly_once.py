@@ -425,7 +425,7 @@ def write_invoice(producer, order):
 # be off, because they are not part of the transaction.
 
 # %% tags=["real-time", "nbval-ignore-output"]
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from IPython.display import display
 
@@ -447,7 +447,7 @@ if has_package("confluent-kafka"):
         kafka = {"bootstrap.servers": listener.bootstrap_servers, "log_level": 3}
         consumer = Consumer(kafka | reading | {"client.id": "reader"})
         producer = Producer(kafka | {"transactional.id": "billing", "client.id": "writer"})
-        with suppress(ConnectionError), consumer, producer:
+        with suppress(ConnectionError), consumer, closing(producer):
             serve(consumer, producer, write_invoice)
     display(Offsets(sim, title="A real client commits twice, and aborts"))
 

@@ -10,7 +10,7 @@ import pytest
 from minikafka import lab
 from tests.notebooks.at_work import DRAWING, PRINTING, apache_kafka, cells_at_work, run
 
-NOTICE = "This cell needs confluent-kafka, which is not installed. "
+NOTICE = "This cell needs confluent-kafka, which is not installed (pip install confluent-kafka). "
 
 
 def test_each_cell_with_a_real_client_has_its_test():

@@ -112,6 +112,15 @@ def test_an_interrupt_mends_the_link_so_that_the_producer_can_close(capsys):
     assert capsys.readouterr().out == PRINTED["04"]
 
 
+def test_a_fenced_loop_ends_with_its_own_error():
+    from confluent_kafka import KafkaException
+
+    code = "\n".join(cell.code for cell in cells_at_work("12"))
+    successor = 'Producer(kafka | {"transactional.id": "billing"}).init_transactions()'
+    with pytest.raises(KafkaException):
+        exec(code.replace('raise ConnectionError("the price list is down")', successor), {})
+
+
 class LossyProxy(mk.Capture):
     """While its link is lossy, an acknowledgement ends its connection, and does not arrive."""
 

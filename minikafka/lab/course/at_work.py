@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from traceback import walk_tb
 
 from minikafka.lab.course.copies import originals
+from minikafka.lab.course.librdkafka import has_package
 
 
 @contextmanager
@@ -43,9 +44,7 @@ def real_brokers(count: int = 1) -> Iterator[str]:
             is_client = (error.name or "").partition(".")[0] == "confluent_kafka"
             if not is_client or (output := _recorded_output(error)) is None:
                 raise
-            print(
-                "This cell needs confluent-kafka, which is not installed. With it, you would see:"
-            )
+            has_package("confluent-kafka", otherwise="With it, you would see:")
             print(output, end="")
 
 

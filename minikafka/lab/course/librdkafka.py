@@ -39,7 +39,8 @@ def has_package(package: str, otherwise: str = "It is skipped.") -> bool:
     try:
         import_module(package.replace("-", "_"))
     except ImportError:
-        print(f"This cell needs {package}, which is not installed. {otherwise}")
+        lack = f"This cell needs {package}, which is not installed (pip install {package})."
+        print(lack, otherwise)
         return False
     return True
 
