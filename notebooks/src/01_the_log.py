@@ -403,4 +403,6 @@ if has_package("confluent-kafka"):
 # together. The producer calculates the partition from the key's bytes. That works as long as all
 # producers use the same hash, and the number of partitions does not change.
 #
+# You can build the broker yourself in [lesson B2](from_scratch/2_broker.ipynb).
+#
 # **Next:** [02 · Segments and indexes: what is on the disk](02_segments_and_indexes.ipynb)

@@ -466,4 +466,6 @@ with real_brokers() as address:
 #
 # The next chapter is optional. You can also go straight to [chapter 04](04_the_producer.ipynb).
 #
+# You can build this log yourself in [lesson B1](from_scratch/1_segments.ipynb).
+#
 # **Next:** [03 · The wire protocol: bytes become a conversation](03_the_wire.ipynb)

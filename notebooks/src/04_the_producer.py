@@ -451,4 +451,6 @@ if has_package("confluent-kafka"):
 # The producer retries by itself, but not for ever, so an order is safe only when its future or its
 # callback says so. For a topic that matters, remember 3, 2 and `all`, and turn idempotence on.
 #
+# You can build this producer yourself in [lesson B3](from_scratch/3_batching.ipynb).
+#
 # **Next:** [05 · The fetcher: how a consumer reads](05_the_fetcher.ipynb)

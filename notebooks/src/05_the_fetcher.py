@@ -424,4 +424,6 @@ with real_brokers() as address:
 # no longer than `fetch.max.wait.ms`. So if you ask for more bytes, set that time to the longest
 # delay that you can accept. `poll` then hands out the fetched records from memory.
 #
+# You can build this fetcher yourself in [lesson B4](from_scratch/4_fetcher.ipynb).
+#
 # **Next:** [06 · Replication: in-sync replicas, the high watermark, acks](06_replication.ipynb)

@@ -425,4 +425,6 @@ with real_brokers(3) as address:
 # recipe is 3, 2 and `all`: the shop keeps working when one broker fails, and every acknowledged
 # order is on at least two.
 #
+# You can build replication yourself in [lesson B6](from_scratch/6_partitions.ipynb).
+#
 # **Next:** [07 · Leader election: Raft and KRaft](07_who_leads.ipynb)

@@ -375,4 +375,6 @@ check("07.3", sim)
 #
 # Before KRaft, a separate system, ZooKeeper, held the metadata. Kafka 4.0 has removed it.
 #
+# You can build this election yourself in [lesson B7](from_scratch/7_raft.ipynb).
+#
 # **Next:** [08 · Failover: a broker failure without data loss](08_failover.ipynb)

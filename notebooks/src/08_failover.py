@@ -412,6 +412,7 @@ def sell_cake(acks):
             step = "acknowledged_ms" if acks == 1 else "copies"  # as far as the cake can get
             sim.run_until(lambda: any(row[step] for row in sim.records()), 30_000)
             leader.kill()
+            shop.flush()
     sim.run(5_000)  # in simulated time again
     return sim
 
@@ -458,5 +459,7 @@ if has_package("confluent-kafka"):
 # acknowledged, idempotence keeps those retries from being written twice, and the old leader deletes
 # what the new one lacks. No committed record is lost as long as an in-sync or eligible replica is
 # left. Without one, you have to wait, or accept a loss.
+#
+# You can build failover yourself in [lesson B8](from_scratch/8_failover.ipynb).
 #
 # **Next:** [09 · Consumer groups: who reads what](09_groups.ipynb)

@@ -606,6 +606,7 @@ if has_package("confluent-kafka"):
 # your client commits by itself, and expect some orders to come twice.
 #
 # This is the end of the course. [Chapter 15](15_a_service_that_survives.ipynb) builds a whole
-# service, and in [Build Kafka](from_scratch/1_segments.ipynb), you write a Kafka of your own.
+# service, and in [Build Kafka](from_scratch/1_segments.ipynb), you write a Kafka of your own. Its
+# [lesson B5](from_scratch/5_coordinator.ipynb) builds the coordinator.
 #
 # **Next:** [10 · Log compaction: a log that remembers keys](10_compaction.ipynb)

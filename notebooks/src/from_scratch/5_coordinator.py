@@ -63,7 +63,7 @@ async def do_nothing(self, name):
     pass
 
 
-careless = my_kafka()
+careless = my_kafka(quiet=True)
 careless.coordinator.Group.watch = do_nothing
 Groups(b_crashes(careless), title="Nobody notices that B is dead")
 
@@ -457,7 +457,7 @@ show_case("B5.overtaken")
 # last commit. To stop and kill consumers yourself, run `Groups(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = b_crashes(kafka)
 whose_functions(kafka, "B5")
 Groups(sim, title="A takes over")

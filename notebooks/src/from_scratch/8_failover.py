@@ -13,22 +13,19 @@
 # %% [markdown]
 # # B8 · Failover: no order is lost
 #
-# **You need:** `await` from [B2](2_broker.ipynb), and the ISR from [B6](6_partitions.ipynb).
-# [B7](7_raft.ipynb) helps. **Time:** 85 minutes, in two sittings, without the optional task.
-#
-# A partition has copies on several brokers, its *replicas*. One replica leads, and the *followers*
-# copy from it. One broker is also the [controller](../glossary.ipynb#controller). When a leader
-# dies, the controller must notice that, choose the next leader, and tell all brokers. This is
-# called *failover*.
+# The shop's partition has three copies, and the cluster has an elected controller. But this
+# controller does nothing when a broker dies. Run the two collapsed cells. What happens to the soup,
+# which is sent after the leader is killed?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The names that your functions use
 from dataclasses import asdict, replace
 
 import minikafka as mk
 from minikafka import viz
-from minikafka.lab import ask, check, export_kafka, my_kafka, search, show_case, show_logs, show_map
-from minikafka.lab.build_kafka import Run, batch
-from minikafka.node import MS, NEVER
+from minikafka.lab import check, export_kafka, my_kafka, search, show_case, show_logs, show_map
+from minikafka.lab.build_kafka import follow_record, shop, whose_functions
+from minikafka.node import MS
 from minikafka.tiny.broker import State
 from minikafka.tiny.failover import Failover
 from minikafka.tiny.partitions import ask_controller, wait_until_settled, with_isr
@@ -36,142 +33,48 @@ from minikafka.tiny.tasks import NOBODY
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 
-kafka = my_kafka()
-show_map("B8")
 
-# %% [markdown]
-# ## Without this piece
-#
-# A shop sends 25 orders in 10 s to a partition with three replicas. After 2 s, its leader is
-# killed. An order is *acknowledged* when the leader answers that it is stored. A broker has four
-# parts, `kafka.PARTS`. This run leaves out the last part, which is failover.
-
-
-# %%
-def orders(parts):
+# %% jupyter={"source_hidden": true}
+# The run, in a cluster without failover
+def leader_dies(kafka, has_failover=True):
     sim = mk.Simulator(seed=7)
-    configs = {"default_replication_factor": 3, "broker_session_timeout_ms": 2_000}
-    kafka.cluster(sim, brokers=3, parts=parts, **configs)
-    shop = kafka.Producer(sim, sim.address(), "orders", "shop", request_timeout_ms=1_000)
-    for number in range(25):
-        if number == 5:
-            sim.cluster_hosts()[0].kill()  # broker 1, the leader
-        shop.send(b"tea %d" % number)
-        sim.run(400)
+    parts = [part for part in kafka.PARTS if has_failover or part is not kafka.Failover]
+    leader, *_ = kafka.cluster(sim, brokers=3, parts=parts, default_replication_factor=3)
+    producer = kafka.Producer(sim, sim.address(), "orders", "shop")
+    for order in b"tea", b"cake", b"soup":
+        if order == b"soup":
+            leader.kill()
+        producer.send(order)
+        sim.run(1_000)
+    sim.run(20_000)
     return sim
 
 
-sim = orders(kafka.PARTS[:3])
-count = sum(each.what["records"] for each in sim.trace.of("batch_acknowledged"))
-ask("B8.count", f"{count} orders are acknowledged.", viz.Failover(sim, title="Without failover"))
+sim = leader_dies(my_kafka(quiet=True), has_failover=False)
+viz.Failover(sim, title="Nobody replaces the leader")
 
 # %% [markdown]
+# **You need:** chapter [08](../08_failover.ipynb), and [B6](6_partitions.ipynb). [B7](7_raft.ipynb)
+# helps. **Time:** 65 minutes, in two sittings, without the optional tasks.
+#
+# Two complete copies are alive, but the shop can sell nothing. The controller has to choose the
+# next leader (task 1), and before that, it has to notice that the old one is dead (task 3). Then
+# your Kafka is ready for a real client.
+#
 # ## Task 1 · `Failover.without_dead`: choose the next leader
 #
-# The controller keeps a `State` for each partition. It names the leader, and the *in-sync
-# replicas*, the [ISR](../glossary.ipynb#ISR). With `acks=all`, the leader acknowledges a record
-# only when the whole ISR has it.
+# `old` is the state of a partition that has a leader. Return its next state, now that only the
+# brokers in `alive` are left. The shop should be able to write again, but no committed order may be
+# lost. Change no more than you must, and keep the order of the ISR.
 #
-# **The hard case** is a replica that is alive, but behind. Below, broker 2 is paused after one
-# order, and must leave the ISR. Broker 1 acknowledges three more orders, and dies. Then broker 2
-# continues.
-#
-# Each box is a record, and `e0` is its leader epoch. The records to the left of a flag are
-# committed, as far as that broker knows.
-
-
-# %%
-def three_brokers(kafka):
-    run = Run(kafka)  # a simulator with a client
-    run.start(3, kafka.PARTS, replica_lag_time_max_ms=1_000)
-    run.create(copies=3)  # creates the topic "orders", which broker 1 leads
-    return run
-
-
-def lose_the_leader(kafka):
-    run = three_brokers(kafka)
-    run.produce(batch(1))  # a batch with one order
-    run.sim.run(1_000)
-    run.hosts[2].pause()
-    run.sim.run(6_000)
-    print("the write of three orders has:", run.wait(run.produce(batch(3))).outcome)
-    run.sim.run(1_000)
-    run.hosts[1].kill()
-    run.hosts[2].resume()
-    run.sim.run(15_000)
-    logs = {"broker 2": run.partition(2), "broker 3": run.partition(3)}
-    return show_logs(f"15 s later, the state says: leader {run.partition(3).state.leader}", logs)
-
-
-# %%
-broken = my_kafka()  # a new copy of the code, in which we may replace a method
-broken.failover.Failover.without_dead = lambda self, old, alive: old  # changes nothing
-lose_the_leader(broken)
-
-# %% [markdown]
-# This controller does nothing, so the dead broker 1 stays the leader. Our second attempt simply
-# takes the first live broker. A `State` cannot be changed, so `replace` makes a copy with other
-# values. Each change of leader adds 1 to `leader_epoch`.
-
-
-# %%
-def first_alive(self, old, alive):
-    if old.leader in alive:
-        return old
-    return replace(old, leader=min(alive), isr=sorted(alive), leader_epoch=old.leader_epoch + 1)
-
-
-broken = my_kafka()
-broken.failover.Failover.without_dead = first_alive
-lose_the_leader(broken)
-
-# %% [markdown]
-# Broker 3 has cut its log to match the new leader, and three acknowledged orders are lost. Kafka
-# calls this an *unclean election*, and by default it waits instead. Only if all replicas that were
-# in sync have crashed does it take the last leader, whatever that has lost.
-#
-# In your function, `self` is the controller's `Failover` object. `alive` is a dict whose keys are
-# the ids of the live brokers. Always change an ISR with `with_isr`, and not with `replace`. It also
-# updates the field `eligible`, which other code needs.
-
-
-# %%
-def controller_of(run):
-    for host in run.hosts.values():
-        if host.alive and host.node.metadata.is_leader:
-            return host.node.parts[-1]  # a broker's last part is its Failover
-    return None
-
-
-failover = controller_of(three_brokers(kafka))
-old = failover.broker.topics["orders"][0]
-print("leader:", old.leader, " replicas:", old.replicas, " ISR:", old.isr)
-print("the ISR of a copy:", with_isr(failover.broker, old, [1, 3]).isr)
-print("the leader of a copy that has none:", replace(old, leader=NOBODY).leader)
-
-# %% [markdown]
-# **Goal.** `old` is the state of a partition that has a leader. Return its next state, if only the
-# brokers in `alive` are alive.
-#
-# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
-# next stage to the same function.
-#
-# - **Stage 1: remove dead followers.** Writes must not wait for dead brokers, so these leave the
-#   ISR. The other members keep their order. A live leader stays, in the same leader epoch.
-# - **Stage 2: replace a dead leader.** It leaves the ISR too. Any live member of the ISR may lead,
-#   in the next leader epoch.
-# - **Stage 3: wait if the whole ISR is dead.** The leader becomes `NOBODY`, in the next leader
-#   epoch. The ISR stays as it was, because it says whose disks have all acknowledged records. Our
-#   code chooses a leader when those brokers return.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `old.leader`, `old.isr`, `old.leader_epoch` | a broker id; a list of ids; a number |
-# | `with_isr(self.broker, old, isr)` | a copy of `old` with this ISR |
-# | `replace(state, leader=…, leader_epoch=…)` | a copy of `state` with these values |
-# | `NOBODY` | -1, which means that there is no leader |
+# | `alive` | a dict whose keys are the ids of the live brokers |
+# | `old.leader`, `old.replicas`, `old.isr` | an id, and two lists of ids |
+# | `old.leader_epoch` | counts every change of `leader` |
+# | `with_isr(self.broker, old, isr)` | a copy with this ISR, and the right eligible replicas |
+# | `replace(state, leader=…)` | a copy with other values; not for the ISR |
+# | `NOBODY` | -1, which stands for no broker |
 
 
 # %%
@@ -185,7 +88,8 @@ check("Failover.without_dead", without_dead)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# All three stages need the same list: the members of the ISR that are alive.
+# Which replicas are sure to have every committed order? If none of them is alive, what will the
+# controller need to know when a broker returns?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -194,7 +98,7 @@ check("Failover.without_dead", without_dead)
 # 2. Make a state with that ISR. If the list is empty, keep `old` instead.
 # 3. If the leader is alive, return that state.
 # 4. Otherwise, return a copy in the next leader epoch. Its leader is the first broker of the list,
-# or `NOBODY`.
+#    or `NOBODY`.
 # </details>
 
 # %% [markdown]
@@ -212,92 +116,53 @@ check("Failover.without_dead", without_dead)
 # </details>
 
 # %% [markdown]
-# ## Task 2 · `Failover.decide`: store the decision
+# ### After your attempt
 #
-# All brokers must learn the new state. So the controller writes it into the *metadata log*. An
-# entry there is *committed* when a majority of the voters has it. In the tiny Kafka, each broker is
-# a voter. A committed entry takes effect: each broker applies it, and takes its *role* as leader or
-# follower.
+# <details><summary>The obvious version, and its failure</summary>
 #
-# A decision has two kinds of entries. `"partition"` has one state, and `"brokers"` has the dict
-# `alive`. Each value in that dict is an *incarnation*: a random number that a broker chooses each
-# time it starts. A broker that is not in the dict counts as dead, or *fenced*.
+# ```python
+# def without_dead(self, old, alive):
+#     new = with_isr(self.broker, old, [each for each in old.isr if each in alive])
+#     if old.leader in alive:
+#         return new
+#     leader = next(each for each in old.replicas if each in alive)
+#     return replace(new, leader=leader, leader_epoch=old.leader_epoch + 1)
+# ```
 #
-# This cell fences broker 3 by hand. `elect` computes a partition's next state. It uses your
-# `without_dead` to remove dead brokers. `asdict` turns a state into a dict, which the log can
-# store.
+# > Stage 1 holds. Still to do: in stage 2, the acknowledged record is lost.
+# >
+# > The story: A follower cannot reach its leader, which acknowledges a record without it, and dies.
+# </details>
+#
+# A replica can be alive, but behind. If it leads, you have held an unclean election, and the others
+# cut their logs to match it. So when the whole ISR is dead, nobody may lead. That last ISR must
+# stay in the state, because it says whose disks have all the orders. Our code chooses a leader when
+# those brokers return.
 
-# %%
-run = three_brokers(kafka)
-failover = controller_of(run)
-alive = {1: failover.alive[1], 2: failover.alive[2]}
-old = failover.states()[0]
-new = replace(failover.elect(old, alive), partition_epoch=old.partition_epoch + 1)
-entries = [("brokers", list(alive.items())), ("partition", asdict(new))]
-storing = failover.broker.metadata.store(*entries)  # with *, each entry is one argument
-job = run.begin(storing, failover.broker.node_id)  # awaits it inside the controller
-print("before the commit, alive:", sorted(failover.alive), " ISR:", failover.states()[0].isr)
-run.wait(job)
-print("after the commit, alive:", sorted(failover.alive), " ISR:", failover.states()[0].isr)
+# %% jupyter={"source_hidden": true}
+# The diagram of an unclean election
+logs = {"broker 1, dead": [0] * 4, "broker 2, behind": [0], "broker 3, in sync": [0] * 4}
+show_logs("If broker 2 leads, three acknowledged orders are lost", logs)
 
 # %% [markdown]
-# `partition_epoch` counts the stored states of a partition. A leader that asks for another ISR
-# sends this number along. The controller refuses if the number is out of date.
+# ## Task 2 · Optional: `Failover.decide`: store the decision
 #
-# **The hard case** is a broker that restarts. It reads the metadata log from the beginning, where
-# the roles may be out of date. So a broker of the tiny Kafka first waits for a `"brokers"` entry
-# that has its new incarnation. It takes no role from the entries before that one.
-
-# %%
-show_case("B8.returns")
-
-# %% [markdown]
-# The argument `returned` is the id of a broker that has just come back, or else -1. This `decide`
-# ignores it:
-
-
-# %%
-async def forgetful(self, alive, returned=-1):
-    await Failover.decide(self, alive, returned=-1)
-
-
-broken = my_kafka()
-broken.failover.Failover.decide = forgetful
-for name, version in ("forgetful", broken), ("right", kafka):
-    run = three_brokers(version)
-    run.hosts[3].kill()
-    run.sim.run(15_000)
-    run.produce(batch(2))
-    run.hosts[3].restart()
-    run.sim.run(5_000)
-    print(f"{name}: broker 3 has copied {len(run.records(3))} of 2 records")
-
-# %% [markdown]
-# **Goal.** `alive` is the new dict of live brokers, and `self.alive` is the old one. Store the new
-# dict, and the new states of the partitions.
+# A decision takes effect when it is committed in the metadata log. After your function, that log
+# must be right about the brokers in `alive`, and about every partition, even one of a new topic.
+# The function runs several times a second, so do not fill the log with what everybody knows.
 #
-# **Promise.**
+# The tiny Kafka has two conventions here. Each stored state has the next `partition_epoch`. And
+# each value in `alive` is an *incarnation*, a number that a broker chooses when it starts. A broker
+# takes no role from the log until it has read the entry with its new incarnation.
 #
-# - **Stage 1: store what has changed.** Store `alive` if it differs from `self.alive`. Store each
-#   state that `elect` changes in any way, with the next `partition_epoch`. Look at the states even
-#   if `alive` is unchanged, because the tiny Kafka may have given a new topic a dead leader. Call
-#   `store` only if you have an entry.
-# - **Stage 2: store all or nothing.** The controller can die between two calls of `store`, so make
-#   only one call. If it raises an error, let that error reach your caller. Do not set `self.alive`:
-#   the commit does that.
-# - **Stage 3: repeat states.** If `returned` is among a partition's replicas, store its state even
-#   without a change. That state also gets the next `partition_epoch`. The entry `"brokers"` must
-#   come first.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.alive` | the dict of the last committed decision |
-# | `self.states()` | a list with the state of each partition, of all topics |
-# | `self.elect(old, alive)` | the next state, still with the old `partition_epoch` |
+# | `self.alive` | the old `alive`; the commit updates it |
+# | `returned` | the id of a broker that has just come back, or -1 |
+# | `self.states()` | the state of each partition |
+# | `self.elect(old, alive)` | its next state, with the old `partition_epoch` |
 # | `("brokers", list(alive.items()))`, `("partition", asdict(new))` | the two kinds of entries |
-# | `await self.broker.metadata.store(*entries)` | stores them together, and waits for the commit |
+# | `await self.broker.metadata.store(*entries)` | commits one or more, or raises `KafkaError` |
 
 
 # %%
@@ -311,7 +176,8 @@ check("Failover.decide", decide)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `!=` compares all fields of two states. Compare them before you add 1 to `partition_epoch`.
+# The controller can die at any `await`. What is in the log then? And from which entry does a broker
+# that returns learn its role?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -319,8 +185,8 @@ check("Failover.decide", decide)
 # 1. Begin with an empty list. If `alive` differs from `self.alive`, add the entry `"brokers"`.
 # 2. For each state `old`, get the new state from `elect`.
 # 3. If the two differ, or if `returned` is in `old.replicas`, add an entry with the next
-# `partition_epoch`.
-# 4. If the list has entries, store them with one call.
+#    `partition_epoch`.
+# 4. If the list has entries, store them with one call. Do not catch its error.
 # </details>
 
 # %% [markdown]
@@ -343,6 +209,35 @@ check("Failover.decide", decide)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def decide(self, alive, returned=-1):
+#     if alive != self.alive:
+#         await self.broker.metadata.store(("brokers", list(alive.items())))
+#     for old in self.states():
+#         new = self.elect(old, alive)
+#         if new != old:
+#             new = replace(new, partition_epoch=old.partition_epoch + 1)
+#             await self.broker.metadata.store(("partition", asdict(new)))
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, the decision has 4 entries, but the first `store` gets
+# > 1.
+# >
+# > The promise: All of a decision takes effect, or its caller gets an error.
+# </details>
+#
+# If the controller dies between two calls of `store`, a broker counts as dead, but still leads. So
+# a decision is one write. Stage 3 shows that you can also store too little: a broker that returns
+# needs its states again, although they have not changed.
+
+# %%
+show_case("B8.returns")
+
+# %% [markdown]
 # ## Break
 #
 # Your controller can replace a dead leader. Next, it must notice that a broker is dead. When you
@@ -351,100 +246,20 @@ check("Failover.decide", decide)
 # %% [markdown]
 # ## Task 3 · `Failover.watch`: notice silence
 #
-# About every 2 s, each broker tells the controller that it is alive. That request is a *heartbeat*,
-# and the controller notes its time in `heard_at`. If a broker is silent for 9 s, the *session
-# timeout*, `watch` fences it. Every broker runs `watch`, because in the tiny Kafka any broker can
-# become the controller.
+# When the controller declares a broker dead, it *fences* that broker. A dead broker must be fenced
+# within 300 ms after its session has timed out, and a healthy one never. In the tiny Kafka, any
+# broker can become the controller, so each one starts `watch` once, for its whole life.
 #
-# **The hard case** is a new controller. All heartbeats so far went to the old controller:
-
-# %%
-show_case("B8.old_notes")
-
-# %% [markdown]
-# Below, `watch` does nothing, and the controller dies. We look at the notes of the next controller.
-# Times count microseconds, and `MS` is 1000.
-
-
-# %%
-async def idle(self):
-    while True:
-        await self.broker.sleep(250)
-
-
-broken = my_kafka()
-broken.failover.Failover.watch = idle
-run = three_brokers(broken)
-run.sim.run(20_000)
-run.hosts[controller_of(run).broker.node_id].kill()
-run.sim.run_until(lambda: controller_of(run), 20_000)  # until there is a new controller
-failover = controller_of(run)
-print("the session timeout is", failover.broker.config.broker_session_timeout_ms, "ms")
-for node_id in failover.broker.addresses:
-    silence_ms = (failover.broker.now - failover.heard_at[node_id]) // MS
-    print("broker", node_id, "seems silent for", silence_ms, "ms")
-run.sim.run(20_000)
-print("20 s later, these count as alive:", sorted(failover.alive))
-
-# %% [markdown]
-# Without `watch`, the dead broker is never fenced. But a `watch` that trusted these notes would
-# fence all three brokers.
-#
-# There is a second danger. The function that answers heartbeats is the *heartbeat handler*. It
-# makes decisions too. Until a decision is committed, `self.alive` does not show it:
-
-# %%
-show_case("B8.overtaken")
-
-# %% [markdown]
-# `wait_until_settled` waits until all earlier decisions have taken effect. Here, we call it while a
-# decision fences broker 3:
-
-
-# %%
-async def look_twice(self):
-    print("before the wait, alive:", sorted(self.alive))
-    try:
-        await wait_until_settled(self.broker)
-        print("after the wait, alive:", sorted(self.alive))
-    except KafkaError:  # this broker is not the controller, or a commit takes too long
-        print("no decision is possible now")
-
-
-run = three_brokers(kafka)
-failover = controller_of(run)
-alive = {1: failover.alive[1], 2: failover.alive[2]}
-run.begin(failover.decide(alive), failover.broker.node_id)
-job = run.wait(run.begin(look_twice(failover), failover.broker.node_id))
-
-# %% [markdown]
-# **Goal.** Fence silent brokers, in a loop that never ends. Sleep for 250 ms in each round. A
-# shorter sleep, down to 1 ms, is right too, but makes the check slower.
-#
-# **Promise.**
-#
-# - **Stage 1: fence silent brokers.** Only the controller does that. It calls `decide` with a copy
-#   of `self.alive`. Leave out each broker that has been silent for longer than the session timeout.
-# - **Stage 2: go on after an error.** `decide` raises `KafkaError` if it cannot commit. The loop
-#   must go on, or this controller would never fence a broker again.
-# - **Stage 3: be patient as a new controller.** Count silence only from the moment when this broker
-#   became the controller. You may change `heard_at` for that. A broker can become the controller
-#   more than once.
-# - **Stage 4: wait for earlier decisions.** Read `self.alive` and `self.heard_at` only after
-#   `wait_until_settled`, because both can change during that wait. If the wait raises `KafkaError`,
-#   decide nothing in this round.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `await self.broker.sleep(ms)` | pauses this function |
-# | `self.broker.metadata.is_leader` | whether this broker is the controller |
-# | `self.heard_at[node_id]`, `self.broker.now` | times in microseconds |
-# | `self.broker.config.broker_session_timeout_ms`, `MS` | the timeout in milliseconds; 1000 |
-# | `self.alive`, `await self.decide(alive)` | as in task 2 |
+# | `self.broker.metadata.is_leader` | whether this broker is the controller now |
+# | `self.alive` | a dict by id of the brokers that are not fenced; only a commit changes it |
+# | `await self.decide(alive)` | commits a new such dict, with the old values, and new leaders |
+# | `self.heard_at` | for each id, when a heartbeat last came here; you may change it |
+# | `self.broker.now`, `MS`, `await self.broker.sleep(ms)` | times are in microseconds, as in B5 |
+# | `self.broker.config.broker_session_timeout_ms` | how long a broker may be silent |
 # | `self.broker.addresses` | a dict whose keys are the ids of all brokers |
-# | `await wait_until_settled(self.broker)` | waits for earlier decisions |
+# | `await wait_until_settled(self.broker)` | waits until the whole metadata log is committed |
 
 
 # %%
@@ -458,8 +273,8 @@ check("Failover.watch", watch)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# For stage 3: the loop also runs while this broker is not the controller. What can it write into
-# `heard_at` in those rounds?
+# Heartbeats go only to the controller, so what is in `heard_at` just after an election? And what
+# can fail, or change, during each `await`?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -496,74 +311,59 @@ check("Failover.watch", watch)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def watch(self):
+#     while True:
+#         await self.broker.sleep(250)
+#         if self.broker.metadata.is_leader:
+#             oldest = self.broker.now - self.broker.config.broker_session_timeout_ms * MS
+#             heard = [each for each in self.alive if self.heard_at[each] >= oldest]
+#             await self.decide({each: self.alive[each] for each in heard})
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, your line `await self.decide({each: self.alive[each] for
+# > each in heard})` raises KafkaError: REQUEST_TIMED_OUT
+# >
+# > The story: A broker is killed. The controller's next decision times out, but it stays the
+# > controller.
+# </details>
+#
+# A commit can time out, and your loop has to survive that, because nobody starts it again.
+#
+# Stage 3 is more dangerous. To a new controller, everybody seems to be dead, because the heartbeats
+# went to the old one. So it can count silence only from its own election.
+
+# %%
+show_case("B8.old_notes")
+
+# %% [markdown]
+# In stage 4, `watch` is not the only one who decides. The handler of heartbeats lets brokers back
+# in, and until that is committed, `self.alive` does not show it. So wait first, and read
+# afterwards.
+
+# %%
+show_case("B8.overtaken")
+
+# %% [markdown]
 # ## Task 4 · Optional: `Failover.send_heartbeats`: stop in time
 #
-# A silent broker may be alive, and only cut off from the other brokers. Then it does not hear that
-# it is fenced, and still believes that it leads.
+# A broker that is only cut off never hears that it is fenced. With `acks=1`, it would go on
+# acknowledging orders that the new leader will never get. So a tiny broker serves clients only
+# while it has a *lease*, which your function extends for the broker's whole life.
 #
-# So a broker of the tiny Kafka serves clients only until the time `serves_until`. This permission
-# is its *lease*, and each answered heartbeat extends it. Below, broker 1 is cut off, and its lease
-# ends. Then we give it an endless lease. With `acks=1`, it answers a write without waiting for its
-# followers.
-
-# %%
-run = three_brokers(kafka)
-run.sim.cut("broker-1", "broker-2")
-run.sim.cut("broker-1", "broker-3")
-run.sim.run(15_000)
-print("the leader is now broker", run.partition(2).state.leader)
-print("after its lease, broker 1 answers:", run.produce(batch(1), acks=1).outcome)
-run.hosts[1].node.serves_until = NEVER  # later than any time
-print("with an endless lease, it answers:", run.produce(batch(1), acks=1).outcome)
-
-# %% [markdown]
-# The new leader will never get that acknowledged record. So the lease must end before the
-# controller's 9 s are over. It lasts 7 s, which leaves 2 s to spare.
+# The lease must be as long as possible, but end at least one *interval* before the controller could
+# fence this broker. The interval is the pause after a heartbeat: a quarter of the session timeout,
+# but at most 2000 ms. After a failed heartbeat, the pause is 100 ms.
 #
-# **The hard case** is a slow answer. `ask_controller` sends the heartbeat, and then waits until
-# this broker has copied the controller's latest decisions. Together, that can take several seconds.
-# When do the 7 s begin?
-
-# %%
-show_case("B8.late")
-
-# %% [markdown]
-# Here is one heartbeat, by hand. The cell prints when it is sent, heard and answered. The sender
-# does not know when it is heard.
-
-
-# %%
-async def one_heartbeat(self, controller):
-    request = BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)
-    print("sent at", self.broker.now // MS, "ms")
-    await ask_controller(self.broker, request, 2_000)  # each of its waits may take 2000 ms
-    print("heard at", controller.heard_at[self.broker.node_id] // MS, "ms")
-    print("answered at", self.broker.now // MS, "ms")
-
-
-run = three_brokers(kafka)
-failover = run.hosts[1].node.parts[-1]
-job = run.wait(run.begin(one_heartbeat(failover, controller_of(run)), broker=1))
-
-# %% [markdown]
-# **Goal.** Send heartbeats and extend the lease, in a loop that never ends.
-#
-# **Promise.**
-#
-# - Send the first heartbeat at once. After each answer, sleep for one *interval*. That is a quarter
-#   of the session timeout, but at most 2000 ms.
-# - Each answer gives a new lease. Its length is the session timeout minus one interval. It begins
-#   when you *send* the heartbeat, because the controller cannot begin to count before that.
-# - After a `KafkaError`, the lease stays as it is. Sleep for 100 ms, so that you do not flood the
-#   controller, and try again.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)` | the request |
+# | `BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)` | a heartbeat |
 # | `await ask_controller(self.broker, request, interval_ms)` | sends it; may raise `KafkaError` |
-# | `self.broker.serves_until`, `self.broker.now` | times in microseconds |
+# | `self.broker.serves_until`, `self.broker.now` | the lease's end, and the time, in microseconds |
 # | `self.broker.config.broker_session_timeout_ms`, `await self.broker.sleep(ms)` | as in task 3 |
 
 
@@ -578,8 +378,7 @@ check("Failover.send_heartbeats", send_heartbeats)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# The controller cannot hear a heartbeat before it is sent. Note that `self.broker.now` changes
-# during an `await`.
+# You do not know when the controller heard your heartbeat. What is the earliest possible time?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -587,7 +386,7 @@ check("Failover.send_heartbeats", send_heartbeats)
 # 1. Compute `interval_ms` from the session timeout, `timeout_ms`.
 # 2. In an endless loop, keep `self.broker.now` in `sent_at`, and ask the controller.
 # 3. After an answer, set `serves_until` to `sent_at + (timeout_ms - interval_ms) * MS`, and sleep
-# for the interval.
+#    for the interval.
 # 4. After a `KafkaError`, sleep for 100 ms.
 # </details>
 
@@ -613,72 +412,138 @@ check("Failover.send_heartbeats", send_heartbeats)
 # </details>
 
 # %% [markdown]
-# ## One record, call by call
+# ### After your attempt
 #
-# A shop sends `b"cake"`, and billing reads it. A line appears when a function of this course
-# starts, or continues after an `await`. A message takes 1 ms.
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def send_heartbeats(self):
+#     request = BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)
+#     timeout_ms = self.broker.config.broker_session_timeout_ms
+#     interval_ms = min(2_000, timeout_ms // 4)
+#     while True:
+#         try:
+#             await ask_controller(self.broker, request, interval_ms)
+#             self.broker.serves_until = self.broker.now + (timeout_ms - interval_ms) * MS
+#             await self.broker.sleep(interval_ms)
+#         except KafkaError:
+#             await self.broker.sleep(100)
+# ```
+#
+# > not yet: the lease of broker-3 ends 1904 ms after it has *sent* its last heartbeat before the
+# > cut. That must be 1500 ms.
+# </details>
+#
+# While an answer is on its way, the controller is already counting. All you know is that it cannot
+# have begun before you sent the heartbeat, so the lease counts from then.
 
 # %%
-from minikafka.lab.build_kafka import follow_record
+show_case("B8.late")
 
-kafka = my_kafka()
-print(kafka)
+# %% [markdown]
+# ## Two questions
+#
+# **1.** The old leader was only cut off from the other brokers, and believes that it still leads.
+# Why can it not acknowledge a record that the new leader lacks, with `acks="all"`?
+#
+# <details><summary>Answer</summary>
+#
+# The old leader must wait until its whole ISR has the record. The new leader is in that ISR, and no
+# longer fetches from the old leader. So the write is never committed. The old leader cannot make
+# its ISR smaller either. It must ask the controller, which refuses a request that builds on an old
+# state.
+# </details>
+
+# %% [markdown]
+# **2.** The ISR has shrunk to the leader alone. It acknowledges a record, and dies. Two other
+# replicas are alive. What does your controller do, and why?
+#
+# <details><summary>Answer</summary>
+#
+# It leaves the partition without a leader until that broker returns, because only its disk has the
+# record. With `min.insync.replicas=2`, the leader would not have acknowledged the record alone.
+# </details>
+
+# %% [markdown]
+# ## Your Kafka
+#
+# Here is the first run again. This time, the soup reaches a new leader. To cause the faults
+# yourself, run `viz.Failover(kafka=kafka)`.
+
+# %%
+kafka = my_kafka(quiet=True)
+sim = leader_dies(kafka)
+whose_functions(kafka, "B8")
+viz.Failover(sim, title="A follower takes over")
+
+# %%
+show_map("B8")
+
+# %% [markdown]
+# Why did the cake survive? Follow one record through that map. A line appears when a function
+# starts, or continues after an `await`, and a message takes 1 ms. Look for the two lines of
+# `write`.
+
+# %%
 follow_record(kafka)
 
 # %% [markdown]
-# - **0 to 5 ms.** `send` puts the record into a *batch*, which waits for more records (`linger`).
-#   It exists only in the shop's memory.
-# - **6 ms.** The leader checks that the batch is no retry, and appends it. **`write` does not
-#   answer yet**, because only one disk has the record. The followers' waiting requests, their
-#   *fetches*, get it (`Log.read`).
-# - **8 ms.** Both followers append it (`copy`), and fetch again.
-# - **10 ms.** These fetches tell the leader how much each follower has (`on_fetch`). The first
-#   `advance` changes nothing. At the second, the whole ISR has the record, so the *high watermark*
-#   passes it (★). Only now does `write` continue and answer, and only now may billing read it.
-# - **11 ms and later.** The shop has its acknowledgement (★). Billing gets the record, and stores
-#   how far it has read (`commit_offset`).
+# `write` appends the record at once, but it answers only when the followers' next fetches have
+# moved the high watermark (★). So the whole ISR has every acknowledged order, and `without_dead`
+# chooses from that ISR. The ISR changes only through the metadata log, so even a new controller
+# knows it.
 #
-# Now let broker 1 die just after the acknowledgement. **The record survives, for three reasons:**
-#
-# 1. `write` has answered only when every member of the ISR had the record.
-# 2. `without_dead` chooses the next leader from the ISR.
-# 3. The ISR changes only through the metadata log, and each new controller has all of its committed
-#    decisions (B7). So no controller chooses from an outdated ISR.
-#
-# If broker 1 dies before it answers, the record may be lost. But the shop still has it, and sends
-# it again.
-#
-# ## No order is lost
-#
-# A producer's `acks` says when the leader answers. Above, it was `"all"`. With `1`, the leader
-# answers after its own append, so the first reason is gone. Try both with your Kafka.
+# One run proves little, so this search kills, pauses and cuts off brokers at random times. In each
+# run, a group of two consumers must read every order. Try `seeds=200` too. If it finds harm,
+# `found.theatre()` shows it.
 
 # %%
-viz.Failover(kafka=kafka)
-
-# %% [markdown]
-# This is the first run again, with your failover. Each stripe in a log is one order.
-
-# %%
-viz.Failover(orders(kafka.PARTS), title="With failover")
-
-# %% [markdown]
-# This search plays ten runs. Each run has its own random *seed*, so it kills, pauses and cuts off
-# brokers at other times. The search itself checks only that no acknowledged order is lost. The
-# story `shop` adds its own asserts: a group of two consumers must read every order, in the order of
-# each partition. Try `seeds=200` too. If it finds harm, `found.theatre()` shows it.
-
-# %%
-from minikafka.lab.build_kafka import shop
-
 found = search(shop, {"kafka": kafka}, seeds=10, workers=1)
 found
 
 # %% [markdown]
+# ## A real client
+#
+# confluent-kafka knows nothing of this course. Let it connect to your cluster through real sockets,
+# and kill the leader after the cake. This needs JupyterLab. It runs in real time, so we shorten the
+# session timeout to 3 seconds.
+
+
+# %%
+def sell_for_real(kafka):
+    from confluent_kafka import Producer
+
+    sim = mk.Simulator(seed=7)
+    leader, *_ = kafka.cluster(sim, default_replication_factor=3, broker_session_timeout_ms=3_000)
+    settings = {"client.id": "shop", "enable.idempotence": True, "log_level": 0}
+    with sim.listen() as listener:
+        producer = Producer({"bootstrap.servers": listener.bootstrap_servers} | settings)
+        producer.produce("orders", b"tea")
+        producer.produce("orders", b"cake")
+        producer.flush(timeout=20)
+        leader.kill()
+        producer.produce("orders", b"soup")
+        producer.flush(timeout=20)
+    return sim
+
+
+# %% tags=["real-time", "nbval-ignore-output"]
+from IPython.display import display
+
+from minikafka.lab import has_package
+
+if has_package("confluent-kafka"):
+    own = my_kafka(quiet=True)
+    display(viz.Failover(sell_for_real(own), title="confluent-kafka on your cluster"))
+    whose_functions(own, "B8")
+
+# %% [markdown]
+# The client has found the new leader by itself, as it would with Apache Kafka.
+#
 # ## Take it with you
 #
-# This writes your Kafka to a folder beside this notebook. Its README lists the functions that you
-# have written. (The website cannot save a folder.)
+# In JupyterLab, this writes your Kafka to a folder beside the notebook. Its README lists the
+# functions that you have written.
 
 # %%
 export_kafka("my_kafka")
@@ -692,15 +557,14 @@ export_kafka("my_kafka")
 # python -m my_kafka
 # ```
 #
-# In another terminal, write a record. Then kill a broker's process, and read the record back. Other
-# clients work too, such as kcat.
+# In another terminal, write a record. Then kill a broker's process, and read the record back.
 #
 # ```sh
 # echo tea | minikafka produce orders -b 127.0.0.1:9092,127.0.0.1:9093
 # minikafka consume orders --until-end -b 127.0.0.1:9092,127.0.0.1:9093
 # ```
 #
-# ## What the engine and Apache Kafka add
+# <details><summary>What the engine and Apache Kafka add</summary>
 #
 # - **A clean shutdown.** A broker first hands its partitions over
 #   ([engine/controller/brokers.py](../../minikafka/engine/controller/brokers.py)).
@@ -709,27 +573,7 @@ export_kafka("my_kafka")
 #   tiny Kafka compares the replicas' logs instead, in code that we give you
 #   ([tiny/failover.py](../../minikafka/tiny/failover.py)).
 # - **No `serves_until`.** A replaced leader keeps answering, and clients compare leader epochs.
-#
-# ## Two questions
-#
-# **1.** The old leader was only cut off from the other brokers, and believes that it still leads.
-# Why can it not acknowledge a record that the new leader lacks, with `acks="all"`?
-#
-# <details><summary>Answer</summary>
-#
-# The old leader must wait until its whole ISR has the record. The new leader is in that ISR, and no
-# longer fetches from the old leader. So the write is never committed. The old leader cannot make
-# its ISR smaller either. It must ask the controller, which refuses a request that builds on an old
-# `partition_epoch`.
 # </details>
-#
-# **2.** The ISR has shrunk to the leader alone. It acknowledges a record, and dies. Two other
-# replicas are alive. What does your controller do, and why?
-#
-# <details><summary>Answer</summary>
-#
-# It leaves the partition without a leader until that broker returns, because only its disk has the
-# record. With `min.insync.replicas=2`, the leader would not have acknowledged the record alone.
-# </details>
-#
+
+# %% [markdown]
 # **That was the last notebook.** [Contents and your progress](../index.ipynb)

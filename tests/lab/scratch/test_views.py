@@ -207,3 +207,9 @@ def test_a_leftover_print_floods_no_long_run(run, capsys):
     for _ in range(30):
         kafka.tasks.Tasks("mine").poll(0)
     assert capsys.readouterr().out == "here!\n" * 30, "the learner's own calls print everything"
+
+
+def test_a_leftover_print_floods_no_run_of_a_quiet_kafka(capsys):
+    progress.keep("Tasks.poll", beginning_with("print('here!')", "Tasks.poll"))
+    my_kafka(quiet=True).cluster(mk.Simulator(seed=7))
+    assert capsys.readouterr().out.count("here!") == 20

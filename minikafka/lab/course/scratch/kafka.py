@@ -53,10 +53,10 @@ def _may_go_on() -> bool:
     return True
 
 
-def _print(calls: Iterator[int], /, *values: object, **options: Any) -> None:
+def _print(calls: Iterator[int], quiet: bool, /, *values: object, **options: Any) -> None:
     """The `print` of a Kafka. In pictures and searches, it prints only the first few times."""
     callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(None))
-    is_limited = any(name.startswith(LONG_RUNS) for name in callers)
+    is_limited = quiet or any(name.startswith(LONG_RUNS) for name in callers)
     earlier = next(calls) if is_limited else 0
     if earlier < MAX_PRINTED_LINES:
         print(*values, **options)
@@ -73,18 +73,24 @@ class Kafka:
     It has the names of that package, such as `cluster` and `Producer`, and a module for each file.
     `own` names the learner's functions in it, whose events it corrects (events.py).
     `called` has the name of each exercise's function that has run in it. `warning` is the part of
-    `about` that names stored functions which need the learner's attention.
+    `about` that names stored functions which need the learner's attention. If it is `quiet`, its
+    `print` is limited in every run.
     """
 
     def __init__(
-        self, texts: Mapping[str, str], about: str = "a tiny Kafka", own: Sequence[str] = ()
+        self,
+        texts: Mapping[str, str],
+        about: str = "a tiny Kafka",
+        own: Sequence[str] = (),
+        *,
+        quiet: bool = False,
     ) -> None:
         self.texts, self.about, self.own = dict(texts), about, tuple(own)
         self.warning = ""
         self.called: set[str] = set()
         self.package = package = ModuleType(f"my_kafka_{next(_packages)}")
         package.__path__ = []
-        own_print = partial(_print, count())
+        own_print = partial(_print, count(), quiet)
         sys.modules[package.__name__] = package
         try:
             for name in FILES:

@@ -33,7 +33,7 @@ for lesson in LESSONS:
     import_module(f"minikafka.lab.course.scratch.stories.{lesson}")  # it registers its stories
 
 
-def my_kafka() -> Kafka:
+def my_kafka(*, quiet: bool = False) -> Kafka:
     """The tiny Kafka, with each of your functions that `check` has accepted, and ours for the rest.
 
         kafka, sim = my_kafka(), mk.Simulator(seed=7)
@@ -49,7 +49,7 @@ def my_kafka() -> Kafka:
     and it is still used. If it needs something that a later `tiny/` lacks, ours is used. If your
     `Log.append`, `Producer.seal` or `Raft.enter` emits a wrong event, that event is corrected, so
     the pictures stay true. Pictures and searches show only the first 20 calls of `print` in your
-    functions.
+    functions. With `quiet`, that holds for all runs of this Kafka.
     """
     own, stored = own_functions(), progress.done().functions
     others = len([name for name in REQUIRED.values() if name not in own])
@@ -63,7 +63,7 @@ def my_kafka() -> Kafka:
     if outdated := [name for name, code in own.items() if not _passes_today(name, code)]:
         warning += f" Your {', '.join(outdated)} keeps its tick and its text, but fails a newer"
         warning += " story. Run its `check` again to see which."
-    kafka = Kafka(texts_with(own), fill(about + warning, 92), own=list(own))
+    kafka = Kafka(texts_with(own), fill(about + warning, 92), own=list(own), quiet=quiet)
     kafka.warning = warning.strip()
     return kafka
 
