@@ -13,20 +13,19 @@
 # %% [markdown]
 # # B7 · Raft: electing the controller
 #
-# **You need:** [B6](6_partitions.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 130
-# minutes, in three sittings, without the optional task.
-#
-# The [controller](../glossary.ipynb#controller) is the broker that appoints the leaders of all
-# partitions. It writes its decisions to a *metadata log*, which all brokers copy. But who appoints
-# the controller?
+# Node 1 is the active controller, and also leads the shop's partition, but it dies after the first
+# order. These nodes vote for nobody but node 1. Run the two collapsed cells. Who takes the orders
+# for a cake and a soup?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The names that your functions and the diagrams use
 import json
 from contextlib import suppress
 from dataclasses import replace
 
-from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
-from minikafka.lab.build_kafka import Run, Voter, batch, elect, lead, stand, start, vote
+import minikafka as mk
+from minikafka.lab import check, my_kafka, show_case, show_logs, show_map, show_tiny
+from minikafka.lab.build_kafka import whose_functions
 from minikafka.tiny.partitions import KEY
 from minikafka.tiny.raft import ELECTION_TIMEOUT_MS, VOTE_FILE, Raft
 from minikafka.tiny.tasks import NOBODY
@@ -35,125 +34,64 @@ from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.vote import VoteRequest
 from minikafka.wire.topics import partitions_of
 
-kafka = my_kafka()
-show_map("B7")
+
+def five(*logs):
+    return {f"broker {number}": log for number, log in enumerate(logs, start=1)}
+
+
+# %% jupyter={"source_hidden": true}
+# The run, with nodes that vote only for node 1
+def controller_dies(kafka):
+    sim = mk.Simulator(seed=2)
+    nodes = kafka.cluster(sim, brokers=3, default_replication_factor=3)
+    shop = sim.producer()
+    shop.send("orders", b"tea").result()
+    sim.run(2_000)
+    next(each for each in nodes if each.node.metadata.is_leader).kill()
+    orders = [shop.send("orders", order) for order in (b"cake", b"soup")]
+    sim.run(20_000)
+    is_sold = all(order.done() and order.result() for order in orders)
+    return sim, f"The cake and the soup are {'sold in the end' if is_sold else 'still waiting'}"
+
+
+async def only_node_1(self, request):
+    if partitions_of(request)[KEY].replica_id == 1:
+        return await Raft.handle_vote(self, request)
+    return self.vote_response(False)
+
+
+fixed = my_kafka()
+fixed.raft.Raft.handle_vote = only_node_1
+sim, outcome = controller_dies(fixed)
+Election(sim, title=outcome)
 
 # %% [markdown]
-# ## Without this piece
+# **You need:** chapter [07](../07_who_leads.ipynb), [B6](6_partitions.ipynb), and `await` from
+# [B2](2_broker.ipynb). **Time:** 110 minutes, in three sittings, without the optional task.
 #
-# Here, broker 1 is always the controller. Only the controller creates topics, so the other brokers
-# pass such a request on.
-
-# %%
-outcomes = []
-for dead in 1, 3:
-    run = Run(kafka)  # a simulator with a client
-    run.start(3, [kafka.Replication])  # starts three brokers
-    run.hosts[dead].kill()
-    run.sim.run(60_000)
-    broker_2 = run.hosts[2].node
-    run.begin(broker_2.create_topic("orders"), broker=2)  # awaits it inside broker 2
-    run.sim.run(5_000)
-    outcomes.append(f"without broker {dead}: topics {list(broker_2.topics)}")
-ask("B7.fixed", ", ".join(outcomes))
-
-# %% [markdown]
-# With the algorithm *Raft*, the brokers elect the leader of the metadata log. That leader is the
-# controller.
+# Two healthy nodes have a copy of the partition, but no controller is there to appoint one of them.
+# To replace the controller, the nodes have to count votes, become candidates, and choose whom to
+# vote for. Then the winner has to commit its decisions. Those are your four tasks.
 #
-# - In the tiny Kafka, each broker is a *voter*. Its *role* is usually follower.
-# - If a voter hears no leader for 2 seconds, it *stands for election*: it becomes a *candidate*,
-#   votes for itself, and asks the others for their votes.
-# - Each election has a number, its *epoch* (some pictures use Raft's word, *term*). A voter has one
-#   vote in each epoch. When a voter hears of a later epoch, it moves to that epoch.
-# - A candidate wins with a *majority*: more than half of all voters, dead or alive. That is 2 of 3,
-#   3 of 4, or 3 of 5.
-#
-# Raft rests on one fact: **any two majorities share a voter**. That voter votes only once, so an
-# epoch cannot have two leaders.
+# In the tiny Kafka, each broker is also a voter, and `self` is one of these voters. Kafka's code
+# says *epoch* where the chapter says *term*, so this lesson does too.
 #
 # ## Task 1 · `Raft.ask_for_votes`: count the votes
 #
-# A candidate asks all other voters at once. Their answers come one by one, or never.
+# A voter wants to lead, and needs the others' votes or pre-votes. Return True as soon as it is safe
+# for it to act as the winner of this round. If that does not happen within `ELECTION_TIMEOUT_MS`,
+# return False. A cluster can have any number of voters.
 #
-# The helper `stand` starts broker 1, and plays the other voters. Below, broker 2 always says no,
-# broker 3 says yes after 20 ms, and broker 4 is dead. The candidate waits for at most
-# `ELECTION_TIMEOUT_MS`, which is one second. `is_pre_vote=False` asks for *real votes*, and not for
-# a trial round.
-
-
-# %%
-async def watch_votes(self):
-    print("all voters:", list(self.broker.addresses))
-    votes = self.send_vote_requests(is_pre_vote=False)
-    print("at once:", votes)
-    await self.broker.wait(lambda: len(votes) == 3, ELECTION_TIMEOUT_MS)
-    print("later:  ", votes)
-
-
-run = Run(kafka)
-stand(run, Voter(epochs=[]), Voter(after_ms=20), None)
-raft = run.hosts[1].node.metadata  # its metadata log; `self` is an object like this
-run.begin(watch_votes(raft), broker=1)
-run.sim.run(30)
-
-# %% [markdown]
-# The dict fills by itself while the function waits. Broker 1 has 2 of 4 votes, which is no
-# majority.
+# Write the simplest version first, and let the check show you what it lacks.
 #
-# **The hard case** is a late vote. During an `await`, the broker also answers requests, so its role
-# can change:
-
-# %%
-show_case("B7.late")
-
-# %% [markdown]
-# The next cell plays that case, with a function that waits only for broker 2. The cell does not
-# call that function. Broker 1 calls it when it stands for election. `vote` sends broker 3's request
-# to broker 1. Watch `self.state`: it becomes a new object at each change of role.
-
-
-# %%
-async def trust_broker_2(self, is_pre_vote):
-    votes = self.send_vote_requests(is_pre_vote)
-    await self.broker.wait(lambda: 2 in votes, ELECTION_TIMEOUT_MS)
-    return votes.get(2, False)
-
-
-broken = my_kafka()  # a new copy of the code, which we may change
-broken.raft.Raft.ask_for_votes = trust_broker_2
-run = Run(broken)
-stand(run, Voter(after_ms=100), None)
-raft = run.hosts[1].node.metadata
-run.sim.run_until(lambda: raft.epoch == 1, 1_000)  # broker 1 is now a candidate
-before = raft.state
-print("broker 1 votes for 3 in epoch 2:", vote(run, candidate=3, epoch=2).vote_granted)
-print("its state is the same object:", raft.state is before)
-run.sim.run(200)
-print("broker 1 leads:", raft.is_leader, " in epoch:", raft.epoch)
-
-# %% [markdown]
-# **Goal.** Ask the other voters, and return whether you have won. A *pre-vote* is a trial round,
-# which task 2 explains. It is counted in the same way, so just pass `is_pre_vote` on.
-#
-# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
-# next stage to the same function.
-#
-# - **Stage 1: wait for a majority.** Return True as soon as a majority has said yes. Return False
-#   if that does not happen within `ELECTION_TIMEOUT_MS`. There may be any number of voters.
-# - **Stage 2: give up if the role has changed.** If `self.state` has changed during the wait,
-#   return False. Keep `self.state` in a variable before the wait, and compare the two with `is`.
-#   The epoch is not enough, because another candidate can win in the same epoch.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.send_vote_requests(is_pre_vote)` | returns the dict of answers, with your own yes |
+# | `votes = self.send_vote_requests(is_pre_vote)` | asks all others, and returns at once |
+# | `votes` | a dict such as `{1: True, 3: False}`; has your own yes, and grows as answers arrive |
 # | `self.broker.addresses` | has an entry for each voter, including you |
-# | `await self.broker.wait(condition, ms)` | pauses until `condition()` is true, or `ms` are over |
-# | `ELECTION_TIMEOUT_MS` | 1000 |
-# | `self.state` | a new object after each change of role |
+# | `await self.broker.wait(condition, ms)` | waits until `condition()` is true, or `ms` are over |
+# | `self.epoch` | the latest epoch that you have heard of |
+# | `self.state` | a new object each time you take a *role*, such as candidate or follower |
 
 
 # %%
@@ -167,16 +105,17 @@ check("Raft.ask_for_votes", ask_for_votes)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# True counts as 1, so `sum(votes.values())` counts the yes votes. The condition must count again at
-# each call.
+# How many votes do you need if there are four voters, and one is dead? And what can the other
+# voters do while you wait?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
 # 1. Keep `self.state` in a variable, and send the requests.
 # 2. Define an inner function that returns whether more than half of all voters have said yes.
-# 3. Wait, with that function as the condition.
-# 4. Return True if you have the majority, and `self.state` still `is` the same object.
+#    `sum(votes.values())` counts them.
+# 3. Wait with that function as the condition, at most for `ELECTION_TIMEOUT_MS`.
+# 4. Return whether you have the majority, and `self.state` still `is` the same object.
 # </details>
 
 # %% [markdown]
@@ -196,90 +135,55 @@ check("Raft.ask_for_votes", ask_for_votes)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def ask_for_votes(self, is_pre_vote):
+#     votes = self.send_vote_requests(is_pre_vote)
+#
+#     def has_majority():
+#         return sum(votes.values()) > len(self.broker.addresses) / 2
+#
+#     await self.broker.wait(has_majority, ELECTION_TIMEOUT_MS)
+#     return has_majority()
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, while it waits, broker 1 votes for 3 in epoch 2. Then it
+# > stops following 3, and enters "Leader" in epoch 2.
+# >
+# > The story: Broker 1 stands in epoch 1. While 2's vote is on its way, it votes for 3 in epoch 2.
+# </details>
+#
+# Counting is not enough, because the broker goes on answering requests while you wait. When the
+# last vote arrives, it may already follow somebody else, and then its own attempt must be over. The
+# epoch does not always tell you that, because a rival can also win the epoch that you are in. A
+# change of role does.
+
+# %%
+show_case("B7.late")
+
+# %% [markdown]
 # ## Task 2 · `Raft.campaign`: stand for election
 #
-# A voter that hears no leader calls `campaign` after a short, random time. So two voters rarely
-# stand at once. If the attempt fails, the voter soon calls `campaign` again.
+# While a voter hears no leader, it calls `campaign` again and again, with random pauses, so each
+# call is one attempt. If a majority wants this voter, it must end as the leader, and the metadata
+# log must say so. No epoch may ever have two leaders, and an attempt that fails must do the cluster
+# no harm.
 #
-# **The hard case** is a voter whose network is down. It cannot win, but each attempt raises its
-# epoch:
-
-# %%
-show_case("B7.cut_off")
-
-# %% [markdown]
-# The cluster now has no controller until an election ends. To prevent this, a voter first asks for
-# *pre-votes*: "Would you vote for me?" Its role is then `"Prospective"`, and its epoch stays the
-# same. Voters that still hear their leader say no.
+# A role is only a name, which tells the pictures and the check what a voter is doing. They expect
+# `"Leader"`, `"Candidate"`, or `"Prospective"` for one that asks for pre-votes.
 #
-# The next cell cuts off a follower for 8 seconds, with and without pre-votes. The leader has won
-# epoch 1. If the leader's epoch has risen at the end, the follower has forced an election.
-
-
-# %%
-async def skip_pre_vote(self, is_pre_vote):
-    if is_pre_vote:
-        return True
-    return await Raft.ask_for_votes(self, is_pre_vote=False)
-
-
-broken = my_kafka()
-broken.raft.Raft.ask_for_votes = skip_pre_vote
-for name, code in ("with pre-votes", kafka), ("without pre-votes", broken):
-    run = Run(code)
-    start(run, brokers=3)  # starts three voters
-    leader, follower = elect(run)  # waits until one of them leads
-    for host in run.hosts.values():
-        if host is not follower:
-            run.sim.cut(follower.name, host.name)
-    run.sim.run(8_000)
-    run.sim.heal()  # the network works again
-    run.sim.run(4_000)
-    print(f"{name}, the first leader is now in epoch", leader.node.metadata.epoch)
-
-# %% [markdown]
-# A voter changes its role with `self.enter`. Its argument `vote=` stores a vote on disk, and
-# `leader=` says who leads. The voter below cheats, and asks nobody. Then it writes a record, which
-# nobody copies:
-
-
-# %%
-async def cheat(self):
-    own_id = self.broker.node_id
-    self.enter("Candidate", 3, vote=own_id)
-    self.enter("Leader", 3, leader=own_id)
-    print("epoch:", self.epoch, " leader:", self.state.leader, " voted for:", self.voted_for)
-    with suppress(KafkaError):  # this error ends the block, and is then ignored
-        await self.store(("leader", own_id))
-    print("records written:", self.log.end_offset, " committed:", self.high_watermark)
-
-
-run = Run(kafka)
-raft = start(run, brokers=1)  # starts only broker 1 of the three voters
-run.begin(cheat(raft), broker=1)
-run.sim.run(2_500)
-
-# %% [markdown]
-# **Goal.** Try once to become the leader.
-#
-# **Promise.**
-#
-# - **Stage 1: win an epoch.** Enter `"Candidate"` in the next epoch, with a vote for yourself. Do
-#   not pass `leader=` yet. Then ask for real votes. If you win, enter `"Leader"` in that epoch,
-#   with yourself as the leader. If you lose, just return: you may already follow another leader.
-# - **Stage 2: ask for pre-votes first.** Before all that, enter `"Prospective"` in your current
-#   epoch. Pass neither `vote=` nor `leader=`. Then ask for pre-votes. If you lose, just return.
-# - **Stage 3: write a first record.** A winner stores `("leader", own_id)` at once, and ignores a
-#   `KafkaError`. Task 4 shows why this record is needed.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.epoch`, `self.broker.node_id` | your epoch; your id |
-# | `self.enter(role, epoch, leader=…, vote=…)` | changes the role; the last two are optional |
-# | `await self.ask_for_votes(is_pre_vote=…)` | the function of task 1 |
-# | `await self.store(record)` | writes; raises `KafkaError` if there is no commit within 2 s |
+# | `self.epoch`, `self.broker.node_id` | your epoch; your `node_id` |
+# | `self.enter(role, epoch)` | takes a role, and sets `self.epoch` |
+# | `self.enter(role, epoch, leader=…)` | also sets the leader's id, which is otherwise cleared |
+# | `self.enter(role, epoch, vote=…)` | also saves on disk which id has your vote in that epoch |
+# | `await self.ask_for_votes(is_pre_vote)` | task 1; asks in `self.epoch`, and saves nothing |
+# | `await self.store(("leader", node_id))` | writes that record, and waits for its commit |
+# | `KafkaError` | what `store` raises after 2 s; if nobody catches it, the broker stops |
 
 
 # %%
@@ -293,19 +197,53 @@ check("Raft.campaign", campaign)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# You call `self.enter` three times. It sets `self.epoch`, so add 1 in only one of these calls.
+# Suppose that your cable is broken, and you try ten times. Which epoch are you in when it is
+# repaired, and what does that do to the leader? And once you are a candidate, what keeps you from
+# voting for a rival too?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Enter `"Prospective"` in `self.epoch`, and ask for pre-votes. Return if you lose.
-# 2. Enter `"Candidate"` in `self.epoch + 1`, with `vote=own_id`. Ask again. Return if you lose.
-# 3. Enter `"Leader"` in `self.epoch`, with `leader=own_id`.
-# 4. Store the record inside `with suppress(KafkaError):`.
+# 1. Enter `"Prospective"` in `self.epoch`, with neither a leader nor a vote. Ask for pre-votes, and
+#    return if you lose.
+# 2. Enter `"Candidate"` in the next epoch, with a vote for yourself. Ask for real votes, and return
+#    if you lose.
+# 3. Enter `"Leader"` in that same epoch, with yourself as the leader.
+# 4. Store the record inside `with suppress(KafkaError):`, which ignores that error.
 # </details>
 
 # %%
 show_tiny("Raft.campaign", folded=True)
+
+# %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def campaign(self):
+#     own_id = self.broker.node_id
+#     self.enter("Candidate", self.epoch + 1, vote=own_id)
+#     if await self.ask_for_votes(is_pre_vote=False):
+#         self.enter("Leader", self.epoch, leader=own_id)
+#         await self.store(("leader", own_id))
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, nobody hears the follower, but its epoch goes from 1 to
+# > 3.
+# >
+# > The story: A follower is cut off for 4 s.
+# </details>
+#
+# If each attempt begins a new epoch, then even a voter that cannot win does harm, as the diagram
+# shows. A pre-vote prevents that, because it changes neither your epoch nor your vote. After a lost
+# round, leave your role as it is, because you may already follow the winner.
+#
+# In stage 3, a winner loses its followers before its record is committed. That is no reason to stop
+# the broker, because the next election may need its vote. Task 4 shows what the record is for.
+
+# %%
+show_case("B7.cut_off")
 
 # %% [markdown]
 # ## Break
@@ -316,168 +254,29 @@ show_tiny("Raft.campaign", folded=True)
 # %% [markdown]
 # ## Task 3 · `Raft.handle_vote`: grant or refuse a vote
 #
-# Now `self` is the voter that gets a request. It says yes, or *grants* the vote, unless it has a
-# reason to refuse. We look at these reasons one at a time.
+# Now you are the voter that is asked. Anybody can send you a request, but only a voter may win. An
+# epoch is over as soon as any request tells you of a later one. Your answers must keep the
+# chapter's promises: no epoch has two leaders, no committed record is lost, a healthy leader stays,
+# and a dead one is replaced.
 #
-# ### The request and its epoch
+# In the tiny Kafka, a winner does not announce itself, so a voter is the `"Follower"` of its
+# candidate from the moment of its vote. Begin with real votes, and add to your function each time
+# the check finds a problem. In its pictures, `client` sends the requests of all candidates.
 #
-# This first voter prints what it is asked, and always says yes. `self.learn` moves it to the
-# request's epoch, if that epoch is later than its own. `NOBODY` is -1, and means "no known leader".
-
-
-# %%
-async def always_yes(self, request):
-    asked = partitions_of(request)[KEY]  # the part of the request about the metadata log
-    self.learn(asked.replica_epoch, NOBODY)
-    print(f"broker {asked.replica_id} asks in epoch {asked.replica_epoch}")
-    print("  only a pre-vote:", asked.pre_vote, " my epoch now:", self.epoch)
-    return self.vote_response(grants=True)
-
-
-def voter_with(handle_vote):
-    code = my_kafka()
-    code.raft.Raft.handle_vote = handle_vote
-    run = Run(code)
-    return run, start(run, brokers=1)
-
-
-run, raft = voter_with(always_yes)
-print("my epoch:", raft.epoch, " the other voters:", list(raft.followers))
-for epoch in 5, 4:
-    print("  granted:", vote(run, candidate=2, epoch=epoch).vote_granted)
-
-# %% [markdown]
-# The second yes is wrong. A voter remembers only its vote in the latest epoch. In epoch 5, it
-# cannot know whether it has already voted in epoch 4.
-#
-# ### A vote that is asked twice
-#
-# **The first hard case** is two candidates in one epoch. Each has its own vote, and needs just one
-# more:
-
-# %%
-show_case("B7.twice")
-
-# %% [markdown]
-# `always_yes` would elect both. The right function notes its vote with `self.enter`, which sets
-# `self.voted_for`. In the tiny Kafka, the voter also follows its candidate at once:
-
-# %%
-run, raft = voter_with(Raft.handle_vote)  # later, try your own: voter_with(handle_vote)
-print("at first: voted for", raft.voted_for, " leader:", raft.state.leader)
-for candidate, epoch in (2, 5), (3, 5), (2, 5), (3, 6):
-    granted = vote(run, candidate, epoch).vote_granted
-    print(f"broker {candidate} asks in epoch {epoch}: {granted}", end="  ")
-    print("voted for:", raft.voted_for, " leader:", raft.state.leader)
-
-# %% [markdown]
-# When broker 2 asks again, it gets the same yes. That is still only one vote. In epoch 6, the voter
-# is free again: when `learn` moves to a later epoch, it clears the vote and the leader.
-#
-# ### How logs are compared
-#
-# Followers make their logs equal to the leader's log, as in B6. So a leader that lacks a committed
-# record would erase that record everywhere.
-#
-# The voters prevent this. Raft commits a record only when a majority has it. A winner needs a
-# majority too, so at least one of its voters has that record. Therefore **a voter refuses a
-# candidate whose log is behind its own**.
-#
-# **The second hard case** is to say what *behind* means. Each box below is a record, and `e2` means
-# that the leader of epoch 2 wrote it. A, B, C and D are four separate examples.
-
-# %%
-logs = {"voter": [1, 2, 2], "A": [1, 2], "B": [1, 2, 2], "C": [1, 1, 1, 1], "D": [1, 3]}
-show_logs("A voter, and four possible candidates", logs)
-
-# %% [markdown]
-# Look first at the epoch of each log's last record. The log with the earlier epoch is behind. If
-# these epochs are equal, the shorter log is behind.
-#
-# - **A is behind.** It also ends in epoch 2, but it is shorter.
-# - **B is not behind.** It is equal to the voter's log.
-# - **C is behind**, although it is longer. It has missed the `e2` records, which may be committed.
-# - **D is not behind**, although it is shorter. The leader of epoch 3 won without the `e2` records.
-#   If the leader of epoch 2 had committed them, a majority would have voted against that candidate.
-#   So they were not committed.
-#
-# A request describes the candidate's log with two numbers. `last_offset_epoch` is the epoch of the
-# last record. `last_offset` is, despite its name, the end offset of the log. The next voter
-# compares only the lengths, so it is wrong about C and D:
-
-
-# %%
-async def longest_wins(self, request):
-    asked = partitions_of(request)[KEY]
-    self.learn(asked.replica_epoch, NOBODY)
-    print(f"last epoch {asked.last_offset_epoch}, end {asked.last_offset}:", end=" ")
-    return self.vote_response(grants=asked.last_offset >= self.log.end_offset)
-
-
-run, raft = voter_with(longest_wins)
-for offset, epoch in enumerate(logs["voter"]):
-    raft.log.append(batch(1, offset=offset, epoch=epoch))
-print(f"last epoch {raft.log.last_epoch}, end {raft.log.end_offset}: the voter's own log")
-for name in "A", "B", "C", "D":
-    log = logs[name]
-    result = vote(run, candidate=2, epoch=5, last_offset_epoch=log[-1], last_offset=len(log))
-    print(name, "gets the vote" if result.vote_granted else "is refused")
-
-# %% [markdown]
-# ### A leader that is known, or heard
-#
-# A voter can miss an election, and learn later who has won. It then *knows* the leader of that
-# epoch, so that election is over. While it follows that leader, it refuses real votes in that
-# epoch.
-#
-# A pre-vote asks something else: "Do we need a new election?" So the voter refuses a pre-vote while
-# it *hears* its leader. A timer of 2 seconds decides that. Each successful fetch restarts the
-# timer, and so does `enter`. Below, leader 2 stays silent:
-
-# %%
-run, raft = voter_with(Raft.handle_vote)
-with run.hosts[1].entered():  # this block runs inside broker 1
-    raft.enter("Follower", 5, leader=2)
-for when in "at once", "after 2 s":
-    print(when)
-    print("  real vote:", vote(run, candidate=3, epoch=5).vote_granted)
-    print("  pre-vote: ", vote(run, candidate=3, epoch=5, pre_vote=True).vote_granted)
-    print("  knows leader:", raft.state.leader, " hears it:", raft.hears_leader())
-    run.sim.run(2_000)
-
-# %% [markdown]
-# **Goal.** Return a response that grants or refuses the request. Begin with the code of
-# `always_yes`, without the `print` lines.
-#
-# **Promise.** The stages 1 to 4 get only requests for real votes. In the check's pictures, `client`
-# sends the requests of all candidates.
-#
-# - **Stage 1: keep the latest epoch.** First, learn the epoch of every request. Refuse if the
-#   request's epoch is earlier than yours, or if the candidate is not one of the other voters.
-# - **Stage 2: vote for one candidate in an epoch.** When you grant a vote, enter `"Follower"`, with
-#   the candidate as your leader and as your vote. If you have already voted, say yes to that
-#   candidate, and no to all others.
-# - **Stage 3: refuse a log that is behind.** Compare the last epochs first, and then the ends.
-# - **Stage 4: respect a known leader.** If you have not voted in this epoch, but know its leader,
-#   refuse.
-# - **Stage 5: answer pre-votes.** There are only four reasons to refuse a pre-vote: its epoch is
-#   old, the candidate is no voter, its log is behind, or you hear a leader. Do not call `enter` for
-#   a pre-vote, or when you refuse. Each call restarts your timer, which delays your own election.
-#
-# **You may use** `asked = partitions_of(request)[KEY]`, and these names:
-#
-# | name | what it is | stage |
-# |---|---|---|
-# | `self.vote_response(grants)` | the response, for True or False | 1 |
-# | `asked.replica_id`, `self.followers` | the candidate; a dict with the other voters' ids | 1 |
-# | `asked.replica_epoch`, `self.epoch` | the candidate's epoch; your epoch | 1 |
-# | `self.learn(epoch, NOBODY)` | moves to that epoch if it is later | 1 |
-# | `self.voted_for` | your vote in this epoch, or None | 2 |
-# | `self.enter(role, epoch, leader=…, vote=…)` | changes the role, and stores the vote | 2 |
-# | `asked.last_offset_epoch`, `asked.last_offset` | the last epoch and the end of its log | 3 |
-# | `self.log.last_epoch`, `self.log.end_offset` | the same for your log | 3 |
-# | `self.state.leader` | the leader that you know, or `NOBODY` | 4 |
-# | `asked.pre_vote`, `self.hears_leader()` | each is True or False | 5 |
+# | you may use | what it is |
+# |---|---|
+# | `asked = partitions_of(request)[KEY]` | what the sender says about itself |
+# | `asked.replica_id`, `asked.pre_vote` | its id; whether it wants only a pre-vote |
+# | `asked.replica_epoch` | the epoch that it is in now, also in a pre-vote |
+# | `asked.last_offset_epoch`, `asked.last_offset` | its last record's epoch; its log's end offset |
+# | `self.log.last_epoch`, `self.log.end_offset` | the same for your log |
+# | `self.followers` | the other voters, as a dict by id, whatever your role is |
+# | `self.voted_for` | your vote in `self.epoch`, or None |
+# | `self.state.leader` | the leader of `self.epoch`, or `NOBODY` if you know none |
+# | `self.hears_leader()` | true if you lead, or have a leader and your timer of 2 s still runs |
+# | `self.learn(epoch, NOBODY)` | if that epoch is later, moves to it, with no vote and no leader |
+# | `self.enter(role, epoch, leader=…, vote=…)` | as before; it also restarts your timer |
+# | `self.vote_response(grants)` | what you return, for True or False; it includes your epoch |
 
 
 # %%
@@ -491,18 +290,21 @@ check("Raft.handle_vote", handle_vote)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Python compares tuples as Raft compares logs: `(1, 4) < (2, 3)`, and `(2, 2) < (2, 3)`. `learn`
-# can change your epoch, your vote and your leader, so call it before you read them.
+# Take the four promises one at a time: which yes, or which no, would break it? A pre-vote asks
+# about an election that has not begun. Which of your reasons to refuse still count there, and does
+# a yes promise anything?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Learn the request's epoch. Then set a variable `grants` in one of four branches.
-# 2. If the epoch is earlier, or the candidate is not in `self.followers`, refuse.
-# 3. Otherwise, for a pre-vote: grant it if the log is not behind, and you hear no leader.
-# 4. Otherwise, if you have voted: grant the vote only to that candidate.
-# 5. Otherwise: grant the vote if the log is not behind, and you know no leader.
-# 6. If you grant a real vote, enter `"Follower"`. In all cases, return the response.
+# 1. Learn the request's epoch first, because that can clear your vote and your leader.
+# 2. Describe each log by the pair of its last epoch and its end. The smaller pair is behind.
+# 3. If the request's epoch is earlier than yours, or the sender is not in `self.followers`, refuse.
+# 4. Otherwise, grant a pre-vote if the sender's log is not behind, and you hear no leader.
+# 5. For a real vote: if you have voted, grant it only to the same candidate. If you have not, grant
+#    it if the log is not behind, and you know no leader.
+# 6. Only if you grant a real vote, enter `"Follower"`, with the candidate as your leader and as
+#    your vote. In all cases, return the response.
 # </details>
 
 # %% [markdown]
@@ -530,6 +332,55 @@ check("Raft.handle_vote", handle_vote)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def handle_vote(self, request):
+#     asked = partitions_of(request)[KEY]
+#     candidate = asked.replica_id
+#     self.learn(asked.replica_epoch, NOBODY)
+#     if asked.replica_epoch < self.epoch or candidate not in self.followers:
+#         return self.vote_response(False)
+#     if self.voted_for is not None or asked.last_offset < self.log.end_offset:
+#         return self.vote_response(False)
+#     self.enter("Follower", self.epoch, leader=candidate, vote=candidate)
+#     return self.vote_response(True)
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, broker 1 does not repeat its vote for 2.
+# >
+# > The story: In epoch 5, broker 2 asks twice, 1 loses power, and 3 and 2 ask. Then 3 asks in epoch
+# > 6.
+# </details>
+#
+# A response can get lost, so a candidate that asks again must get the same yes, which is still only
+# one vote. But a yes to another candidate could give the epoch two leaders. That must not happen
+# after a crash either, so your vote must be on disk before you respond.
+
+# %%
+show_case("B7.twice")
+
+# %% [markdown]
+# In stage 3, the longer log is not always the better one. Below, `e2` is a record that the leader
+# of epoch 2 wrote. A and B are both behind the voter, because they lack an `e2` that may be
+# committed. C lacks those too, but is not behind. The leader of epoch 3 won without them, and if
+# the leader of epoch 2 had committed them, a majority would have prevented that. So the last epoch
+# counts first, and then the length.
+
+# %%
+logs = {"voter": [1, 2, 2], "A": [1, 2], "B": [1, 1, 1, 1], "C": [1, 3]}
+show_logs("A voter, and three possible candidates", logs)
+
+# %% [markdown]
+# Stages 4 and 5 ask different questions. A real vote asks who leads this epoch, and once you *know*
+# its leader, that is decided, even if the leader has died. A pre-vote asks whether a new epoch is
+# needed, so your old vote does not matter, but it matters whether you still *hear* the leader.
+# Neither a pre-vote nor a refusal may restart your timer, or a voter that cannot win could keep you
+# from ever starting your own election.
+
+# %% [markdown]
 # ## Break
 #
 # Your voters elect at most one leader in an epoch. Next, that leader commits records. When you
@@ -538,110 +389,16 @@ check("Raft.handle_vote", handle_vote)
 # %% [markdown]
 # ## Task 4 · `Raft.advance`: commit with a majority
 #
-# A *committed* record must survive every change of leader. The *high watermark* is the offset below
-# which all records are committed. The leader calls `advance` to raise it, after each write and each
-# fetch.
+# The leader calls `advance` after each write and each fetch. Afterwards, the high watermark of the
+# metadata log must be as high as is safe: whoever wins a later election must have every record
+# below it. Again, there can be any number of voters.
 #
-# In B6, the leader waited for all in-sync replicas. The metadata log has no such list, so its
-# leader waits for a majority. If five logs end at 5, 4, 3, 1 and 1, then three of the five voters
-# have the first 3 records.
-#
-# **The hard case** is a record that is lost although a majority has it. It is Figure 8 of the paper
-# that introduced Raft, *In Search of an Understandable Consensus Algorithm*. Watch the record `e2`
-# at offset 1.
-#
-# **Step a.** Broker 1 leads epoch 2, and writes `e2`. Only broker 2 copies it.
-
-
-# %%
-def five(*logs):
-    return {f"broker {number}": log for number, log in enumerate(logs, start=1)}
-
-
-show_logs("a. Broker 1 leads epoch 2", five([1, 2], [1, 2], [1], [1], [1]))
-
-# %% [markdown]
-# **Step b.** Broker 1 crashes. Broker 5 wins epoch 3 with its own vote, and the votes of brokers 3
-# and 4. It writes `e3` at offset 1, and crashes before anybody copies that record.
-
-# %%
-show_logs("b. Broker 5 leads epoch 3", five([1, 2], [1, 2], [1], [1], [1, 3]))
-
-# %% [markdown]
-# **Step c.** Broker 1 restarts, wins epoch 4, and writes `e4`. Broker 3 copies the old record `e2`.
-# Now three of the five voters have `e2`.
-
-# %%
-show_logs("c. A majority has e2", five([1, 2, 4], [1, 2], [1, 2], [1], [1, 3]))
-
-# %% [markdown]
-# May broker 1 commit `e2`? Before you read on, compare the logs as in task 3. Who would vote for
-# broker 5?
-#
-# **Step d.** Broker 1 crashes again, and broker 5 restarts and stands in epoch 5. Its log ends in
-# epoch 3. The logs of brokers 2, 3 and 4 end in earlier epochs, so they all vote for broker 5. Each
-# follower then truncates its log, and copies `e3`. So does broker 1 when it returns.
-
-# %%
-show_logs("d. Broker 5 wins, and e2 is gone", five([1, 3], [1, 3], [1, 3], [1, 3], [1, 3]))
-
-# %% [markdown]
-# So `e2` was not safe in step c.
-#
-# **Step e, instead of step d.** Go back to step c. This time, broker 1 stays alive until brokers 2
-# and 3 have copied `e4` too.
-
-# %%
-show_logs("e. A majority has e4", five([1, 2, 4], [1, 2, 4], [1, 2, 4], [1], [1, 3]))
-
-# %% [markdown]
-# Now three logs end in epoch 4. These three voters refuse broker 5, so it cannot win. The record
-# `e4` is safe, and so are all records before it.
-#
-# So **a new leader commits nothing until a majority has the first record of its own epoch**. This
-# is why `campaign` writes a record at once. Otherwise, old records would have to wait for the next
-# write.
-#
-# The next cell builds the leader of step c. `follower.end_offset` says how much of the leader's log
-# a follower has. The function only counts the copies of `e2`:
-
-
-# %%
-def count_copies_of_e2(self):
-    copies = 1  # the leader's own
-    for follower in self.followers.values():
-        if follower.end_offset >= 2:
-            copies += 1
-    if copies >= 3:
-        self.commit(2)
-
-
-raft = lead(Run(kafka), voters=5, epochs=[1, 2, 4])  # a leader with these three records
-for broker_id, end in (2, 2), (3, 2), (4, 1):
-    raft.followers[broker_id].end_offset = end
-print("the followers' ends:", [follower.end_offset for follower in raft.followers.values()])
-print("the leader's end:", raft.log.end_offset, " its epoch starts at offset", raft.epoch_start)
-count_copies_of_e2(raft)
-show_logs("The leader commits e2, which step d erases", {"broker 1": raft})
-
-# %% [markdown]
-# **Goal.** As the leader, raise the high watermark as far as is safe.
-#
-# **Promise.**
-#
-# - **Stage 1: commit what a majority has.** Find the highest end offset that more than half of all
-#   voters have reached. The leader is a voter too. There may be any number of voters, even one.
-# - **Stage 2: wait for a record of your own epoch.** Commit nothing until a majority has the record
-#   at the offset `self.epoch_start`.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
 # | `self.log.end_offset` | the offset after your last record |
-# | `self.followers.values()` | your notes on each other voter |
+# | `self.followers.values()` | a `follower` for each other voter |
 # | `follower.end_offset` | how much of your log it has, or -1 until it has fetched |
-# | `self.epoch_start` | the offset of the first record of your own epoch |
+# | `self.epoch_start` | where your log ended when you became the leader |
 # | `self.commit(offset)` | raises the high watermark, and ignores a lower offset such as -1 |
 
 
@@ -656,8 +413,8 @@ check("Raft.advance", advance)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Sort the ends: 5, 4, 3, 1, 1. Which index has the answer? Which index has it with four voters? For
-# stage 2, note that a log that ends at 2 does not have the record at offset 2.
+# If five logs end at 5, 4, 3, 1 and 1, how many records does a majority have? Then think of your
+# `handle_vote`: can a voter that has a record vote for a candidate that lacks it?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -682,81 +439,76 @@ check("Raft.advance", advance)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def advance(self):
+#     ends = [self.log.end_offset] + [each.end_offset for each in self.followers.values()]
+#     ends.sort(reverse=True)
+#     self.commit(ends[len(ends) // 2])
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, the leader's log ends at 3, and those of its followers
+# > at 2, 2, 0, 0. The high watermark must be 0, but is 2. No majority has the record of epoch 4. If
+# > broker 5 has a record of epoch 3, it can still win an election, and replace the older records
+# > (Figure 8 of the Raft paper).
+# >
+# > The story: Five voters. The leader of epoch 4 has two older records, and then one of its own.
+# </details>
+#
+# The chapter said that a record is committed as soon as a majority has it. That is true of a
+# leader's own records, but one from an earlier epoch can still be lost. The paper that introduced
+# Raft shows how, in its Figure 8.
+#
+# Broker 1 leads epoch 2 and writes `e2`, but crashes when only broker 2 has copied it. Broker 5
+# wins epoch 3 with the votes of brokers 3 and 4, writes `e3`, and crashes too.
+
+# %%
+show_logs("Two leaders have written at offset 1", five([1, 2], [1, 2], [1], [1], [1, 3]))
+
+# %% [markdown]
+# Broker 1 returns, wins epoch 4, and writes `e4`. Broker 3 copies the old `e2`, so three of the
+# five voters have it. But if broker 1 crashes again now, who would vote for broker 5?
+
+# %%
+show_logs("A majority has e2", five([1, 2, 4], [1, 2], [1, 2], [1], [1, 3]))
+
+# %% [markdown]
+# Brokers 2, 3 and 4 all would, because their logs end in an epoch before 3. Then they make their
+# logs equal to their new leader's, and so does broker 1 when it returns.
+
+# %%
+show_logs("Broker 5 wins, and e2 is gone", five([1, 3], [1, 3], [1, 3], [1, 3], [1, 3]))
+
+# %% [markdown]
+# If brokers 2 and 3 had copied `e4` first, they would have refused broker 5. So **a new leader
+# commits nothing until a majority has a record of its own epoch**. That is why `campaign` writes
+# one at once: otherwise, the old records would have to wait for the controller's next decision.
+
+# %%
+show_logs("A majority has e4, so e2 is safe", five([1, 2, 4], [1, 2, 4], [1, 2, 4], [1], [1, 3]))
+
+# %% [markdown]
 # ## Task 5 · Optional: `Raft.enter`: change the role
 #
-# This task takes about 25 more minutes. You have called `enter` for each change of role. It tells
-# the rest of the broker about the new role. It also writes the epoch and the vote to a file, which
-# a restart reads. Here are its tools:
-
-# %%
-run = Run(kafka)
-raft = start(run, brokers=1)
-with run.hosts[1].entered():
-    raft.heard_at = raft.broker.now  # restarts the timer of 2 seconds
-    raft.broker.emit("quorum_role", role="Follower", epoch=9, leader=2)  # for the pictures
-    state = replace(raft.state, leader=2, leader_epoch=9)  # a copy, with two fields changed
-    raft.become(state)  # sets raft.state, and begins to fetch from that leader
-    raft.broker.files.replace(VOTE_FILE, json.dumps([9, 2]).encode())  # the epoch and the vote
-print("leader:", raft.state.leader, " hears it:", raft.hears_leader())
-print("the file has:", raft.broker.files.read(VOTE_FILE))
-print("still unchanged: epoch", raft.epoch, "and voted_for", raft.voted_for)
-
-# %% [markdown]
-# **The hard case** is a new role in the same epoch. Most calls of `enter` have `vote=None`. That
-# means "no new vote". It does not mean "forget your vote":
-
-# %%
-show_case("B7.forgotten")
-
-# %% [markdown]
-# The next function makes that mistake. It calls the right `enter`, but then writes its arguments to
-# the file.
-
-
-# %%
-def store_the_arguments(self, role, epoch, leader=NOBODY, vote=None):
-    Raft.enter(self, role, epoch, leader, vote)
-    self.broker.files.replace(VOTE_FILE, json.dumps([epoch, vote]).encode())
-    print(f"  as {role}, it stores {[epoch, vote]}")
-
-
-broken = my_kafka()
-broken.raft.Raft.enter = store_the_arguments
-run = Run(broken)
-start(run, brokers=1)
-print("it votes for 2 in epoch 5:", vote(run, candidate=2, epoch=5).vote_granted)
-run.sim.run(2_500)
-run.hosts[1].crash()
-run.hosts[1].restart()
-run.sim.run(10)
-print("it votes for 3 in epoch 5:", vote(run, candidate=3, epoch=5).vote_granted)
-
-# %% [markdown]
-# `"Unattached"` is the role of a voter that has learned of a new epoch, but knows no leader. Your
-# function can treat all roles alike.
+# This task takes about 25 more minutes. After `enter`, the voter must be working in the given epoch
+# under the given leader, with its whole timer left. Your `handle_vote` also relies on it, so that
+# it never votes for two candidates in one epoch.
 #
-# **Goal.** Take a role in `epoch`, which is your current epoch or a later one.
+# `epoch` is your current epoch or a later one, and `vote` is None unless the voter votes with this
+# call. Each call counts as a new role, even if nothing changes, and you can treat all roles alike.
 #
-# **Promise.**
-#
-# - **Stage 1: take the role.** Set `self.epoch`, restart the timer, and emit the event. Call
-#   `become` with a state that has this leader and this epoch. Do all that in each call, even if the
-#   leader is the same as before, or is `NOBODY`.
-# - **Stage 2: remember the vote.** A later epoch clears `self.voted_for` to None. If the call has a
-#   `vote`, that becomes your vote. Nothing else changes your vote.
-# - **Stage 3: survive a crash.** When `enter` returns, the file has your epoch and your vote. A
-#   crash can come at any moment, so write both in one step.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.epoch`, `self.voted_for` | your epoch; your vote in it, or None |
-# | `self.heard_at`, `self.broker.now` | when the timer was restarted; the time |
-# | `self.broker.emit("quorum_role", role=…, epoch=…, leader=…)` | emits the event |
+# | `self.epoch`, `self.voted_for` | only your function changes them |
+# | `self.heard_at`, `self.broker.now` | when your timer was restarted; the time |
+# | `self.broker.emit("quorum_role", role=…, epoch=…, leader=…)` | the pictures need each role |
+# | `self.become(state)` | sets `self.state`, and begins to lead or to fetch |
 # | `replace(self.state, leader=…, leader_epoch=…)` | returns a changed copy |
-# | `self.become(state)` | sets `self.state`, and begins to lead or follow |
 # | `self.broker.files.replace(VOTE_FILE, data)` | puts these bytes on disk, in one step |
+# | `json.dumps([5, 2]).encode()` | a restart reads this as `epoch` 5 and `voted_for` 2 |
 
 
 # %%
@@ -770,14 +522,14 @@ check("Raft.enter", enter)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Compare `epoch` with `self.epoch` before you overwrite `self.epoch`. In which two cases must the
-# file change?
+# When may a voter forget its vote? And what does it still know if it loses power just after your
+# function?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. If `epoch` is later, or if there is a `vote`, set `self.epoch` and `self.voted_for`, and write
-# both to the file.
+# 1. If `epoch` is later than `self.epoch`, or if there is a `vote`, set `self.epoch` and
+#    `self.voted_for`, and write both to the file.
 # 2. In every call, set `self.heard_at` to now, and emit the event.
 # 3. Call `self.become` with a copy of the state that has the new leader and epoch.
 # </details>
@@ -786,44 +538,34 @@ check("Raft.enter", enter)
 show_tiny("Raft.enter", folded=True)
 
 # %% [markdown]
-# ## Your election
+# ### After your attempt
 #
-# These voters use the functions that `check` has accepted. Kill the leader, and follow the election
-# step by step.
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def enter(self, role, epoch, leader=-1, vote=None):
+#     self.epoch = epoch
+#     self.voted_for = vote
+#     self.broker.files.replace(VOTE_FILE, json.dumps([epoch, vote]).encode())
+#     self.heard_at = self.broker.now
+#     self.broker.emit("quorum_role", role=role, epoch=epoch, leader=leader)
+#     self.become(replace(self.state, leader=leader, leader_epoch=epoch))
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, after `enter('Follower', 3, 2, 2)` and
+# > `enter('Follower', 3, 2, None)`, `voted_for` is None, not 2.
+# >
+# > The story: A voter enters several roles, with a new vote and without.
+# </details>
+#
+# A voter can take several roles in one epoch, and most of those calls bring no vote. If you simply
+# store the arguments, they erase the vote that it has already given. Only a later epoch may do
+# that. The same is true of the file, because a voter relies on it after a crash.
 
 # %%
-kafka = my_kafka()
-print(kafka)
-Election(kafka=kafka)
+show_case("B7.forgotten")
 
 # %% [markdown]
-# In the next run, the leader is alive, but cut off for five seconds. Press **replay**. The other
-# voters elect a new leader. The old leader gives up its role, or *resigns*, because no majority
-# fetches from it.
-
-# %%
-run = Run(kafka)
-start(run, brokers=3)
-leader, follower = elect(run)
-run.sim.run(2_000)
-for host in run.hosts.values():
-    if host is not leader:
-        run.sim.cut(leader.name, host.name)
-run.sim.run(5_000)
-run.sim.heal()
-run.sim.run(2_000)
-Election(run.sim, title="The leader is cut off")
-
-# %% [markdown]
-# ## What the engine and Apache Kafka add
-#
-# - **Snapshots** keep the metadata log short
-#   ([engine/raft/snapshots.py](../../minikafka/engine/raft/snapshots.py)).
-# - **Only a few nodes vote**, usually three or five, and voters can be replaced
-#   ([engine/raft/reconfiguration.py](../../minikafka/engine/raft/reconfiguration.py)).
-# - **A winner announces itself**, and the voters wait for that. Your voters follow their candidate
-#   at once ([tiny/raft.py](../../minikafka/tiny/raft.py)).
-#
 # ## Two questions
 #
 # **1.** A leader is cut off, and does not know it yet. The others elect a new leader. Why can the
@@ -834,7 +576,8 @@ Election(run.sim, title="The leader is cut off")
 # A majority would have to copy that record. But a majority has voted in a later epoch, and these
 # voters no longer fetch from the old leader. The remaining voters are fewer than half.
 # </details>
-#
+
+# %% [markdown]
 # **2.** Why does a new leader have every committed record?
 #
 # <details><summary>Answer</summary>
@@ -848,4 +591,31 @@ Election(run.sim, title="The leader is cut off")
 # 5, which had the record, as we have just seen.
 # </details>
 #
+# ## Your election
+#
+# Here is the first run again. This time, the two living nodes elect a controller, which later takes
+# the partition away from the dead node, so the shop can sell again. To kill and restart nodes
+# yourself, run `Election(kafka=kafka)`.
+
+# %%
+kafka = my_kafka()
+sim, outcome = controller_dies(kafka)
+whose_functions(kafka, "B7")
+Election(sim, title=outcome)
+
+# %%
+show_map("B7")
+
+# %% [markdown]
+# <details><summary>What the engine and Apache Kafka add</summary>
+#
+# - **Snapshots** keep the metadata log short
+#   ([engine/raft/snapshots.py](../../minikafka/engine/raft/snapshots.py)).
+# - **Only a few nodes vote**, usually three or five, and voters can be replaced
+#   ([engine/raft/reconfiguration.py](../../minikafka/engine/raft/reconfiguration.py)).
+# - **A winner announces itself**, and the voters wait for that. Your voters follow their candidate
+#   at once ([tiny/raft.py](../../minikafka/tiny/raft.py)).
+# </details>
+
+# %% [markdown]
 # **Next:** [B8 · Failover: no order is lost](8_failover.ipynb)
