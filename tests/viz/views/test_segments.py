@@ -344,6 +344,23 @@ def test_a_damaged_batch_is_neither_torn_nor_only_in_memory():
     assert "1–3 lost" in labels and "torn" not in labels and "memory" not in labels
 
 
+@pytest.mark.parametrize("whole", [0, 2])
+@pytest.mark.parametrize("rest", [0, 30])
+def test_it_draws_what_the_recovery_of_a_tiny_broker_has_cut_off(whole, rest):
+    sim = mk.Simulator(seed=7)
+    (broker,) = tiny.cluster(sim, brokers=1, parts=[])
+    producer = sim.producer()
+    for _ in range(4):
+        producer.send("orders", b"tea").result()
+    broker.crash()
+    broker.files.open(f"orders-0/{0:020}.log").truncate(whole * 71 + rest)  # as if never flushed
+    broker.restart()
+    sim.run(100)
+    cut = Segments(sim).log["steps"][-1]["cut"]
+    assert (cut["cause"], cut["offsets"]) == ("A power failure", [whole, 4])
+    assert cut["torn"] == ([rest, 71] if rest else [])
+
+
 def test_a_long_heading_fits_a_phone():
     sim, producer = shop(0)
     producer.send("a-topic-with-a-very-long-name", b"tea").result()

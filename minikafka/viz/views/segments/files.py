@@ -119,7 +119,7 @@ class Files:
         self.kept = self._segments_at(self.last)
         self.gone = [each for each in self.segments if each.removed in self.span]
         self.copies = self._copies_by_file()
-        self.cuts = list(filter(self._is_cut, self._moments("recovered", "truncate")))
+        self.cuts = list(filter(self._is_cut, self._possible_cuts()))
         self.crashes = self._moments("crashed")
         self.starts = self._moments("started")
         self.deaths = self._moments("crashed", "killed")
@@ -302,6 +302,20 @@ class Files:
         return "time" if last_ms - first_ms > self.config.roll_ms else "other"
 
     # --- cuts ---
+    def _possible_cuts(self) -> list[int]:
+        """A tiny broker has no event for its recovery, so only the log's end shows the cut."""
+        if self.is_tiny:
+            return [moment for moment, _ in self.log.end if moment <= self.run.last]
+        return self._moments("recovered", "truncate")
+
+    def _found_bytes(self, cut: int) -> int:
+        """What recovery has found behind the last intact batch."""
+        if not self.is_tiny or self.events[cut].kind == "truncate":
+            return int(self.events[cut].what.get("truncated_bytes", 0))
+        since = _latest(self.deaths, cut)
+        moments = [moment for moment in self._moments("cut_off") if since < moment <= cut]
+        return sum(self.events[moment].what["size_bytes"] for moment in moments)
+
     def _is_cut(self, moment: int) -> bool:
         end = self.log.end
         return moment > self.run.before and end.at(moment) < end.at(moment - 1)
@@ -313,7 +327,7 @@ class Files:
         end = self.log.end
         active = self._segments_at(moment)[-1]
         cause = self._why_cut(moment)
-        found_bytes = self.events[moment].what.get("truncated_bytes", 0)
+        found_bytes = self._found_bytes(moment)
         first_bytes = _size_of(removed[:1])
         is_torn = 0 < found_bytes < first_bytes
         return Cut(
@@ -345,7 +359,7 @@ class Files:
         return flushed
 
     def _why_cut(self, moment: int) -> str:
-        if self.events[moment].kind != "recovered":
+        if self.events[moment].kind == "truncate":
             return "A truncation"
         start = _latest(self.starts, moment)
         previous_start = _latest(self.starts, start - 1)
