@@ -366,8 +366,9 @@ def test_a_learners_function_outlives_the_kernel(
     copies.copy_chapters(lab_folder / "builder")
     session = opened_and_run(browser, lab, "builder/from_scratch/1_segments.ipynb")
     page, code = session.page, our_code("Segment.position_of")
+    call = 'check("Segment.position_of", position_of)'
     for text, verdict in ((code.replace(">=", ">"), "position_of(25)"), (code, "is now part of")):
-        page.evaluate(EDIT, ['check("B1.2"', f'{text}\ncheck("B1.2", position_of)'])
+        page.evaluate(EDIT, [call, f"{text}\n{call}"])
         session.command("notebook:run-cell")
         page.locator(".jp-OutputArea").get_by_text(verdict).wait_for()
     page.evaluate("window.jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
@@ -376,7 +377,7 @@ def test_a_learners_function_outlives_the_kernel(
     session = opened_and_run(browser, lab, "builder/from_scratch/2_broker.ipynb")
     page = session.page
     page.evaluate(SHOW, "kafka = my_kafka()")
-    page.get_by_text("This Kafka uses your Segment.position_of").first.wait_for()
+    page.get_by_text("Yours from other lessons that ran: Segment.position_of").first.wait_for()
     page.evaluate(SHOW, 'show_tiny("Tasks.poll"')
     answer = page.locator(".jp-CodeCell", has_text='show_tiny("Tasks.poll"')
     answer.get_by_text("Answer: minikafka's own function").click()

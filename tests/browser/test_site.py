@@ -488,17 +488,17 @@ def test_a_function_from_one_lesson_is_used_in_the_next(browser: Any, server: st
         assert page.locator("pre.error").all_inner_texts() == []
 
     run_all()
-    key = page.locator(".cell", has_text='check("B1.1"').get_attribute("data-key")
+    key = page.locator(".cell", has_text='check("Log.append"').get_attribute("data-key")
     cell = page.locator(f"[data-key='{key}']")
     answer = page.locator("details", has_text="def append(").first.locator("pre").text_content()
     for code, verdict in ((answer.replace(".flush()", ""), "Is each"), (answer, "accepted")):
-        cell.get_by_role("textbox").fill(f'{code}\ncheck("B1.1", append)')
+        cell.get_by_role("textbox").fill(f'{code}\ncheck("Log.append", append)')
         cell.get_by_role("textbox").press("Shift+Enter")
         cell.locator(".outputs").get_by_text(verdict).wait_for()
     for name in ("2_broker.html", "3_batching.html", "8_failover.html"):
         visit.go(name)
         run_all()
-        assert page.locator(".outputs", has_text="uses your Log.append").count()
+        assert page.locator(".outputs", has_text="other lessons that ran: Log.append").count()
         assert page.locator("[data-status=skipped]").count() == (name == "2_broker.html")
     visit.leave()
 

@@ -13,49 +13,66 @@
 # %% [markdown]
 # # B1 · Segments: a log that survives
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 55 minutes.
-#
-# In eight notebooks, you write the 28 functions that make a small Kafka work. At the end, it runs
-# as three processes, and real clients use it.
-#
-# `check` puts your function into the [tiny Kafka](../../minikafka/tiny/segments.py), as a method of
-# its class, and plays short stories with it. An accepted function is stored with your progress, and
-# becomes part of `my_kafka()`. Until then, ours stands in.
+# The shop sells tea, cake, soup, pie, bun and jam, and the broker acknowledges all six. But this
+# log never waits for the disk, and then the power fails. Run the two collapsed cells. What is left?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The shop, and the names that your functions use
 from bisect import bisect_right
 from contextlib import suppress
 
 import minikafka as mk
 from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
-from minikafka.lab.build_kafka import batch
+from minikafka.lab.build_kafka import batch, whose_functions
 from minikafka.record.batch import check_crc, read_header
 from minikafka.record.errors import CorruptBatch
 from minikafka.tiny.segments import Log, Segment
 from minikafka.viz import SegmentBrowser, Segments
 
-kafka = my_kafka()
-kafka
 
-# %%
-show_map("B1")
+def power_fails(kafka):
+    sim = mk.Simulator(seed=2)
+    (broker,) = kafka.cluster(sim, brokers=1, parts=[])
+    shop = sim.producer(client_id="shop")
+    for order in b"tea", b"cake", b"soup", b"pie", b"bun", b"jam":
+        shop.send("orders", order).result()
+    broker.crash(torn=True)
+    broker.restart()
+    sim.run(100)
+    return sim
+
+
+# %% jupyter={"source_hidden": true}
+# The run, with a log that never waits for the disk
+class NeverFlushed:
+    def __init__(self, file):
+        self.file = file
+
+    def __getattr__(self, name):
+        return getattr(self.file, name)
+
+    def flush(self):
+        if "orders" not in self.file.path:  # the broker must still know its topics
+            self.file.flush()
+
+
+careless = my_kafka()
+careless.segments.Segment = lambda file, offset: Segment(NeverFlushed(file), offset)
+Segments(power_fails(careless), title="Acknowledged orders are gone")
 
 # %% [markdown]
-# ## Without this piece
+# **You need:** chapter [02](../02_segments_and_indexes.ipynb), and Python 3.11 or newer. You should
+# know classes, exceptions, comprehensions and `lambda`, but B2 teaches `async` and `await`.
+# **Time:** 50 minutes.
 #
-# A shop writes three orders to a plain file. Each write succeeds. Then the power fails.
-
-# %%
-machine = mk.Simulator(seed=7).server(lambda: mk.Node("broker-1"))
-for order in b"10 teas;", b"25 cakes;", b"100 soups;":
-    machine.files.open("orders.txt").append(order)
-machine.crash(torn=True)
-machine.files.read("orders.txt")
-
-# %% [markdown]
-# An order is cut off. The operating system keeps written bytes in memory, and puts them on the disk
-# when it likes. Only `file.flush()` (`fsync`) waits until they are there. So a log needs two
-# things: a flush, and a way to recognize a write that is incomplete, or *torn*.
+# In eight lessons, you write 27 functions of a tiny Kafka. At the end of B8, you can export it, but
+# that needs JupyterLab, because the website cannot save a folder.
+#
+# **In each task, write the simplest version, read what the check says, and only then read on.**
+# `check` runs your function as a method of its class, in short stories, and `print` works there. An
+# accepted function is stored, and replaces ours in `my_kafka()`.
+#
+# To save the pie, the bun and the jam, you need `file.flush()`, which is the chapter's *fsync*.
 
 # %%
 machine = mk.Simulator(seed=7).server(lambda: mk.Node("broker-1"))
@@ -68,74 +85,22 @@ machine.crash()  # loses all that a power failure may lose
 ask("B1.flush", machine.files.read("orders.txt"))
 
 # %% [markdown]
-# ## B1.1 · `Log.append`: store a batch
+# ## Task 1 · `Log.append`: store a batch
 #
-# Kafka stores records in [batches](../glossary.ipynb#batch). Each begins with a *header*, which has
-# its offsets, its size and a checksum. A log is cut into files, its
-# [segments](../glossary.ipynb#segment), so that old records can be deleted file by file. Only the
-# last one, the *active* segment, grows. To begin a new one is to *roll*.
+# You get the bytes of a batch, which already has the right offsets. When you return, it must be in
+# the log, and safe from a power failure. Segments must become as full as their limit allows.
 #
-# Here is a live log. Its folder is `orders-0`: a topic can have several logs, its *partitions*, and
-# this is number 0. `batch(2, offset=4)` makes the bytes of a batch with the records 4 and 5. Type
-# `log.` and press `Tab` to look around.
-
-
-# %%
-def new_log(segment_bytes):
-    machine = mk.Simulator(seed=7).server(lambda: mk.Node("broker-1"))
-    config = kafka.Config(log_segment_bytes=segment_bytes)
-    return kafka.segments.Log(machine.node, "orders", 0, config)
-
-
-log = new_log(segment_bytes=200)
-for first in (0, 2, 4):
-    log.append(batch(2, offset=first))  # later, try your own: append(log, …)
-    sizes = [each.size_bytes for each in log.segments]
-    print(f"the log ends at {log.end_offset}, and its files have {sizes} bytes")
-
-# %% [markdown]
-# You can watch your function while `check` runs it. `print` works there, and so does a list of your
-# own. This function only watches, so the first story refuses it:
-
-# %%
-seen = []
-
-
-def watch(self: Log, batch: bytes) -> None:
-    print("the log ends at", self.end_offset, "and gets", read_header(batch))
-    seen.append(read_header(batch))
-
-
-exercise = "B1.1"
-check(exercise, watch)
-
-# %%
-seen[0].base_offset, seen[0].last_offset, seen[0].size_bytes
-
-# %% [markdown]
-# **Goal.** Add `batch` to the log. It already has the right offsets.
+# The pictures are drawn from *events*. Each new segment needs a `"roll"` event, and each batch an
+# `"append"` event with `base_offset`, `last_offset`, `size_bytes` and `leader_epoch`.
 #
-# **Promise.**
-#
-# - When `append` has returned, a power failure cannot lose the batch.
-# - No segment is larger than its limit, and none is closed while the batch still fits. But an empty
-#   segment takes a batch of any size.
-# - The log's notes in memory include the batch.
-# - Pictures are drawn from *events*. Each batch has an `"append"` event with `base_offset`,
-#   `last_offset`, `size_bytes` and `leader_epoch`. Each roll has a `"roll"` event with the new
-#   segment's `base_offset`.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `read_header(batch)` | has `base_offset`, `last_offset` and `size_bytes` |
-# | `header.partition_leader_epoch` | the event's `leader_epoch`: it counts the changes of leader |
-# | `self.segments` | a list; each has `file`, `base_offset` and `size_bytes` |
-# | `self.config.log_segment_bytes` | the limit for a segment |
-# | `self.open_segment()` | adds an empty segment at the log's end, and returns it |
-# | `file.append(data)`, `file.flush()` | write bytes; wait until they are on the disk |
-# | `self.remember(header)` | updates the notes: `end_offset`, the last segment's size and index |
+# | `read_header(batch)` | its `header`, with those four; the last is `partition_leader_epoch` |
+# | `self.segments` | a list, never empty; each has `file`, `base_offset` and `size_bytes` |
+# | `self.config.log_segment_bytes` | a segment's limit |
+# | `self.open_segment()` | adds and returns a segment that begins at `self.end_offset` |
+# | `file.append(data)`, `file.flush()` | as above |
+# | `self.remember(header)` | updates `end_offset`, and the last segment's size and index |
 # | `self.emit("roll", base_offset=6)` | records an event |
 
 
@@ -145,13 +110,12 @@ def append(self: Log, batch: bytes) -> None:
     ...
 
 
-check("B1.1", append)
+check("Log.append", append)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Decide which file gets the batch before you write it. `self.segments[-1]` is the active segment,
-# also after a roll.
+# Which file gets the batch? And what if the batch does not even fit into an empty one?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -186,36 +150,49 @@ check("B1.1", append)
 #     )
 # ```
 # </details>
-#
-# ## B1.2 · `Segment.position_of`: find an offset
-#
-# A reader asks for an offset, but a file needs a *position*: a count of bytes from its start.
-# Batches differ in size, so no formula gives it. A segment therefore has an
-# [index](../glossary.ipynb#index), with an entry about every 4 kB.
-
-# %%
-log = new_log(segment_bytes=1_000_000)
-for first in range(0, 20, 2):
-    log.append(batch(2, offset=first, size=500))  # 1,079 bytes
-active = log.segments[-1]
-print(*active.index, sep="\n")
-{wanted: active.position_of(wanted) for wanted in (0, 1, 2, 11, 20)}
 
 # %% [markdown]
-# **Goal.** Return the position of the first batch that has this offset or a later one. If there is
-# none, return the segment's size.
+# ### After your attempt
 #
-# **Promise.** That holds for any offset, also for one before this segment. A segment can have a
-# gigabyte, but a search reads only a few headers.
+# <details><summary>The obvious version, and its failure</summary>
 #
-# **You may use**
+# ```python
+# def append(self, batch):
+#     header = read_header(batch)
+#     if self.segments[-1].size_bytes + len(batch) > self.config.log_segment_bytes:
+#         self.emit("roll", base_offset=self.open_segment().base_offset)
+#     self.segments[-1].file.append(batch)
+#     self.segments[-1].file.flush()
+#     self.remember(header)
+#     self.emit(
+#         "append",
+#         base_offset=header.base_offset,
+#         last_offset=header.last_offset,
+#         size_bytes=header.size_bytes,
+#         leader_epoch=header.partition_leader_epoch,
+#     )
+# ```
 #
-# | name | what it is |
+# > not yet: the log has rolled although its segment was still empty.
+# >
+# > The story: The first batch is larger than a whole segment.
+# </details>
+#
+# A batch can be larger than the limit. If the active segment is empty, a roll does not help,
+# because the new file would have the same name, and no more room. So in the tiny Kafka, an empty
+# segment takes any batch.
+
+# %% [markdown]
+# ## Task 2 · `Segment.position_of`: find an offset
+#
+# Return the *position*, in bytes, of the first batch that has this offset or a later one. If there
+# is none, return `self.size_bytes`. The search must be quick in any segment.
+#
+# | you may use | what it is |
 # |---|---|
-# | `self.index` | a sorted list of pairs `(offset, position)`; the first is for position 0 |
-# | `self.headers(position)` | reads the file from that batch on, and yields `(position, header)` |
-# | `self.size_bytes` | the size of the segment |
-# | `bisect_right(items, x, key=…)` | how many of the sorted items are not greater than `x` |
+# | `self.headers(position)` | reads from that batch on, and yields `(position, header)` |
+# | `self.index` | sorted pairs `(base_offset, position)`, beginning with position 0 |
+# | `bisect_right(items, x, key=…)` | how many of the sorted items are at most `x` |
 
 
 # %%
@@ -224,13 +201,13 @@ def position_of(self: Segment, offset: int) -> int:
     ...
 
 
-check("B1.2", position_of)
+check("Segment.position_of", position_of)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# The index rarely has your offset, but it has a place shortly before it. And an offset can be in
-# the middle of a batch.
+# The index rarely has your offset, so which entry is a safe place to begin? And what if the offset
+# is in the middle of a batch?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -245,47 +222,39 @@ check("B1.2", position_of)
 show_tiny("Segment.position_of", folded=True)
 
 # %% [markdown]
-# ## B1.3 · `Log.recover_segment`: keep what is intact
+# ### After your attempt
 #
-# A crash erases the notes in memory. **The files are the only truth.** So at each start,
-# `Log.recover` calls your function for each segment. It then cuts off the bytes that you have not
-# remembered.
+# <details><summary>The obvious version, and its failure</summary>
 #
-# Here, the power has failed while the third batch was written. The picture shows that torn batch
-# with a red cross, at byte 162.
-
-
-# %%
-def torn_log():
-    log = new_log(segment_bytes=1_000)
-    log.append(batch(2, offset=0))
-    log.append(batch(2, offset=2))
-    log.segments[-1].file.append(batch(2, offset=4)[:70])  # only 70 of its 81 bytes
-    return log
-
-
-SegmentBrowser("orders-0", files=torn_log().node.files, recovery=True, title="A torn batch")
-
-# %%
-log = torn_log()
-print(*log.segments[-1].headers(0), sep="\n")
-log.recover()  # it calls recover_segment
-log.end_offset, log.segments[-1].file.size_bytes
+# ```python
+# def position_of(self, offset):
+#     for position, header in self.headers(0):
+#         if header.last_offset >= offset:
+#             return position
+#     return self.size_bytes
+# ```
+#
+# > not yet: finding 190 takes 96 reads. Start at the index.
+# >
+# > The story: A segment has 100 batches of about 1 kB, and an entry in its index for every fourth.
+# </details>
+#
+# A walk from byte 0 finds the right batch, but most readers want the newest orders, so they would
+# wait longest. From the nearest earlier entry of the index, the walk covers only about 4 kB.
 
 # %% [markdown]
-# **Goal.** Take the notes of a segment's batches again.
+# ## Task 3 · `Log.recover_segment`: keep what is intact
 #
-# **Promise.** The log keeps every batch before the first one that is torn or damaged, and none from
-# there on. Damage does not stop the broker: your function raises nothing.
+# A crash erases all that `remember` has noted. So at each start, the log calls your function for
+# each segment, and then cuts off whatever you have not remembered. It must keep as much as a reader
+# can trust, and damage must not stop the broker.
 #
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `segment.headers(0)` | as above; raises `CorruptBatch` if a header itself is cut off |
-# | `segment.file.read(position, count)` | `count` bytes, or fewer at the end of the file |
-# | `check_crc(data, 0, header)` | raises `CorruptBatch` unless `data` is that whole, intact batch |
-# | `self.remember(header)` | as above; raises `CorruptBatch` unless the batch is the next one |
+# | `segment.headers(0)` | raises `CorruptBatch` at an incomplete header |
+# | `self.remember(header)` | raises it unless the batch begins at `end_offset` |
+# | `check_crc(data, 0, header)` | raises it unless the batch `data` matches its checksum |
+# | `segment.file.read(position, count)` | up to `count` bytes |
 
 
 # %%
@@ -294,12 +263,12 @@ def recover_segment(self: Log, segment: Segment) -> None:
     ...
 
 
-check("B1.3", recover_segment)
+check("Log.recover_segment", recover_segment)
 
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# `headers` has listed three batches above, although only two were whole. What does a header prove?
+# If you can read a header, what does that prove about the records behind it?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -313,30 +282,37 @@ check("B1.3", recover_segment)
 show_tiny("Log.recover_segment", folded=True)
 
 # %% [markdown]
-# It is tempting to remember every header that can be read. But a header comes first in its batch,
-# so it often survives when the records do not. Only the checksum shows that the rest is there, and
-# unchanged.
+# ### After your attempt
 #
-# ## Your log
+# <details><summary>The obvious version, and its failure</summary>
 #
-# This broker uses your `append` and `position_of`, if `check` has accepted them. It never restarts,
-# so it does not call `recover_segment`. Append records until the log rolls, and ask for an offset.
+# ```python
+# def recover_segment(self, segment):
+#     try:
+#         for _, header in segment.headers(0):
+#             self.remember(header)
+#     except CorruptBatch:
+#         pass
+# ```
+#
+# > not yet: the last batch has only 80 of its 81 bytes, so the log must end at 6, but it ends at 8.
+# >
+# > The story: A log has six records. The power fails while the next batch is written.
+# </details>
+#
+# The power can fail before your flush has ended. A header comes first, so it often survives when
+# its records do not, as at the red cross below. Only the checksum shows that they are all there,
+# and unchanged.
 
-# %%
-kafka = my_kafka()
-print(kafka)
-Segments(kafka=kafka)
+# %% jupyter={"source_hidden": true}
+# A file whose third batch has only 70 of its 81 bytes
+disk = mk.Simulator(seed=7).server(lambda: mk.Node("broker-1")).files
+disk.make_directory("orders-0")
+for written in batch(2, offset=0), batch(2, offset=2), batch(2, offset=4)[:70]:
+    disk.open(f"orders-0/{0:020}.log").append(written)
+SegmentBrowser("orders-0", files=disk, recovery=True, title="A torn batch")
 
 # %% [markdown]
-# ## What the engine and Apache Kafka add
-#
-# - **They do not flush each batch.** A flush is slow, so by default they rely on copies on other
-#   machines.
-# - **The index is a file**, and a checkpoint says how far the log is flushed. After a crash, they
-#   check only the rest ([engine/log/recovery.py](../../minikafka/engine/log/recovery.py)).
-# - **Logs shrink.** Retention deletes old segments
-#   ([engine/log/retention.py](../../minikafka/engine/log/retention.py)).
-#
 # ## Two questions
 #
 # **1.** Your index is never written to the disk. Why does a crash not matter for it?
@@ -346,7 +322,8 @@ Segments(kafka=kafka)
 # It has nothing that the log lacks. `remember` builds it again during the recovery. The price is
 # time: each start reads the whole log.
 # </details>
-#
+
+# %% [markdown]
 # **2.** The second of three batches is damaged. Why do you drop the third, which is intact?
 #
 # <details><summary>Answer</summary>
@@ -355,6 +332,32 @@ Segments(kafka=kafka)
 # records that it has lost. A log that is only shorter can get the rest from another copy.
 # </details>
 #
-# Read all of [tiny/segments.py](../../minikafka/tiny/segments.py) when you have finished.
+# ## Your log
 #
+# Here is the first run again. To watch your log roll and find an offset, run
+# `Segments(kafka=kafka)`.
+
+# %%
+kafka = my_kafka()
+sim = power_fails(kafka)
+whose_functions(kafka, "B1")
+Segments(sim, title="All six orders survive")
+
+# %%
+show_map("B1")
+
+# %% [markdown]
+# <details><summary>What the engine and Apache Kafka add</summary>
+#
+# - **They do not flush each batch.** A flush is slow, so by default they rely on copies on other
+#   machines.
+# - **The index is a file**, and a checkpoint says how far the log is flushed. After a crash, they
+#   check only the rest ([engine/log/recovery.py](../../minikafka/engine/log/recovery.py)).
+# - **Logs shrink.** Retention deletes old segments
+#   ([engine/log/retention.py](../../minikafka/engine/log/retention.py)).
+#
+# To compare, read [tiny/segments.py](../../minikafka/tiny/segments.py).
+# </details>
+
+# %% [markdown]
 # **Next:** [B2 · The broker: many requests, one thread](2_broker.ipynb)

@@ -13,127 +13,107 @@
 # %% [markdown]
 # # B2 · The broker: many requests, one thread
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 75 minutes, in two sittings.
-#
-# A [broker](../glossary.ipynb#broker) puts a log on the network, and ours serves many clients with
-# one thread. `check` runs your function as a method of its class. `my_kafka()` has your accepted
-# functions, and ours for the rest.
+# The audit service has read all six orders, and its request for the next one waits at the broker.
+# Billing is still reading, but this broker finishes each request before it begins another. Run the
+# two collapsed cells. How far does billing get in five seconds?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The names that your functions use, and a way to serve one request at a time
 from bisect import bisect_right
 from contextlib import suppress
 
 import minikafka as mk
-from minikafka.lab import ask, check, my_kafka, show_case, show_logs, show_map, show_tiny
-from minikafka.lab.build_kafka import Run, batch
+from minikafka.lab import check, my_kafka, show_case, show_map, show_tiny
+from minikafka.lab.build_kafka import whose_functions
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import read_header, stamp
-from minikafka.record.records import records_in
 from minikafka.tiny.broker import Partition
 from minikafka.tiny.segments import Log
-from minikafka.tiny.tasks import Tasks
+from minikafka.tiny.tasks import Server, Tasks
 from minikafka.viz import Offsets
 from minikafka.wire.errors import ErrorCode, KafkaError
 
-kafka = my_kafka()
-kafka
 
-# %%
-show_map("B2")
+async def one_at_a_time(self, request):
+    await self.wait(lambda: next(iter(self.responding)) == request.channel)
+    await Server.respond(self, request)
+
+
+# %% jupyter={"source_hidden": true}
+# The run, with a broker whose requests cannot pause
+def two_readers(kafka):
+    sim = mk.Simulator(seed=7)
+    kafka.cluster(sim, brokers=1, parts=[])
+    shop = sim.producer(client_id="shop")
+    for order in b"tea", b"cake", b"soup", b"pie", b"bun", b"jam":
+        shop.send("orders", order).result()
+    settings = {"fetch_max_wait_ms": 20_000, "max_partition_fetch_bytes": 1}  # one order each time
+    readers = [sim.consumer(client_id=name, **settings) for name in ("audit", "billing")]
+    for reader in readers:
+        reader.assign([("orders", 0)])
+        reader.seek(("orders", 0), 0)
+        reader.poll(timeout_ms=1_000)
+    for reader in readers:
+        while reader.poll(timeout_ms=5_000):
+            pass
+    return sim
+
+
+blocking = my_kafka()
+blocking.Broker.respond = one_at_a_time
+Offsets(two_readers(blocking), title="Billing waits behind audit")
 
 # %% [markdown]
-# ## Without this piece
+# **You need:** chapter [01](../01_the_log.ipynb), and [B1](1_segments.ipynb). **Time:** 65 minutes,
+# in two sittings.
 #
-# A server finishes each request before it begins the next. Billing asks for a new record, and will
-# wait up to 500 ms for one. At the same moment, just behind it, the shop's write arrives. (`Run` is
-# a workbench with a simulator.)
+# Billing stops after the cake, although four more orders are there, and the broker is idle. A
+# request that waits must be able to pause, so that others can run.
+#
+# ## How a function pauses
+#
+# A function that you define with `async def` can pause at each `await`. Calling it runs none of its
+# code, but gives you a *coroutine*, which we call a *task*. `task.send(None)` runs the task until
+# it has to wait. There is no asyncio here, so it stays there until the next `send`.
 
 # %%
-run, orders = Run(kafka), []
+node, orders = Tasks("broker-1"), []
 
 
-async def one_after_another():
-    found = await run.client.node.wait(lambda: orders, timeout_ms=500)  # billing's request
-    orders.append("tea")  # the shop's request
-    return "the record" if found else "nothing"
-
-
-job = run.wait(run.begin(one_after_another()))
-ask("B2.a", f"Billing gets {job.value}, after {job.took_ms} ms.")
-
-# %% [markdown]
-# ## Step a task by hand
-#
-# A *task* is a call of an `async def` function, also known as a coroutine. The call runs none of
-# its code. `task.send(None)` runs it until it must wait, and returns what it waits for: a condition
-# `done`, and a time `end`. Times are in microseconds, and `MS` is 1000.
-
-# %%
-node, orders = kafka.tasks.Tasks("broker-1"), []
-
-
-async def billing():
-    print("billing begins to wait")
+async def audit():
     await node.wait(lambda: len(orders) > 0, timeout_ms=30)
-    print("billing goes on with", orders)
+    print("audit goes on with", orders)
 
 
-task = billing()
-print("nothing has run yet")
-pause = task.send(None)
-pause.done(), pause.end
-
-# %% [markdown]
-# The task now stands at its `await`. Nothing wakes it: there is no asyncio here. We bring a new
-# task to the same place, make its condition true, and step it again. When a task returns, `send`
-# raises `StopIteration`.
-
-# %%
-orders = []
-task = billing()
-pause = task.send(None)
+task = audit()
+wait = task.send(None)
+print("audit waits, at most until", wait.end, "microseconds")
 orders.append("tea")
-print("done:", pause.done())
+print("is its wait over?", wait.is_over(now=0))
 try:
     task.send(None)
 except StopIteration:
     print("the task has returned")
 
 # %% [markdown]
+# `node.wait` takes a function, so that the condition can be tested again later. Write `await`
+# before it, and before any `async def` function that your task calls, because otherwise that call
+# does nothing.
+#
 # ## Task 1 · `Tasks.poll`: run the tasks
 #
-# `poll` does that for all tasks. The simulator, or the loop on real sockets, calls it after each
-# message, and at the time that it has returned. One call is a *turn*.
-
-# %%
-node = kafka.tasks.Tasks("broker-1")
-node.spawn(node.sleep(10))
-node.spawn(node.sleep(30))
-for ms in (0, 10, 30):
-    wake = node.poll(ms * MS)  # later, try your own: poll(node, …)
-    print(f"at {ms} ms, {len(node.waiting)} wait; next turn:", "NEVER" if wake == NEVER else wake)
-
-# %% [markdown]
-# **Goal.** Run the tasks that can go on at the time `now`. Return the time of the next turn.
+# The broker has a task for each request. Your `poll` runs them, and returns a time. The broker
+# sleeps until that time, or until a message arrives, and then calls `poll` again. No task may wait
+# longer than it has to, and the broker must not wake without a reason.
 #
-# **Promise.**
-#
-# - The tasks see the time in `self.now`.
-# - When `poll` returns, no task is ready. A task that runs may spawn others, or make them ready.
-# - `self.waiting` has each task that has not returned, with its latest wait.
-# - The result is the earliest `end`, or `NEVER` if there is no task.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.waiting` | a dict from each task to its wait; `spawn` adds a task that is ready |
-# | `wait.is_over(now)` | whether the task is *ready*: `done()` is true, or `end` has come |
-# | `wait.end` | a time in µs |
-# | `task.send(None)` | runs a task, and returns its next wait, or raises `StopIteration` |
+# | `self.now` | the tasks' clock, in microseconds, which only you set |
+# | `self.waiting` | a dict from each unfinished task to its latest wait, for you to update |
+# | `self.spawn(task)` | others call this to add a task, whose wait is already over |
+# | `wait.is_over(now)` | whether its condition is true, or the time `wait.end` has come |
+# | `task.send(None)` | returns the task's next wait, or raises `StopIteration` |
 # | `NEVER` | later than any time |
-#
-# B1 gave `check` an id, but `check` also takes the name of the function, as it does below.
 
 
 # %%
@@ -147,14 +127,15 @@ check("Tasks.poll", poll)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Collect the ready tasks in a list before you run them, because they may change the dict. Is one
-# such list enough?
+# What can a running task change for the tasks that you have already looked at? And what can it do
+# to the dict?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
 # 1. Set `self.now`.
-# 2. List the ready tasks. Run each, and store its new wait. Remove a task that returns.
+# 2. List the tasks whose wait is over. Run each, and store its new wait, or remove it if it
+#    returns.
 # 3. Repeat step 2 until the list is empty.
 # 4. Return the smallest `end`. `min` takes `default=NEVER`.
 # </details>
@@ -163,122 +144,57 @@ check("Tasks.poll", poll)
 show_tiny("Tasks.poll", folded=True)
 
 # %% [markdown]
-# One pass over the tasks looks enough. But a later task can make an earlier one ready, and then no
-# message and no timer would wake it. That is why `poll` looks again.
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def poll(self, now):
+#     self.now = now
+#     for task, wait in list(self.waiting.items()):
+#         if wait.is_over(now):
+#             try:
+#                 self.waiting[task] = task.send(None)
+#             except StopIteration:
+#                 del self.waiting[task]
+#     return min((wait.end for wait in self.waiting.values()), default=NEVER)
+# ```
+#
+# > not yet: task b is ready at 10 ms, but ends after 50 ms. Look again.
+# >
+# > The story: Task a waits for task b, which waits for task c, which sleeps for 10 ms.
+# </details>
+#
+# One pass over the tasks is not enough, because a task can start another, or end the wait of an
+# earlier one. The shop's write does that for audit's read. So `poll` has to look again until no
+# task can go on.
 
 # %% [markdown]
 # ## Task 2 · `Partition.write`: append, and wait
 #
-# A topic's logs are its [partitions](../glossary.ipynb#partition). A partition can have copies on
-# several brokers. One of them, the *leader*, takes the writes. The [leader
-# epoch](../glossary.ipynb#leader-epoch) is a number that rises with each change of leader. A
-# partition's `state` has its leader and that epoch.
+# A producer's batch arrives at the leader. It must be in the log once, and you return its first
+# offset. A stored batch carries that offset and the *leader epoch*, a number that rises with each
+# change of leader. (The check draws epoch 1 as `e1`.)
 #
-# Records travel in *batches*. A producer cannot know which offsets its batch will get. So the
-# leader *stamps* the batch: it writes the first offset and the leader epoch into the batch's bytes.
-# A `header` that you have read before that keeps its old offsets.
+# Your answer is a promise. If `acks` is 1, it says that the leader has the batch. If it is -1, it
+# says that the batch is *committed*, which means that enough copies have it. If you cannot promise
+# that, raise `REQUEST_TIMED_OUT` after `timeout_ms`, or `NOT_LEADER_OR_FOLLOWER` as soon as the
+# producer should look for the leader again.
 #
-# A producer that gets no answer sends its batch again. This is a *retry*. A producer writes its id
-# and a counter into each header, and `find_duplicate` recognizes a retry by these numbers. It
-# returns the offset that the batch got the first time.
+# This check has *stages*, and says which of them hold. Begin with a write in which nothing goes
+# wrong, and then extend the same function, one stage at a time.
 #
-# A record is [committed](../glossary.ipynb#committed-record) when enough copies have it. All
-# records below the *high watermark* are committed, and `advance` raises that mark as far as the
-# copies allow. With only one copy, it commits everything at once. With more copies, a write may
-# have to wait.
-#
-# This cell writes one batch by hand:
-
-
-# %%
-def one_broker(kafka):
-    run = Run(kafka)
-    run.start()  # starts broker 1
-    run.create()  # creates the topic "orders"
-    return run, run.partition()
-
-
-run, partition = one_broker(kafka)
-run.produce(batch(2))  # a client writes a batch of two records
-data = bytearray(batch(3, producer_id=9, producer_epoch=0, base_sequence=0))
-header = read_header(data)
-print("before the append, find_duplicate returns", partition.find_duplicate(header))
-stamp(data, 0, header, partition.log.end_offset, partition.state.leader_epoch)
-partition.log.append(data)
-print("with", header.record_count, "more records, the log ends at", partition.log.end_offset)
-print("after the append, find_duplicate returns", partition.find_duplicate(header))
-print("before advance, the high watermark is", partition.high_watermark)
-partition.advance()
-print("after advance, the high watermark is", partition.high_watermark)
-
-# %% [markdown]
-# The producer chooses with `acks`. With 1, it wants its answer when the leader has the batch. With
-# -1, which is also called *all*, it wants its answer when the batch is committed.
-#
-# **The hard case** is a change of leader during that wait. The old leader is then *deposed*. It
-# copies the new leader's log, which may have other records:
-
-# %%
-show_case("B2.deposed")
-
-# %% [markdown]
-# The next cell plays this case, with a wait that looks only at the high watermark. Only broker 1
-# really runs, so we replace its record by hand. In the picture, a box is a record, and `e1` means
-# leader epoch 1. The flag is the high watermark.
-
-
-# %%
-async def trusting(self):
-    self.log.append(batch(1, epoch=0))  # our record
-    if not await self.broker.wait(lambda: self.high_watermark >= 1, 2_000):
-        raise KafkaError(ErrorCode.REQUEST_TIMED_OUT)
-
-
-run, partition = one_broker(kafka)
-partition.advance = lambda: None  # as if the other copies were slow
-job = run.begin(trusting(partition), broker=1)  # starts it as a task of broker 1
-run.appoint(2)  # broker 2 becomes the leader
-run.sim.run(10)
-print("broker 1 leads:", partition.is_leader, " leader epoch:", partition.state.leader_epoch)
-with run.hosts[1].entered():  # the broker gets a turn after this block
-    partition.log.truncate(0)  # removes our record
-    partition.log.append(batch(1, epoch=1))  # the new leader's record
-    partition.commit(1)  # the high watermark becomes 1
-print("our write ends with:", run.wait(job).outcome)
-show_logs("Our record is gone", {"broker 1, before": [0], "broker 1, after": partition})
-
-# %% [markdown]
-# After "success", the producer would never send the lost record again. It needs an error, so that
-# it looks for the new leader.
-#
-# **Goal.** Put `batch` into the log, wait as `acks` demands, and return the batch's first offset.
-#
-# **Promise.** Write one stage, and run the cell. The check says which stages hold. Then add the
-# next stage to the same function.
-#
-# - **Stage 1: append the batch.** It gets the next offsets and the current leader epoch. Call
-#   `advance`, and return the first offset.
-# - **Stage 2: do not append a retry.** Return the offset that it got the first time.
-# - **Stage 3: wait as `acks` demands.** With 1, do not wait. With -1, wait until all records of
-#   *this* batch are committed, also for a retry. After `timeout_ms`, raise
-#   `KafkaError(ErrorCode.REQUEST_TIMED_OUT)`, and leave the batch in the log.
-# - **Stage 4: give up when deposed.** This broker is deposed if it no longer leads. It can also
-#   lose the lead and get it back while the write waits. The record may have been replaced in
-#   between, so also give up if the leader epoch has changed since `write` began. In both cases,
-#   raise `KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)` at once, whatever the high watermark is. Do
-#   not compare the whole `self.state`, because that can change while the leader stays.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `read_header(batch)`, `header.record_count` | the batch's header; its number of records |
-# | `stamp(batch, 0, header, offset, epoch)` | stamps the batch, which begins at byte 0 |
-# | `self.log.end_offset`, `self.log.append(batch)` | the next offset; stores a stamped batch |
-# | `self.advance()` | raises `self.high_watermark` as far as the copies allow |
-# | `self.find_duplicate(header)` | the first offset of a retry, or None for a new batch |
-# | `await self.broker.wait(done, timeout_ms)` | waits until `done()` is true; False on a timeout |
+# | `read_header(batch)` | a copy of the `header`, with `record_count` |
+# | `stamp(batch, 0, header, offset, epoch)` | writes both into `batch`, but not into `header` |
+# | `self.log.end_offset`, `self.log.append(batch)` | as in B1 |
+# | `self.high_watermark` | the records below this offset are committed |
+# | `self.advance()` | moves that mark if the copies allow it; `append` does not call it |
+# | `self.find_duplicate(header)` | its first offset if this batch has come before, or None |
+# | `await self.broker.wait(condition, ms)` | as above; returns False after a timeout |
 # | `self.is_leader`, `self.state.leader_epoch` | their values at this moment |
+# | `KafkaError(ErrorCode.REQUEST_TIMED_OUT)` | an error to raise |
 
 
 # %%
@@ -292,17 +208,20 @@ check("Partition.write", write)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# A retry can have the offset 0, so compare with `is None`. Three records from offset 2 are
-# committed when the high watermark is at least 5. For stage 4, keep the epoch in a variable before
-# you wait.
+# Which high watermark commits three records that begin at offset 2? And after your wait, how do you
+# know that those offsets still have your records?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Read the header, keep the epoch, and call `find_duplicate`.
-# 2. If the batch is new, stamp it with the log's end offset, append it, and call `advance`.
-# 3. Define two small functions, `is_deposed()` and `is_acknowledged()`. Wait until either is true.
-# 4. Raise an error if the broker is deposed. Only then test for the timeout. Return the offset.
+# 1. Read the header, keep the epoch in a variable, and call `find_duplicate`.
+# 2. If its result `is None`, stamp the batch with the log's end offset and the epoch, append it,
+#    and call `advance`.
+# 3. Define `is_acknowledged()`: `acks` is 1, or the high watermark is at least the batch's offset
+#    plus its `record_count`.
+# 4. Define `is_deposed()`: this broker does not lead, or the epoch has changed.
+# 5. Wait until either is true, at most for `timeout_ms`.
+# 6. Raise an error if the broker is deposed. Only then test for the timeout. Return the offset.
 # </details>
 
 # %% [markdown]
@@ -336,47 +255,57 @@ check("Partition.write", write)
 # </details>
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# async def write(self, batch, acks, timeout_ms):
+#     header = read_header(batch)
+#     offset = self.log.end_offset
+#     stamp(batch, 0, header, offset, self.state.leader_epoch)
+#     self.log.append(batch)
+#     self.advance()
+#     return offset
+# ```
+#
+# > Stage 1 holds. Still to do: in stage 2, the batch at offset 0 is in the log twice.
+# >
+# > The story: A producer sends each of two batches twice. Then it sends the first again, with
+# > acks=1.
+# </details>
+#
+# A producer that gets no answer sends its batch again. Such a *retry* must not be appended, but it
+# still has to wait, because the first attempt may not be committed yet.
+#
+# During that wait, the leader can be *deposed*: another broker takes over, and its records may
+# replace yours. So in the diagram, the high watermark proves nothing about the tea. Your broker may
+# even lead again when your task wakes, and then only the epoch shows the change.
+
+# %%
+show_case("B2.deposed")
+
+# %% [markdown]
 # ## Break
 #
-# Your broker runs many tasks, and takes writes. What is left is reading. When you return, run all
-# cells above this one.
+# Your broker takes writes, and next it learns to read. When you return, run all cells above this
+# one.
 
 # %% [markdown]
 # ## Task 3 · `Log.read`: read without decoding
 #
-# A broker sends batches as they are stored. A log keeps them in several files, its *segments*. This
-# one has the batches 0–1, 2–3 and 4–5, of 81 bytes each.
-
-# %%
-run = Run(kafka)
-run.start()
-run.create()
-for _ in range(3):
-    run.produce(batch(2))
-log = run.partition().log
-for asked in [(3, 6, 999), (0, 2, 999), (0, 6, 10)]:
-    got = log.read(*asked)
-    print(f"read{asked}: {len(got)} bytes, offsets", [each.offset for each in records_in(got)])
-
-# %% [markdown]
-# **Goal.** Return the stored bytes, from the batch that has `offset` on.
+# Return the stored bytes, from the batch that has `offset` on, or `b""` if there are none. The
+# reader must see nothing from `end_offset` on, which is never inside a batch. It wants as much as
+# fits into `max_bytes`, and no bytes if that is 0.
 #
-# **Promise.**
+# You may stop at a segment's end, or inside a batch, because the reader keeps only whole batches,
+# and asks again. In that way, it must be able to read the whole log.
 #
-# - Nothing from `end_offset` on is returned. A batch begins there, or the log ends there.
-# - The result is `b""` if `offset` is not below `end_offset`, or if `max_bytes` is not positive.
-# - Otherwise the first batch is whole, even if it is larger than `max_bytes`.
-# - More follows, up to `max_bytes` in all. The last batch may be cut off, and you may stop at the
-#   segment's end. The reader asks again for the rest.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
-# | `self.segments` | a list, sorted by `base_offset`, which is a segment's first offset |
-# | `segment.position_of(offset)` | the byte where that offset's batch begins, or the file's size |
+# | `self.segments` | sorted by `base_offset` |
+# | `segment.position_of(offset)`, `segment.file.read(position, count)` | as in B1 |
 # | `next(segment.headers(position))` | `(position, header)`; the header has `size_bytes` |
-# | `segment.file.read(position, count)` | bytes |
 
 
 # %%
@@ -390,12 +319,13 @@ check("Log.read", read)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# One read of one file is enough. `position_of` gives both its start and its latest end.
+# One read of one file is enough. Where does it begin and end? And what does a reader do next if it
+# gets only half a batch?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
 #
-# 1. Return `b""` in the two empty cases.
+# 1. Return `b""` if `offset` is not below `end_offset`, or if `max_bytes` is not positive.
 # 2. Take the last segment whose `base_offset` is not after `offset`.
 # 3. Find the positions of `offset` and `end_offset` in it.
 # 4. The limit is `max_bytes`, or the first batch's size if that is larger. Read up to the end or
@@ -406,18 +336,62 @@ check("Log.read", read)
 show_tiny("Log.read", folded=True)
 
 # %% [markdown]
+# ### After your attempt
+#
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def read(self, offset, end_offset, max_bytes):
+#     if offset >= end_offset:
+#         return b""
+#     segment = [each for each in self.segments if each.base_offset <= offset][-1]
+#     start = segment.position_of(offset)
+#     return segment.file.read(start, min(segment.position_of(end_offset) - start, max_bytes))
+# ```
+#
+# > not yet: read(0, 14, 1) has the length 1, and a batch has 81 bytes. It must return 81 bytes or
+# > more.
+# >
+# > The story: A log has the offsets 0 to 13 in batches of two records. Segments begin at 0, 6 and
+# > 12.
+# </details>
+#
+# If you always obey `max_bytes`, a larger batch never arrives whole, so its reader asks for the
+# same offset for ever. That is why Kafka sends the first batch whole, even if it is over the limit.
+
+# %% [markdown]
+# ## Two questions
+#
+# **1.** Two producers write at the same time. `write` has no lock. Why can they not get the same
+# offset?
+#
+# <details><summary>Answer</summary>
+#
+# Another task runs only at an `await`. There is none between reading `end_offset` and appending.
+# </details>
+
+# %% [markdown]
+# **2.** A producer gets `REQUEST_TIMED_OUT`. Is its record in the log?
+#
+# <details><summary>Answer</summary>
+#
+# It was appended, and it may still be committed. A new leader may also replace it. The producer
+# cannot know, so it sends the batch again, and the broker must recognize that retry.
+# </details>
+#
 # ## Your broker
 #
-# Each button sends requests to a broker with your accepted functions.
+# Here is the first run again. To send and read orders yourself, run `Offsets(kafka=kafka)`.
 
 # %%
 kafka = my_kafka()
-print(kafka)
-Offsets(kafka=kafka)
+sim = two_readers(kafka)
+whose_functions(kafka, "B2")
+Offsets(sim, title="Billing reads while audit waits")
 
 # %% [markdown]
-# Now the same broker runs on a socket and on real files. The client is confluent-kafka, which knows
-# nothing of minikafka. The website has no sockets, so it shows a stored output.
+# Now the same broker runs on a real socket, for confluent-kafka, which knows nothing of minikafka.
+# The website has no sockets, so it shows a stored output.
 
 # %%
 from contextlib import closing
@@ -441,8 +415,11 @@ if has_package("confluent-kafka"):
             reader.subscribe(["orders"])
             print([(record.offset(), record.value()) for record in reader.consume(3, 30)])
 
+# %%
+show_map("B2")
+
 # %% [markdown]
-# ## What the engine and Apache Kafka add
+# <details><summary>What the engine and Apache Kafka add</summary>
 #
 # - **`sendfile`.** Your `read` copies bytes into Python. Without TLS, they let the operating system
 #   send a part of a file directly ([engine/disk/files.py](../../minikafka/engine/disk/files.py)).
@@ -451,25 +428,9 @@ if has_package("confluent-kafka"):
 #   changed ([engine/broker/purgatory.py](../../minikafka/engine/broker/purgatory.py)). Apache Kafka
 #   also uses many threads.
 #
-# ## Two questions
-#
-# **1.** Two producers write at the same time. `write` has no lock. Why can they not get the same
-# offset?
-#
-# <details><summary>Answer</summary>
-#
-# Another task runs only at an `await`. There is none between reading `end_offset` and appending.
+# To compare, read [tiny/tasks.py](../../minikafka/tiny/tasks.py) and
+# [tiny/broker.py](../../minikafka/tiny/broker.py).
 # </details>
-#
-# **2.** A producer gets `REQUEST_TIMED_OUT`. Is its record in the log?
-#
-# <details><summary>Answer</summary>
-#
-# It was appended, and it may still be committed. A new leader may also replace it. The producer
-# cannot know, so it sends the batch again, and the broker must recognize that retry.
-# </details>
-#
-# Read all of [tiny/tasks.py](../../minikafka/tiny/tasks.py) and
-# [tiny/broker.py](../../minikafka/tiny/broker.py) when you have finished.
-#
+
+# %% [markdown]
 # **Next:** [B3 · Batching: a producer](3_batching.ipynb)

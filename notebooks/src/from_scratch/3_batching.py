@@ -13,96 +13,64 @@
 # %% [markdown]
 # # B3 · Batching: a producer
 #
-# **You need:** chapter [00](../00_the_whole_game.ipynb). **Time:** 55 minutes, without the optional
-# task.
-#
-# A request costs far more than a record in it. So a [producer](../glossary.ipynb#producer) collects
-# records in [batches](../glossary.ipynb#batch). `check` runs your function as a method of its
-# class. `my_kafka()` has your accepted functions, and ours for the rest.
+# The shop takes an order every 3 ms, but this producer sends each one alone, and waits for the
+# answer. Run the two collapsed cells. How long does the jam wait?
 
-# %%
+# %% jupyter={"source_hidden": true}
+# The names that your functions use
 import minikafka as mk
-from minikafka.lab import ask, check, my_kafka, show_map, show_tiny
-from minikafka.lab.build_kafka import Run, batch
+from minikafka.lab import check, my_kafka, show_map, show_tiny
+from minikafka.lab.build_kafka import whose_functions
 from minikafka.node import MS, NEVER
-from minikafka.record.batch import BatchHeader, read_header
+from minikafka.record.batch import BatchHeader
 from minikafka.tiny.batching import Batch, Producer
 from minikafka.tiny.broker import Partition
 from minikafka.viz import Batching
 from minikafka.wire.errors import ErrorCode, KafkaError
 
-kafka = my_kafka()
-kafka
 
-# %%
-show_map("B3")
-
-# %% [markdown]
-# ## Without this piece
-#
-# A shop gets 100 orders a second. It sends each in a request of its own, and waits for the
-# response. A message takes 10 ms.
-
-
-# %%
-def seconds_for_100_orders(flushes):
+# %% jupyter={"source_hidden": true}
+# The run, with a producer whose batches are full with one order
+def rush(kafka, batch_size):
     sim = mk.Simulator(seed=7, network=mk.Link(latency_us=10_000))
     kafka.cluster(sim, brokers=1, parts=[])
-    shop = kafka.Producer(sim, "broker-1:9092", "orders")
-    for _ in range(flushes):
-        for _ in range(100 // flushes):
-            shop.send(b"tea")
-        shop.flush()  # waits for the broker's response
-    return round(sim.now / 1_000_000, 1)
+    shop = kafka.Producer(sim, sim.address(), "orders", "shop", linger_ms=15, batch_size=batch_size)
+    shop.send(b"tea")  # an earlier order, so that the producer is connected
+    sim.run(1_000 - sim.now / MS)
+    for order in b"tea", b"cake", b"soup", b"pie", b"jam":
+        shop.send(order)
+        sim.run(3)
+    sim.run(185)
+    return sim
 
 
-ask("B3.a", f"100 orders take {seconds_for_100_orders(flushes=100):.0f} s.")
+Batching(rush(my_kafka(), batch_size=1), since_ms=900, title="Each order waits longer")
 
 # %% [markdown]
+# **You need:** chapter [04](../04_the_producer.ipynb), and `await` from [B2](2_broker.ipynb).
+# **Time:** 50 minutes, without the optional task.
+#
+# An answer takes about 20 ms, so the shop falls further behind with every order. Your producer has
+# a queue of batches for each partition. A task for each broker sends a queue's first batch, and
+# removes it when it is acknowledged.
+#
 # ## Task 1 · `Producer.send`: fill a batch
 #
-# A topic's logs are its [partitions](../glossary.ipynb#partition), and each has a number, its
-# *index*. A record may have a [key](../glossary.ipynb#key), such as a customer's name. The same key
-# goes to the same partition.
+# The record must go into a batch, with the current time. Each partition must get its records in the
+# order of the calls, and in as few batches as possible. In the tiny Kafka, a batch is full once it
+# has `self.batch_size` bytes or more.
 #
-# The producer has a queue of batches for each partition. `send` only fills them. In the background,
-# a *task* sends the first batch of each queue, and removes it when the broker has answered. Here, a
-# batch is full with three records. (`Run` is a workbench with a simulator, and `batch(3)` makes the
-# bytes of such a batch.)
-
-# %%
-run = Run(kafka)
-run.start()
-run.create()
-place = run.sim, "broker-1:9092", "orders"
-shop = kafka.Producer(*place, "shop", linger_ms=50, batch_size=len(batch(3)))
-for _ in range(4):
-    shop.send(b"tea")  # later, try your own: send(shop, …)
-    print([f"{each.count} {'closed' if each.is_closed else 'open'}" for each in shop.queues[0]])
-
-# %% [markdown]
-# **Goal.** Put the record into a batch of its partition, with the current time in milliseconds.
-#
-# **Promise.**
-#
-# - A partition gets its records in the order of the calls.
-# - A closed batch gets no more records. A new batch begins only if no open one can take the record.
-# - A batch is closed for the reason `"full"` as soon as it has `self.batch_size` bytes or more.
-# - A new batch knows its `index` and its `opened_at` (in µs), and has a `"batch_opened"` event.
-#
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
 # | `self.block(lambda: self.leaders)` | waits until the partitions are known; call it first |
 # | `with self.host.entered() as now:` | do the rest in here: tasks pause, and wake afterwards |
-# | `now`, `MS` | the time in microseconds; 1000 |
-# | `self.partition_for(key)` | the index of its partition; without a key, it may be random |
-# | `self.queues[index]` | a `deque` of batches, the oldest first; it may be empty |
-# | `Batch()` | an empty batch; it has `is_closed` and `estimated_size_bytes` |
+# | `now`, `MS` | the time in microseconds (µs); 1000, the µs in a ms |
+# | `self.partition_for(key)` | a partition's number, its `index`; without a key, it may be random |
+# | `self.queues[index]` | a `deque` of batches, the oldest first |
+# | `Batch()` | has `is_closed` and `estimated_size_bytes`; you set `index` and `opened_at` (µs) |
 # | `batch.append(timestamp_ms, key, value)` | adds a record; the timestamp is an int |
-# | `self.close_batch(batch, reason)` | closes a batch |
-# | `self.emit("batch_opened", index)` | records the event, for the pictures |
+# | `self.close_batch(batch, "full")` | lets it leave at once; a batch that leaves is closed too |
+# | `self.emit("batch_opened", index)` | the event for a new batch |
 
 
 # %%
@@ -116,7 +84,8 @@ check("Producer.send", send)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# Several batches can wait in a queue. Which one may take a record without changing the order?
+# Several batches can be in a queue. Which one may take a record without changing the order? And can
+# it always take one?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -131,51 +100,49 @@ check("Producer.send", send)
 show_tiny("Producer.send", folded=True)
 
 # %% [markdown]
-# ## Task 2 · `Producer.linger`: wait for the first ready batch
+# ### After your attempt
 #
-# A batch waits `linger.ms` for more records. It is *ready* earlier if it is full, or if the program
-# flushes. The task for each broker is an `async def` function, which awaits `linger` before each
-# request. This producer only prints when that wait ends:
-
-
-# %%
-class Watcher(kafka.Producer):
-    async def talk_to(self, broker):
-        await self.linger(broker)  # later, try your own: linger(self, broker)
-        print("linger returns after", (self.node.now - self.queues[0][0].opened_at) / MS, "ms")
-        await self.node.wait(lambda: False)
-
-
-run = Run(kafka)
-run.start()
-run.create()
-place = run.sim, "broker-1:9092", "orders"
-for more in (1, 2):  # two more records fill the batch
-    watcher = Watcher(*place, f"watcher-{more}", linger_ms=50, batch_size=len(batch(3)))
-    watcher.send(b"tea")
-    run.sim.run(20)
-    for _ in range(more):
-        watcher.send(b"tea")
-    run.sim.run(100)
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def send(self, value, key=None):
+#     self.block(lambda: self.leaders)
+#     with self.host.entered() as now:
+#         index = self.partition_for(key)
+#         queue = self.queues[index]
+#         if not queue:
+#             queue.append(Batch())
+#             queue[-1].index = index
+#             queue[-1].opened_at = now
+#             self.emit("batch_opened", index)
+#         queue[-1].append(now // MS, key, value)
+#         if queue[-1].estimated_size_bytes >= self.batch_size:
+#             self.close_batch(queue[-1], "full")
+# ```
+#
+# > not yet: the batches have 3 records, not 3 and 1.
+# >
+# > The story: linger.ms is 50. Records are sent after 0, 20, 40 and 51.5 ms.
+# </details>
+#
+# A batch stays in its queue while it is in flight. If you add to it then, the acknowledgement
+# removes an order that was never sent. So only the last batch may take a record, and only while it
+# is open.
 
 # %% [markdown]
-# **Goal.** Return as soon as one of this broker's next batches is ready.
+# ## Task 2 · `Producer.linger`: wait for the first ready batch
 #
-# **Promise.** It returns neither earlier nor later, whatever the program sends in the meantime.
-# While there is no batch, it waits without waking up.
+# The task for a broker awaits `linger` before each request. It must return exactly when one of that
+# broker's batches is ready to leave. An idle producer must not wake up at all.
 #
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
 # | `self.next_batches(broker)` | a list of the batches that could leave next; it may be empty |
 # | `self.ready_at(batch)` | the time in µs from which it is ready, as things are now |
 # | `self.node.now`, `NEVER` | the time in µs; later than any time |
-# | `await self.node.wait_for_change(look, timeout_ms)` | see below |
-#
-# `look` is a function of yours without arguments. It returns any value that you want to watch, such
-# as a number. The wait ends when that value changes, or after the timeout. The timeout may be a
-# fraction, such as 0.5.
+# | `await self.node.sleep(ms)` | pauses this task; `ms` may be a fraction |
+# | `await self.node.wait_for_change(look, ms)` | also ends when the result of `look()` changes |
+# | `await self.node.wait_for_change(look, NEVER)` | waits without a timeout; `None` does not work |
 
 
 # %%
@@ -189,8 +156,7 @@ check("Producer.linger", linger)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# The earliest `ready_at` can change while you wait: a first batch opens, or one becomes full. So
-# that is the value to watch.
+# What can the shop do while you sleep? Which one value tells you that your plan is out of date?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -205,58 +171,44 @@ check("Producer.linger", linger)
 show_tiny("Producer.linger", folded=True)
 
 # %% [markdown]
-# ## Task 3 · `Partition.find_duplicate`: recognize a retry
+# ### After your attempt
 #
-# If no response comes, the producer cannot know whether its batch was written. So it sends the
-# batch again, and the leader must not write it twice. Comparing the values would be wrong, because
-# two customers can both order tea.
+# <details><summary>The obvious version, and its failure</summary>
 #
-# An [idempotent](../glossary.ipynb#idempotence) producer therefore has an id, and gives its records
-# *sequence numbers*: 0, 1, 2, … in each partition. It may send up to five batches before the first
-# response. If it must start over at 0, it raises its [producer
-# epoch](../glossary.ipynb#producer-epoch). Now you are the leader:
-
-
-# %%
-def numbered(first, last):
-    return batch(last - first + 1, producer_id=9, producer_epoch=0, base_sequence=first)
-
-
-run = Run(kafka)
-run.start()
-run.create()
-for sent in (batch(10), numbered(0, 2), numbered(3, 4)):  # the first is from another producer
-    run.produce(sent)
-orders_0 = run.partition()
-print("the log remembers", *orders_0.log.producers[9])
-for numbers in [(3, 4), (5, 6), (8, 9)]:
-    try:
-        print(numbers, orders_0.find_duplicate(read_header(numbered(*numbers))))
-    except KafkaError as error:
-        print(numbers, error.code.name)
+# ```python
+# async def linger(self, broker):
+#     if not self.next_batches(broker):
+#         await self.node.wait_for_change(lambda: self.next_batches(broker), NEVER)
+#     first = min(self.ready_at(batch) for batch in self.next_batches(broker))
+#     await self.node.sleep((first - self.node.now) / MS)
+# ```
+#
+# > not yet: the batches arrive after 51 and 81 ms, but should leave after 20 and 80 ms.
+# >
+# > The story: linger.ms is 50, and batch.size is exactly three records. One is sent every 10 ms.
+# </details>
+#
+# While you sleep, any batch can become full, or the shop can flush. So you have to watch the
+# earliest time itself, and calculate again whenever it changes.
 
 # %% [markdown]
-# **Goal.** Decide about the batch with the header `new`. Return None if it is to be written. For a
-# retry, return the offset that it got the first time. Refuse any other with
-# `KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)`.
+# ## Task 3 · `Partition.find_duplicate`: recognize a retry
 #
-# **Promise.**
+# Now you are the leader, and a batch with the header `new` arrives. Each producer's records must be
+# in the log once, in order, and without a gap. Return None to have the batch written, return its
+# offset if the log already has this very batch, or refuse it.
 #
-# - A producer's records are in the log once, in order, and without a gap. Its numbers begin at 0,
-#   and again at 0 in each higher epoch. After 2³¹ - 1, they go on with 0.
-# - A retry has the same producer, epoch and numbers as a batch that the log remembers.
-# - Once the log has a higher epoch, every batch of a lower one is refused.
-# - A batch with the `producer_id` -1 has no numbers, and is always written. The broker's own
-#   records, such as the one that creates a topic, are of that kind.
+# An idempotent producer has an id, and gives its records *sequence numbers* in each partition: 0,
+# 1, 2, …, modulo `2**31`. To start over at 0, it raises its *producer epoch*, which makes the older
+# epochs invalid. Without idempotence, a batch has the id -1, and no numbers.
 #
-# **You may use**
-#
-# | name | what it is |
+# | you may use | what it is |
 # |---|---|
 # | `self.log.producers.get(id, [])` | the headers of a producer's last five batches, oldest first |
 # | `header.producer_id`, `header.producer_epoch` | who has sent the batch |
 # | `header.base_sequence`, `header.last_sequence` | its first and last number |
 # | `header.base_offset` | its first offset; `new` has none yet |
+# | `KafkaError(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)` | raise this for any refusal |
 
 
 # %%
@@ -306,44 +258,49 @@ check("Partition.find_duplicate", find_duplicate)
 #     return None
 # ```
 # </details>
-#
-# It seems enough to compare with the latest batch. But when a connection breaks, five responses can
-# be lost together, and the retries begin with the oldest. That is why the log remembers five.
-#
-# Apache Kafka usually lets an unknown producer begin with any number, because retention may have
-# deleted its earlier batches. The tiny Kafka deletes nothing, so it can demand 0.
-#
-# ## Task 4 · Optional: `Producer.seal`: number the records
-#
-# This is the producer's half. Its task calls `seal` each time that it sends a batch.
-
-# %%
-run = Run(kafka)
-shop = kafka.Producer(run.sim, "broker-1:9092", "orders")
-shop.producer_id = 9  # usually, a broker gives it one
-for size in (3, 2, 4):
-    leaving = Batch()
-    for _ in range(size):
-        leaving.append(0, None, b"tea")
-    tries = [read_header(shop.seal(leaving)).base_sequence for _ in range(2)]
-    print(f"{size} records, sent twice, begin with the numbers {tries}")
 
 # %% [markdown]
-# **Goal.** Return the bytes of a batch that is about to leave.
+# ### After your attempt
 #
-# **Promise.** The batch is closed, for the reason `"linger"` if it was open, and its `is_in_flight`
-# is true. Each record uses one number of its partition, unless `self.producer_id` is -1. A retry
-# has the very same bytes.
+# <details><summary>The obvious version, and its failure</summary>
 #
-# **You may use**
+# ```python
+# def find_duplicate(self, new):
+#     if new.producer_id < 0:
+#         return None
+#     for old in self.log.producers.get(new.producer_id, []):
+#         if old.base_sequence == new.base_sequence:
+#             return old.base_offset
+#     return None
+# ```
 #
-# | name | what it is |
+# > not yet: producer 0, in epoch 0, sends the numbers 2 to 3. It gets offset 0 instead of
+# > OUT_OF_ORDER_SEQUENCE_NUMBER.
+# >
+# > The story: One batch overtakes another, twice. Then batches repeat only some numbers of an old
+# > one.
+# </details>
+#
+# A batch that you have never seen is not always the next one. Kafka's producer can have five
+# requests in flight, so if the first fails, the second would overtake it. All five answers can also
+# be lost together, which is why the log remembers five batches. And a batch of an older epoch must
+# be refused, because it could land behind newer orders.
+
+# %% [markdown]
+# ## Task 4 · Optional: `Producer.seal`: number the records
+#
+# Each time that a batch leaves, `seal` returns its bytes. Your `find_duplicate` must then let each
+# record into the log exactly once.
+#
+# | you may use | what it is |
 # |---|---|
-# | `self.close_batch(batch, reason)` | closes a batch, unless it is closed |
+# | `self.close_batch(batch, "linger")` | closes it, unless it is closed |
+# | `batch.is_in_flight` | you set it; an answer or a timeout clears it |
+# | `self.producer_id` | it may be -1; our epoch is always 0 |
 # | `self.sequences[batch.index]` | the partition's next free number, for you to update |
-# | `batch.producer_id`, `.producer_epoch`, `.base_sequence` | for you to set; our epoch is 0 |
+# | `batch.producer_id`, `.producer_epoch`, `.base_sequence` | -1 until you set them |
 # | `batch.count`, `batch.build()` | the number of its records; makes its bytes |
-# | `batch.data` | a place to keep those bytes; empty at first |
+# | `batch.data` | `b""` until you keep something there |
 
 
 # %%
@@ -357,7 +314,7 @@ check("Producer.seal", seal)
 # %% [markdown]
 # <details><summary>Hint 1</summary>
 #
-# What must happen each time, and what only the first time?
+# What must happen each time that a batch leaves, and what only the first time?
 # </details>
 #
 # <details><summary>Hint 2: the steps</summary>
@@ -372,28 +329,31 @@ check("Producer.seal", seal)
 show_tiny("Producer.seal", folded=True)
 
 # %% [markdown]
-# ## Your producer
+# ### After your attempt
 #
-# Now the shop flushes only once. The 100 orders go through your Kafka. The picture takes only its
-# producer, with your `send`, `linger` and `seal` if `check` has accepted them. The picture's broker
-# is the engine's, so `find_duplicate` does not run there. Move the sliders, or drag a record.
-
-# %%
-kafka = my_kafka()
-print(kafka)
-print("100 orders take", seconds_for_100_orders(flushes=1), "s")
-Batching(kafka=kafka)
+# <details><summary>The obvious version, and its failure</summary>
+#
+# ```python
+# def seal(self, batch):
+#     self.close_batch(batch, "linger")
+#     batch.is_in_flight = True
+#     if self.producer_id >= 0:
+#         batch.producer_id = self.producer_id
+#         batch.producer_epoch = 0
+#         batch.base_sequence = self.sequences[batch.index]
+#         self.sequences[batch.index] += batch.count
+#     return batch.build()
+# ```
+#
+# > not yet: at offset 2, partition 0 has `cake` instead of `soup`.
+# >
+# > The story: The response for a batch is lost, so the shop sends it again. Then it sends another.
+# </details>
+#
+# A retry goes through `seal` too. If it gets new numbers, the leader sees a new batch, and the
+# customer gets two cakes. So a batch is numbered only the first time.
 
 # %% [markdown]
-# ## What the engine and Apache Kafka add
-#
-# - **Up to five requests in flight** for each broker, where our producer has one
-#   ([engine/producer/sender.py](../../minikafka/engine/producer/sender.py)).
-# - **A limit on memory.** When the batches fill `buffer.memory`, `send` blocks
-#   ([engine/producer/accumulator.py](../../minikafka/engine/producer/accumulator.py)). Your queues
-#   can grow without end.
-# - **Compression** of a whole batch, which works well because its records are alike.
-#
 # ## Two questions
 #
 # **1.** `linger.ms` is 0. Can a batch still have many records?
@@ -403,7 +363,8 @@ Batching(kafka=kafka)
 # Yes. While one request is in flight, the next batch fills. The busier the producer is, the larger
 # its batches are.
 # </details>
-#
+
+# %% [markdown]
 # **2.** The shop crashes before a response arrives. After its restart, it sends the same order
 # again. Does `find_duplicate` notice that?
 #
@@ -414,6 +375,34 @@ Batching(kafka=kafka)
 # if it has a number of its own.
 # </details>
 #
-# Read all of [tiny/batching.py](../../minikafka/tiny/batching.py) when you have finished.
+# ## Your producer
 #
+# Here is the first run again, now with room in the batches. To try other settings, run
+# `Batching(kafka=kafka)`.
+
+# %%
+kafka = my_kafka()
+sim = rush(kafka, batch_size=16_384)
+whose_functions(kafka, "B3")
+Batching(sim, since_ms=900, title="Five orders share one request")
+
+# %%
+show_map("B3")
+
+# %% [markdown]
+# <details><summary>What the engine and Apache Kafka add</summary>
+#
+# - **Up to five requests in flight** for each broker, where our producer has one
+#   ([engine/producer/sender.py](../../minikafka/engine/producer/sender.py)).
+# - **A limit on memory.** When the batches fill `buffer.memory`, `send` blocks
+#   ([engine/producer/accumulator.py](../../minikafka/engine/producer/accumulator.py)). Your queues
+#   can grow without end.
+# - **Compression** of a whole batch, which works well because its records are alike.
+# - **An unknown producer may usually begin with any number**, because retention may have deleted
+#   its earlier batches. The tiny Kafka deletes nothing, so it can demand 0.
+#
+# To compare, read [tiny/batching.py](../../minikafka/tiny/batching.py).
+# </details>
+
+# %% [markdown]
 # **Next:** [B4 · The fetcher: a consumer that waits](4_fetcher.ipynb)
