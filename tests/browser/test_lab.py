@@ -376,7 +376,7 @@ def test_a_learners_function_outlives_the_kernel(
 
     session = opened_and_run(browser, lab, "builder/from_scratch/2_broker.ipynb")
     page = session.page
-    page.evaluate(SHOW, "kafka = my_kafka()")
+    page.evaluate(SHOW, "whose_functions(kafka")
     page.get_by_text("Yours from other lessons that ran: Segment.position_of").first.wait_for()
     page.evaluate(SHOW, 'show_tiny("Tasks.poll"')
     answer = page.locator(".jp-CodeCell", has_text='show_tiny("Tasks.poll"')

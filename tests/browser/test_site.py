@@ -499,7 +499,7 @@ def test_a_function_from_one_lesson_is_used_in_the_next(browser: Any, server: st
         visit.go(name)
         run_all()
         assert page.locator(".outputs", has_text="other lessons that ran: Log.append").count()
-        assert page.locator("[data-status=skipped]").count() == (name == "2_broker.html")
+        assert page.locator("[data-status=skipped]").count() == (name != "3_batching.html")
     visit.leave()
 
 

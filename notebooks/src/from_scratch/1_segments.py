@@ -56,7 +56,7 @@ class NeverFlushed:
             self.file.flush()
 
 
-careless = my_kafka()
+careless = my_kafka(quiet=True)
 careless.segments.Segment = lambda file, offset: Segment(NeverFlushed(file), offset)
 Segments(power_fails(careless), title="Acknowledged orders are gone")
 
@@ -72,7 +72,8 @@ Segments(power_fails(careless), title="Acknowledged orders are gone")
 # `check` runs your function as a method of its class, in short stories, and `print` works there. An
 # accepted function is stored, and replaces ours in `my_kafka()`.
 #
-# To save the pie, the bun and the jam, you need `file.flush()`, which is the chapter's *fsync*.
+# Kafka relies on other copies to save the pie, the bun and the jam. The tiny Kafka also waits for
+# its disk, with `file.flush()`, which is the chapter's *fsync*.
 
 # %%
 machine = mk.Simulator(seed=7).server(lambda: mk.Node("broker-1"))
@@ -338,7 +339,7 @@ SegmentBrowser("orders-0", files=disk, recovery=True, title="A torn batch")
 # `Segments(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = power_fails(kafka)
 whose_functions(kafka, "B1")
 Segments(sim, title="All six orders survive")

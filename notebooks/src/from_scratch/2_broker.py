@@ -59,7 +59,7 @@ def two_readers(kafka):
     return sim
 
 
-blocking = my_kafka()
+blocking = my_kafka(quiet=True)
 blocking.Broker.respond = one_at_a_time
 Offsets(two_readers(blocking), title="Billing waits behind audit")
 
@@ -384,34 +384,29 @@ show_tiny("Log.read", folded=True)
 # Here is the first run again. To send and read orders yourself, run `Offsets(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = two_readers(kafka)
 whose_functions(kafka, "B2")
 Offsets(sim, title="Billing reads while audit waits")
 
 # %% [markdown]
-# Now the same broker runs on a real socket, for confluent-kafka, which knows nothing of minikafka.
+# Now your broker listens on a real socket, for confluent-kafka, which knows nothing of minikafka.
 # The website has no sockets, so it shows a stored output.
 
 # %%
-from contextlib import closing
-from tempfile import TemporaryDirectory
-
 from minikafka.lab import has_package
 
-broker = kafka.Broker(1, [""], kafka.Config(), parts=[kafka.Coordinator])
 if has_package("confluent-kafka"):
-    from confluent_kafka import Consumer, Producer
+    from confluent_kafka import Consumer
 
-    files = mk.RealFiles((folder := TemporaryDirectory(ignore_cleanup_errors=True)).name)
-    with closing(mk.Sockets().host(broker, listen="127.0.0.1:0", files=files)) as host:
-        broker.addresses[1] = host.address
-        at = {"bootstrap.servers": host.address, "log_level": 0}
-        producer = Producer(at)
-        for order in ("tea", "cake", "soup"):
-            producer.produce("orders", order)
-        producer.flush(30)
-        with closing(Consumer(at | {"group.id": "g", "auto.offset.reset": "earliest"})) as reader:
+    sim = mk.Simulator(seed=7)
+    kafka.cluster(sim, brokers=1)
+    for order in b"tea", b"cake", b"soup":
+        sim.producer().send("orders", order).result()
+    settings = {"group.id": "billing", "auto.offset.reset": "earliest", "log_level": 0}
+    with sim.listen() as listener:
+        settings["bootstrap.servers"] = listener.bootstrap_servers
+        with Consumer(settings) as reader:
             reader.subscribe(["orders"])
             print([(record.offset(), record.value()) for record in reader.consume(3, 30)])
 

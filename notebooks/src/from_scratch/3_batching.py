@@ -44,7 +44,7 @@ def rush(kafka, batch_size):
     return sim
 
 
-Batching(rush(my_kafka(), batch_size=1), since_ms=900, title="Each order waits longer")
+Batching(rush(my_kafka(quiet=True), batch_size=1), since_ms=900, title="Each order waits longer")
 
 # %% [markdown]
 # **You need:** chapter [04](../04_the_producer.ipynb), and `await` from [B2](2_broker.ipynb).
@@ -381,7 +381,7 @@ show_tiny("Producer.seal", folded=True)
 # `Batching(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = rush(kafka, batch_size=16_384)
 whose_functions(kafka, "B3")
 Batching(sim, since_ms=900, title="Five orders share one request")

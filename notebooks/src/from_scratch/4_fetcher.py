@@ -56,7 +56,7 @@ async def answer_at_once(self, request):
     return with_partitions(fetch.FetchResponse, self.read_partitions(request))
 
 
-hasty = my_kafka()
+hasty = my_kafka(quiet=True)
 hasty.broker.Broker.handle_fetch = answer_at_once
 Fetching(three_orders(hasty), title="Billing asks again and again")
 
@@ -411,7 +411,7 @@ Fetching(sim, title="The fetch waits for 500 ms in all")
 # answer is empty. To try other settings with sliders, run `Fetching(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = three_orders(kafka)
 whose_functions(kafka, "B4")
 Fetching(sim, title="One fetch for each order")

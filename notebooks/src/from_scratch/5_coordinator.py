@@ -68,8 +68,8 @@ careless.coordinator.Group.watch = do_nothing
 Groups(b_crashes(careless), title="Nobody notices that B is dead")
 
 # %% [markdown]
-# **You need:** chapter [09](../09_groups.ipynb), and `await` from [B2](2_broker.ipynb). **Time:** 90
-# minutes, in two sittings.
+# **You need:** chapter [09](../09_groups.ipynb), and `await` from [B2](2_broker.ipynb). **Time:**
+# 90 minutes, in two sittings.
 #
 # Four orders get no bill, because the dead B keeps its partition for ever. For A to take over, the
 # coordinator has to know how far B had come, notice that B is dead, gather the remaining members,

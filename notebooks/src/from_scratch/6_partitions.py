@@ -53,7 +53,7 @@ def commit_everything(self):
     self.commit(self.log.end_offset)
 
 
-hasty = my_kafka()
+hasty = my_kafka(quiet=True)
 hasty.partitions.Replica.advance = commit_everything
 Replication(cut_off(hasty), title="The leader does not wait for copies")
 
@@ -543,7 +543,7 @@ show_case("B6.late")
 # orders yourself, run `Replication(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim = cut_off(kafka)
 whose_functions(kafka, "B6")
 Replication(sim, title="The cake is late, but it is safe")

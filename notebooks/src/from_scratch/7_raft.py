@@ -60,7 +60,7 @@ async def only_node_1(self, request):
     return self.vote_response(False)
 
 
-fixed = my_kafka()
+fixed = my_kafka(quiet=True)
 fixed.raft.Raft.handle_vote = only_node_1
 sim, outcome = controller_dies(fixed)
 Election(sim, title=outcome)
@@ -598,7 +598,7 @@ show_case("B7.forgotten")
 # yourself, run `Election(kafka=kafka)`.
 
 # %%
-kafka = my_kafka()
+kafka = my_kafka(quiet=True)
 sim, outcome = controller_dies(kafka)
 whose_functions(kafka, "B7")
 Election(sim, title=outcome)

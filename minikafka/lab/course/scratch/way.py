@@ -70,9 +70,7 @@ class Map:
         picture.rect(x, y, WIDE, tall, rx=8, fill=look[0], stroke=look[1], stroke_width=look[2])
         picture.text(x + 8, y + 21, f"{lesson} · {piece}", size=14, bold=1)
         picture.text(x + 8, y + 38, job, "ink-2")
-        names = [
-            name for task, name in TASKS.items() if task[:2] == lesson and task not in OPTIONAL
-        ]
+        names = [TASKS[task] for task in READING_ORDER[lesson] if task not in OPTIONAL]
         for place, name in enumerate(names):
             is_own, line = name in self.own, y + 60 + 18 * place
             picture.circle(x + 13, line - 4, 4, fill="commit" if is_own else "none", stroke="ink-2")
