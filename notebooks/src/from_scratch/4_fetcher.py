@@ -176,20 +176,20 @@ check("Consumer.poll", poll)
 # for each partition. Whatever you put into `self.fetched` must be exactly what the program should
 # get next.
 #
-# A broker sends only whole batches. And a new consumer knows no offsets, so its position is the
-# word `"earliest"` or `"latest"`. The result for such a word has no records, but says which offset
-# the word stands for.
+# A response always begins at the start of a batch. And a new consumer knows no offsets, so its
+# position is the word `"earliest"` or `"latest"`. The result for such a word has no records, but
+# says which offset the word stands for.
 #
 # | you may use | what it is |
 # |---|---|
 # | `self.wanted_from(broker)` | the positions that need records, by index; it may be empty |
 # | `await self.node.wait(condition)` | waits until `condition()` is true |
 # | `await self.ask_for(broker, wanted)` | results by index, perhaps for only a part of `wanted` |
-# | `result.offset` | the offset for a word |
+# | `result.offset` | the offset for `"earliest"` or `"latest"` |
 # | `records_in(result.records)` | a list with all records of the fetched batches |
 # | `result.error_code` | 0, or an error such as `ErrorCode.OFFSET_OUT_OF_RANGE` |
 # | `checked(result)` | raises any error, so that the consumer looks for the leader again |
-# | `self.positions`, `self.move(index, offset)` | its positions now, by index; sets one |
+# | `self.positions`, `self.move(index, offset)` | those of its current partitions; sets one |
 # | `self.start_at(index, None)` | sets a position to the word in `auto.offset.reset` |
 
 
@@ -289,9 +289,9 @@ show_case("B4.moved")
 # ## Task 3 · `Broker.handle_fetch`: wait and wake
 #
 # Now give the broker its long polling. Return the response to a fetch, with the current result of
-# each of its partitions. The response must leave neither earlier nor later than is useful for the
-# consumer, whose two settings come with the request. While nothing happens, a waiting fetch must
-# cost the broker no work.
+# each of its partitions. The response must leave as soon as waiting no longer helps the consumer,
+# whose two settings come with the request. While nothing happens, a waiting fetch must cost the
+# broker no work.
 #
 # | you may use | what it is |
 # |---|---|

@@ -91,9 +91,11 @@ Groups(b_crashes(careless), title="Nobody notices that B is dead")
 # begin at the right order. So when your function ends, the offset is either safe in the log, or you
 # have refused it with an error.
 #
-# The coordinator does not know which member has which partition. Its three refusals are
-# `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `REBALANCE_IN_PROGRESS`, and if several fit, the
-# first one counts. An administrator's tool can commit too, and sends the generation -1.
+# The coordinator does not know which member has which partition. It can answer `UNKNOWN_MEMBER_ID`
+# ("I do not know you"), `ILLEGAL_GENERATION` ("you have missed a rebalance") or
+# `REBALANCE_IN_PROGRESS` ("not now"). If several fit, take the first in this list. An
+# administrator's tool can commit too, to make the group read old orders again. It is no member, and
+# sends the generation -1.
 #
 # Write the simplest version first, and let the check show you what it lacks.
 #
@@ -156,8 +158,8 @@ check("Coordinator.commit_offset", commit_offset)
 #     await self.store_offset(request.group_id, topic, index, asked)
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, the commit of a member in COMPLETING gets success
-# > instead of REBALANCE_IN_PROGRESS.
+# > Stage 1 holds. Still to do: in stage 2, the commit of a member that waits for its partitions
+# > gets success instead of REBALANCE_IN_PROGRESS.
 # </details>
 #
 # A commit can come from somebody who no longer has the partition. In the diagram, that makes the
@@ -172,8 +174,9 @@ show_case("B5.late")
 # ## Task 2 · `Group.watch`: expel a silent member
 #
 # The coordinator starts `watch` once for each new member. From then on, a dead member must be
-# expelled within 100 ms after its session has timed out, and a healthy one must stay. A member can
-# also leave by itself.
+# expelled within 100 ms after its session has timed out, and a healthy one must stay. The tiny
+# consumer sends no heartbeats while it waits for the coordinator. A member can also leave by
+# itself.
 #
 # | you may use | what it is |
 # |---|---|
@@ -242,8 +245,8 @@ check("Group.watch", watch)
 # > later.
 # </details>
 #
-# Silence does not always mean death. A member that has sent JoinGroup sends nothing more until it
-# has the response, and that depends on the slowest member. So if you count that time, you expel the
+# Silence does not always mean death. A member that has sent JoinGroup waits quietly for the
+# response, and that depends on the slowest member. So if you count that time, you expel the
 # quickest ones.
 
 # %%
@@ -259,8 +262,8 @@ show_case("B5.waiting")
 # ## Task 3 · `Group.begin_generation`: end the old generation
 #
 # Your function starts whenever the group enters `PREPARING`. When it ends, the group must be in its
-# next generation and state, and no member may still be reading its old partitions. Members can come
-# and go meanwhile, and there may be none.
+# next generation and state, and nobody who is still in `self.members` may be reading their old
+# partitions. Members can come and go meanwhile, and there may be none.
 #
 # | you may use | what it is |
 # |---|---|

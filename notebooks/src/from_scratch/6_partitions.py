@@ -162,7 +162,7 @@ show_case("B6.joining")
 # |---|---|
 # | `self.advance()`, `self.log.end_offset`, `follower.end_offset` | as in task 1 |
 # | `self.broker.now`, `follower.fetched_at` | the time, and that of its last fetch |
-# | `follower.caught_up_at` | the follower now has all that the leader had at this time |
+# | `follower.caught_up_at` | the follower has every record that was written before this time |
 # | `follower.end_at_last_fetch` | the *leader's* end at that last fetch; at first, infinity |
 
 
@@ -233,15 +233,15 @@ show_case("B6.busy")
 # Four times a second, the leader calls your function with each replica's broker id, including its
 # own, and asks the controller for any change. Return whether that broker should be in the ISR.
 #
-# The ISR should be as large as possible, so the leader drops a member only if a record has to wait
-# for it, and its lag is over the limit. A live follower returns as soon as it would be safe to
-# elect it. Here, *live* means that it has fetched within the last second.
+# The ISR should be as large as possible. But the controller may elect any member, and none may keep
+# an order waiting for longer than the limit. The tiny Kafka adds only a follower that has fetched
+# within the last second.
 #
 # | you may use | what it is |
 # |---|---|
 # | `self.broker.node_id` | the leader's id |
 # | `self.followers[replica]` | has `end_offset`, `fetched_at` and `caught_up_at` |
-# | `self.broker.now`, `MS` | the time, in microseconds like the notes; 1000 |
+# | `self.broker.now`, `MS` | the time; all times are in microseconds, and `MS` is 1000 |
 # | `self.broker.config.replica_lag_time_max_ms` | the limit, in ms |
 # | `self.state.isr`, `self.log.end_offset`, `self.high_watermark` | as the leader knows them |
 # | `self.epoch_start` | where its log ended when it became the leader |
@@ -306,8 +306,8 @@ check("Replica.belongs_in_isr", belongs_in_isr)
 #     return is_alive and follower.end_offset >= self.high_watermark
 # ```
 #
-# > 2 stages hold. Still to do: in stage 3, broker 3 is out of the ISR. It has 7 records, but the
-# > last leader may have committed 8, so it must not join.
+# > 2 stages hold. Still to do: in stage 3, broker 3 is out of the ISR. It has 7 records, and
+# > might lose an order as leader, so it must not join.
 # >
 # > The story: The leader took over with 8 records, but its high watermark is still 6.
 # </details>

@@ -169,21 +169,21 @@ show_case("B7.late")
 #
 # While a voter hears no leader, it calls `campaign` again and again, with random pauses, so each
 # call is one attempt. If a majority wants this voter, it must end as the leader, and the metadata
-# log must say so. No epoch may ever have two leaders, and an attempt that fails must do the cluster
-# no harm.
+# log must say so. No epoch may ever have two leaders. Begin with the fewest steps that can win.
 #
 # A role is only a name, which tells the pictures and the check what a voter is doing. They expect
-# `"Leader"`, `"Candidate"`, or `"Prospective"` for one that asks for pre-votes.
+# `"Leader"`, `"Candidate"`, or `"Prospective"` for one that has given up on its leader, but is not
+# yet a candidate.
 #
 # | you may use | what it is |
 # |---|---|
 # | `self.epoch`, `self.broker.node_id` | your epoch; your `node_id` |
-# | `self.enter(role, epoch)` | takes a role, and sets `self.epoch` |
+# | `self.enter(role, epoch)` | takes a role, sets `self.epoch`, and restarts your timer |
 # | `self.enter(role, epoch, leader=…)` | also sets the leader's id, which is otherwise cleared |
 # | `self.enter(role, epoch, vote=…)` | also saves on disk which id has your vote in that epoch |
 # | `await self.ask_for_votes(is_pre_vote)` | task 1; asks in `self.epoch`, and saves nothing |
 # | `await self.store(("leader", node_id))` | writes that record, and waits for its commit |
-# | `KafkaError` | what `store` raises after 2 s; if nobody catches it, the broker stops |
+# | `KafkaError` | what `store` raises after 2 s without a commit |
 
 
 # %%
@@ -254,10 +254,10 @@ show_case("B7.cut_off")
 # %% [markdown]
 # ## Task 3 · `Raft.handle_vote`: grant or refuse a vote
 #
-# Now you are the voter that is asked. Anybody can send you a request, but only a voter may win. An
-# epoch is over as soon as any request tells you of a later one. Your answers must keep the
-# chapter's promises: no epoch has two leaders, no committed record is lost, a healthy leader stays,
-# and a dead one is replaced.
+# Now you are the voter that is asked. A node with a wrong configuration may ask too, although it is
+# not a voter. An epoch is over as soon as any request tells you of a later one. Your answers must
+# keep the chapter's promises: no epoch has two leaders, no committed record is lost, a healthy
+# leader stays, and a dead one is replaced.
 #
 # In the tiny Kafka, a winner does not announce itself, so a voter is the `"Follower"` of its
 # candidate from the moment of its vote. Begin with real votes, and add to your function each time
@@ -275,7 +275,7 @@ show_case("B7.cut_off")
 # | `self.state.leader` | the leader of `self.epoch`, or `NOBODY` if you know none |
 # | `self.hears_leader()` | true if you lead, or have a leader and your timer of 2 s still runs |
 # | `self.learn(epoch, NOBODY)` | if that epoch is later, moves to it, with no vote and no leader |
-# | `self.enter(role, epoch, leader=…, vote=…)` | as before; it also restarts your timer |
+# | `self.enter(role, epoch, leader=…, vote=…)` | as before |
 # | `self.vote_response(grants)` | what you return, for True or False; it includes your epoch |
 
 
@@ -349,7 +349,7 @@ check("Raft.handle_vote", handle_vote)
 #     return self.vote_response(True)
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, broker 1 does not repeat its vote for 2.
+# > Stage 1 holds. Still to do: in stage 2, broker 2 missed the first answer, and gets a no.
 # >
 # > The story: In epoch 5, broker 2 asks twice, 1 loses power, and 3 and 2 ask. Then 3 asks in epoch
 # > 6.

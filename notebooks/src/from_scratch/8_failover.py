@@ -65,14 +65,15 @@ viz.Failover(sim, title="Nobody replaces the leader")
 #
 # `old` is the state of a partition that has a leader. Return its next state, now that only the
 # brokers in `alive` are left. The shop should be able to write again, but no committed order may be
-# lost. Change no more than you must, and keep the order of the ISR.
+# lost. Change no more than you must, and keep the order of the ISR. Our code takes care of eligible
+# replicas, and of brokers that return.
 #
 # | you may use | what it is |
 # |---|---|
 # | `alive` | a dict whose keys are the ids of the live brokers |
 # | `old.leader`, `old.replicas`, `old.isr` | an id, and two lists of ids |
 # | `old.leader_epoch` | counts every change of `leader` |
-# | `with_isr(self.broker, old, isr)` | a copy with this ISR, and the right eligible replicas |
+# | `with_isr(self.broker, old, isr)` | a copy with this ISR |
 # | `replace(state, leader=…)` | a copy with other values; not for the ISR |
 # | `NOBODY` | -1, which stands for no broker |
 
@@ -147,9 +148,10 @@ show_logs("If broker 2 leads, three acknowledged orders are lost", logs)
 # %% [markdown]
 # ## Task 2 · Optional: `Failover.decide`: store the decision
 #
-# A decision takes effect when it is committed in the metadata log. After your function, that log
-# must be right about the brokers in `alive`, and about every partition, even one of a new topic.
-# The function runs several times a second, so do not fill the log with what everybody knows.
+# A broker that is not in `alive` counts as dead, or *fenced*. A decision takes effect when it is
+# committed in the metadata log. After your function, that log must be right about the brokers in
+# `alive`, and about every partition, even one of a new topic. The function runs several times a
+# second, so do not fill the log with what everybody knows.
 #
 # The tiny Kafka has two conventions here. Each stored state has the next `partition_epoch`. And
 # each value in `alive` is an *incarnation*, a number that a broker chooses when it starts. A broker
@@ -248,13 +250,14 @@ show_case("B8.returns")
 #
 # When the controller declares a broker dead, it *fences* that broker. A dead broker must be fenced
 # within 300 ms after its session has timed out, and a healthy one never. In the tiny Kafka, any
-# broker can become the controller, so each one starts `watch` once, for its whole life.
+# broker can become the controller, so each one starts `watch` once, for its whole life. Any wait
+# for the metadata log can raise `KafkaError`.
 #
 # | you may use | what it is |
 # |---|---|
 # | `self.broker.metadata.is_leader` | whether this broker is the controller now |
 # | `self.alive` | a dict by id of the brokers that are not fenced; only a commit changes it |
-# | `await self.decide(alive)` | commits a new such dict, with the old values, and new leaders |
+# | `await self.decide(alive)` | fences the brokers that this copy of `self.alive` lacks |
 # | `self.heard_at` | for each id, when a heartbeat last came here; you may change it |
 # | `self.broker.now`, `MS`, `await self.broker.sleep(ms)` | times are in microseconds, as in B5 |
 # | `self.broker.config.broker_session_timeout_ms` | how long a broker may be silent |

@@ -42,7 +42,7 @@ def test_a_function_takes_along_what_it_needs_from_its_notebook():
     assert "None of your functions" in repr(my_kafka())
     assert run_cell(HELPED).is_accepted
     kafka = pickle.loads(pickle.dumps(my_kafka()))
-    assert "uses your Segment.position_of, and ours for the other 27" in repr(kafka)
+    assert "uses your Segment.position_of, and ours for the other 26" in repr(kafka)
     assert "start_of" in kafka.segments.Segment.position_of.__code__.co_varnames
     assert "start_of" not in tiny.segments.Segment.position_of.__code__.co_varnames
 

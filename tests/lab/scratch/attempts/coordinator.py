@@ -44,7 +44,7 @@ MISTAKES = {
         (
             "if group.state == COMPLETING:",
             "group.hear(request.member_id, generation)\n        if group.state == COMPLETING:",
-            "still owns its partitions in PREPARING gets REBALANCE_IN_PROGRESS",
+            "finished its last records gets REBALANCE_IN_PROGRESS",
         ),
         ("generation < 0 and ", "", "a former member of an empty group gets success"),
         (" and group.state == EMPTY", "", "a tool, while the group has members, gets success"),

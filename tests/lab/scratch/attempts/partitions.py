@@ -9,7 +9,7 @@ MISTAKES = {
         ("batches(data.records)", "[*batches(data.records)][::-1]", "begins at 4, not 0"),
         ("batches(data.records)", "[*batches(data.records)][:-1]", "file are 0, 1, 2, 3."),
         ("min(own.end_offset, theirs.end_offset)", "own.end_offset", "at offset 2, broker 2 has"),
-        ("min(own.end_offset, theirs.end_offset)", "theirs.end_offset", "the smaller of the two"),
+        ("min(own.end_offset, theirs.end_offset)", "theirs.end_offset", "be sure to share"),
     ],
     "Replica.follow": [
         ("if self.state is state:", "if self.state.leader == state.leader:", "can lead again"),
@@ -38,7 +38,7 @@ MISTAKES = {
         ("min(offset, follower.end_offset)", "follower.end_offset", "broker 2 has not fetched yet"),
     ],
     "Replica.belongs_in_isr": [
-        (", self.epoch_start)", ", 0)", "the last leader may have committed 8"),
+        (", self.epoch_start)", ", 0)", "might lose an order as leader"),
         ("follower.caught_up_at", "follower.fetched_at", "still fetches, but last caught up"),
         (" or follower.end_offset == self.log.end_offset", "", "but has the whole log"),
         ("is_alive and ", "", "has been silent for 1.1 s"),

@@ -135,7 +135,7 @@ REPORTED = {
     ],
     "Raft.handle_vote": [
         # vesoft-inc/nebula#2419: it refuses its own candidate's second request
-        ("self.voted_for == candidate", "False", "does not repeat its vote"),
+        ("self.voted_for == candidate", "False", "missed the first answer"),
         # nats-io/nats-server#5021: the response has an outdated epoch
         (
             "self.vote_response(grants)",

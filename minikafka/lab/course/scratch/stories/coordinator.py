@@ -44,8 +44,7 @@ class Member:
     def expect_generation(self, wanted: int) -> None:
         job = self.run.wait(self.joining, 10)
         assert job.outcome != "UNKNOWN_MEMBER_ID", (
-            f"{self.name} has sent JoinGroup, but is expelled. "
-            "Is its `heard_at` old, and does its wait count as silence?"
+            f"{self.name} has sent JoinGroup, but is expelled. Why has it been silent?"
         )
         assert job.outcome == "success", (
             f"generation {wanted} must begin now, but {self.name}'s JoinGroup has {job.outcome}"
@@ -252,7 +251,7 @@ def asks_for_more_time(run: Run) -> None:
     )
 
 
-@story("Group.watch", promise="A member that waits in JoinGroup is not expelled.")
+@story("Group.watch", promise="A healthy member stays in the group.")
 def waits_in_join(run: Run) -> None:
     """b waits for 1.5 s until a has joined too. b sends no heartbeats, neither then nor later."""
     a, b = start_pair(run)
@@ -270,11 +269,11 @@ def commits(run: Run) -> None:
     """a commits in each state of a rebalance. b commits with an old generation, and again after it
     has left."""
     a, b = start_pair(run)
-    a.commit(1, "REBALANCE_IN_PROGRESS", "a member in COMPLETING")
+    a.commit(1, "REBALANCE_IN_PROGRESS", "a member that waits for its partitions")
     a.sync()
     a.commit(2, "NONE", "a member of a stable group")
     b.join()
-    a.commit(3, "NONE", "a member that still owns its partitions in PREPARING")
+    a.commit(3, "NONE", "a member that has just finished its last records")
     a.join()
     a.expect_generation(3)
     a.sync()
@@ -283,7 +282,7 @@ def commits(run: Run) -> None:
     b.commit(5, "UNKNOWN_MEMBER_ID", "a former member")
 
 
-@story("Coordinator.commit_offset", promise="A tool can commit only while the group is empty.")
+@story("Coordinator.commit_offset", promise="The next reader starts at a tool's accepted offset.")
 def rewinds(run: Run) -> None:
     """A tool commits while the group has members. Then all leave, and a and the tool commit."""
     a, b = start_pair(run)
@@ -315,7 +314,7 @@ def cannot_store(run: Run) -> None:
 stages(
     "Group.watch",
     ("expel a silent member", dies, asks_for_more_time, is_empty),
-    ("keep a member that waits", waits_in_join),
+    ("survive a slow rebalance", waits_in_join),
 )
 stages(
     "Group.begin_generation",

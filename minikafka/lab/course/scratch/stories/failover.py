@@ -137,9 +137,7 @@ def loses_the_leader(run: Run) -> None:
     expect_state(run, isr=[2, 1, 4], alive=[3, 4], leaders=[4])
 
 
-@story(
-    "Failover.without_dead", promise="If the whole ISR is dead, it stays, and NOBODY (-1) leads."
-)
+@story("Failover.without_dead", promise="When a broker returns, the state says if it may lead.")
 def loses_the_isr(run: Run) -> None:
     """The whole ISR dies, and two other replicas are alive."""
     expect_state(run, isr=[2, 1], alive=[3, 4], leaders=[NOBODY])
@@ -524,13 +522,13 @@ stages(
     "Failover.without_dead",
     ("remove dead followers", keeps_the_leader),
     ("replace a dead leader", has_a_follower_that_lags, loses_the_leader),
-    ("wait if the whole ISR is dead", loses_the_isr),
+    ("survive the death of the whole ISR", loses_the_isr),
 )
 stages(
     "Failover.decide",
     ("store what has changed", is_quiet, stores_changes, has_a_new_topic),
     ("store all or nothing", cannot_store),
-    ("repeat states", repeats_states, asks_elect, dies, restarts, has_the_only_copy),
+    ("let a broker return", repeats_states, asks_elect, dies, restarts, has_the_only_copy),
 )
 stages(
     "Failover.watch",

@@ -14,7 +14,7 @@ from minikafka.wire.topics import partitions_of
 SIZE = len(batch(3))
 ON_TIME = "A fetch is answered as soon as it has `min_bytes`, or when `max_wait_ms` is over."
 AT_ONCE = "An error is answered at once, and only for its own partition."
-OLD_RESULT = "A result for an old position has no effect, even if it is an error."
+OLD_RESULT = "The program reads on from the position that it has now."
 IN_ORDER = "The program gets each record from its position on, once, and in order."
 
 
@@ -198,7 +198,7 @@ def expect_poll(run: Run, consumer: Any, wanted: dict[int, list[int]], ms: int =
         expect_offsets(run, index, got.get(index, []), wanted.get(index, []))
 
 
-@story("Consumer.poll", promise="A position is the offset of the next record for the program.")
+@story("Consumer.poll", promise="The program gets only what it asks for, and misses nothing.")
 def takes_some(run: Run) -> None:
     """Two partitions have three records each, and max.poll.records is 4."""
     start_with(run, 1, 1)
@@ -374,7 +374,13 @@ stages(
     "Consumer.talk_to",
     ("fetch from the position", keeps_order, is_idle, continues, starts_inside_a_batch),
     ("handle errors", starts_again, starts_at_the_end, loses_its_leader),
-    ("ignore old results", moves, moves_early, moves_before_an_error, loses_a_partition),
+    (
+        "survive a move during the fetch",
+        moves,
+        moves_early,
+        moves_before_an_error,
+        loses_a_partition,
+    ),
 )
 stages(
     "Broker.handle_fetch",

@@ -56,8 +56,7 @@ def expect_copies(run: Run, leader: int, *followers: int) -> None:
         for own, theirs in zip(got, wanted, strict=False):
             assert (own.offset, own.value) == (theirs.offset, theirs.value), (
                 f"at offset {theirs.offset}, broker {follower} has another record than the leader. "
-                "If `diverging_epoch.end_offset` is 0 or more, truncate there, or at the end of "
-                "that epoch in your own log: at the smaller of the two"
+                "Which of its records can it be sure to share with the leader?"
             )
         assert len(got) == len(wanted), (
             f"broker {follower} has {len(got)} records, but the leader has {len(wanted)}"
@@ -175,8 +174,8 @@ def joins_a_new_leader(run: Run) -> None:
     """The leader took over with 8 records, but its high watermark is still 6."""
     expect_members(
         run,
-        (False, 7, 400, 0, 8, False, "has 7 records, but the last leader may have committed 8"),
-        (False, 8, 400, 0, 8, True, "has all 8 records that the leader began with"),
+        (False, 7, 400, 0, 8, False, "has 7 records, and might lose an order as leader"),
+        (False, 8, 400, 0, 8, True, "has 8 records, and would be a safe leader"),
     )
 
 
@@ -450,7 +449,7 @@ def has_less(run: Run) -> None:
 stages(
     "Replica.advance",
     ("commit what the whole ISR has", commits, copies, waits_for_the_leader),
-    ("wait for joining followers too", waits_for_a_joiner),
+    ("stay safe while the ISR grows", waits_for_a_joiner),
     ("commit nothing with too few copies", needs_copies),
 )
 stages(

@@ -187,13 +187,13 @@ def votes_once(run: Run) -> None:
     assert vote(run, 2, 5).vote_granted, "broker 1 refuses the first candidate"
     assert raft.state.leader == 2, "broker 1 does not follow its candidate"
     assert raft.voted_for == 2, f"broker 1 votes for 2, but its `voted_for` is {raft.voted_for}"
-    assert vote(run, 2, 5).vote_granted, "broker 1 does not repeat its vote for 2"
+    assert vote(run, 2, 5).vote_granted, "broker 2 missed the first answer, and gets a no"
     tell(run, 5, leader=2)
     for _ in range(2):
         lose_power(run)
         run.sim.run(500)
         assert not vote(run, 3, 5).vote_granted, "broker 1 votes for two candidates in epoch 5"
-    assert vote(run, 2, 5).vote_granted, "broker 1 does not repeat its vote for 2"
+    assert vote(run, 2, 5).vote_granted, "broker 2 missed the first answer, and gets a no"
     assert vote(run, 3, 6).vote_granted, "broker 1 refuses 3 in epoch 6, where it has not voted yet"
 
 
@@ -226,6 +226,7 @@ def keeps_the_epoch(run: Run) -> None:
         result = vote(run, 3, 4, pre_vote=kind != "vote")
         assert not result.vote_granted, f"broker 1 grants a {kind} in epoch 4, but has heard of 5"
     assert result.leader_epoch == 5, f"its response has the epoch {result.leader_epoch}, not 5"
+    run.broken_promise = ENDS
     assert vote(run, 3, 5).vote_granted, "it refuses 3 in epoch 5, where it gave only a pre-vote"
 
 
@@ -267,7 +268,7 @@ def previews_logs(run: Run) -> None:
     offer_logs(run, "pre-vote")
 
 
-@story("Raft.handle_vote", promise="A voter that knows an epoch's leader gives no new vote in it.")
+@story("Raft.handle_vote", promise="Nobody is drawn away from the winner of an epoch.")
 def comes_too_late(run: Run) -> None:
     """Broker 1 has not voted in epoch 5, but knows that 2 leads. 3 asks, also when 2 is silent."""
     raft = start(run, 1)
@@ -603,12 +604,12 @@ CRASHES = (stores, votes_once, crashes_while_voting, keeps_the_epoch, crashes_wh
 stages(
     "Raft.ask_for_votes",
     ("wait for a majority", *COUNTING),
-    ("give up if the role has changed", is_overtaken, finds_the_leader, elects),
+    ("survive a rival", is_overtaken, finds_the_leader, elects),
 )
 stages(
     "Raft.campaign",
     ("win an epoch", wins, has_half, crashes_while_standing, is_overtaken),
-    ("ask for pre-votes first", is_cut_off, loses, finds_the_leader, keeps_its_vote),
+    ("fail without harm", is_cut_off, loses, finds_the_leader, keeps_its_vote),
     ("write a first record", cannot_commit, elects),
 )
 stages(
@@ -622,7 +623,7 @@ stages(
 stages(
     "Raft.advance",
     ("commit what a majority has", commits, is_alone),
-    ("wait for a record of your own epoch", figure_8, elects),
+    ("survive the next election", figure_8, elects),
 )
 stages(
     "Raft.enter",
