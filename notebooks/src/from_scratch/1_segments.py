@@ -66,7 +66,8 @@ Segments(power_fails(careless), title="Acknowledged orders are gone")
 # **Time:** 50 minutes.
 #
 # In eight lessons, you write 27 functions of a tiny Kafka. At the end of B8, you can export it, but
-# that needs JupyterLab, because the website cannot save a folder.
+# that needs JupyterLab, because the website cannot save a folder. So if you want that, work in
+# JupyterLab from the start: what you write on the website stays in your browser.
 #
 # **In each task, write the simplest version, read what the check says, and only then read on.**
 # `check` runs your function as a method of its class, in short stories, and `print` works there. An
@@ -335,8 +336,8 @@ SegmentBrowser("orders-0", files=disk, recovery=True, title="A torn batch")
 #
 # ## Your log
 #
-# Here is the first run again. To watch your log roll and find an offset, run
-# `Segments(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. To watch your log roll and find an
+# offset, run `Segments(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

@@ -98,13 +98,15 @@ except StopIteration:
 # %% [markdown]
 # `node.wait` takes a function, so that the condition can be tested again later. Write `await`
 # before it, and before any `async def` function that your task calls, because otherwise that call
-# does nothing.
+# does nothing. A request's task may raise a `KafkaError`, which becomes its response, but any other
+# uncaught error stops the broker.
 #
 # ## Task 1 · `Tasks.poll`: run the tasks
 #
 # The broker has a task for each request. Your `poll` runs them, and returns a time. The broker
-# sleeps until that time, or until a message arrives, and then calls `poll` again. No task may wait
-# longer than it has to, and the broker must not wake without a reason.
+# sleeps until that time, or until a message arrives, and then calls `poll` again. When you return,
+# every task must have run as far as it can. None may wake late, and the broker must not wake
+# without a reason.
 #
 # | you may use | what it is |
 # |---|---|
@@ -174,7 +176,8 @@ show_tiny("Tasks.poll", folded=True)
 #
 # A producer's batch arrives at the leader. It must be in the log once, and you return its first
 # offset. A stored batch carries that offset and the *leader epoch*, a number that rises with each
-# change of leader. (The check draws epoch 1 as `e1`.)
+# change of leader. A leader can also give up before the next epoch begins. (The check draws epoch 1
+# as `e1`.)
 #
 # Your answer is a promise. If `acks` is 1, it says that the leader has the batch. If it is -1, it
 # says that the batch is *committed*, which means that enough copies have it. If you cannot promise
@@ -296,7 +299,7 @@ show_case("B2.deposed")
 #
 # Return the stored bytes, from the batch that has `offset` on, or `b""` if there are none. The
 # reader must see nothing from `end_offset` on, which is never inside a batch. It wants as much as
-# fits into `max_bytes`, and no bytes if that is 0.
+# fits into `max_bytes`, and no bytes if that is 0 or less.
 #
 # You may stop at a segment's end, or inside a batch, because the reader keeps only whole batches,
 # and asks again. In that way, it must be able to read the whole log.
@@ -381,7 +384,8 @@ show_tiny("Log.read", folded=True)
 #
 # ## Your broker
 #
-# Here is the first run again. To send and read orders yourself, run `Offsets(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. To send and read orders yourself, run
+# `Offsets(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

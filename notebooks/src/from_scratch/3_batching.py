@@ -199,8 +199,9 @@ show_tiny("Producer.linger", folded=True)
 # offset if the log already has this very batch, or refuse it.
 #
 # An idempotent producer has an id, and gives its records *sequence numbers* in each partition: 0,
-# 1, 2, …, modulo `2**31`. To start over at 0, it raises its *producer epoch*, which makes the older
-# epochs invalid. Without idempotence, a batch has the id -1, and no numbers.
+# 1, 2, …, modulo `2**31`. To start over at 0, it raises its *producer epoch*, which makes every
+# batch of an older epoch invalid, even a retry. Without idempotence, a batch has the id -1, and no
+# numbers.
 #
 # | you may use | what it is |
 # |---|---|
@@ -377,8 +378,8 @@ show_tiny("Producer.seal", folded=True)
 #
 # ## Your producer
 #
-# Here is the first run again, now with room in the batches. To try other settings, run
-# `Batching(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions, and with room in the batches. To try
+# other settings, run `Batching(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

@@ -189,7 +189,8 @@ check("Consumer.poll", poll)
 # | `records_in(result.records)` | a list with all records of the fetched batches |
 # | `result.error_code` | 0, or an error such as `ErrorCode.OFFSET_OUT_OF_RANGE` |
 # | `checked(result)` | raises any error, so that the consumer looks for the leader again |
-# | `self.positions`, `self.move(index, offset)` | those of its current partitions; sets one |
+# | `self.positions` | a dict by index, for the partitions that the consumer has now |
+# | `self.move(index, offset)` | sets a position |
 # | `self.start_at(index, None)` | sets a position to the word in `auto.offset.reset` |
 
 
@@ -407,8 +408,9 @@ Fetching(sim, title="The fetch waits for 500 ms in all")
 #
 # ## Your fetcher
 #
-# Here is the first run again. This time, each fetch waits at the broker until an order comes, so no
-# answer is empty. To try other settings with sliders, run `Fetching(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. This time, each fetch waits at the
+# broker until an order comes, so no answer is empty. To try other settings with sliders, run
+# `Fetching(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

@@ -76,7 +76,8 @@ Groups(b_crashes(careless), title="Nobody notices that B is dead")
 # and give them their partitions. Those are your four tasks.
 #
 # You saw an eager rebalance in the chapter. Inside the coordinator, it takes the group through
-# these states. The group also counts its rebalances, and that number is its *generation*.
+# these states, which are constants in the code. The group also counts its rebalances, and that
+# number is its *generation*.
 #
 # | state | what the members do |
 # |---|---|
@@ -174,9 +175,8 @@ show_case("B5.late")
 # ## Task 2 · `Group.watch`: expel a silent member
 #
 # The coordinator starts `watch` once for each new member. From then on, a dead member must be
-# expelled within 100 ms after its session has timed out, and a healthy one must stay. The tiny
-# consumer sends no heartbeats while it waits for the coordinator. A member can also leave by
-# itself.
+# expelled within 100 ms after its session has timed out, but a rebalance must not cost the group
+# its healthy members. A member can also leave by itself.
 #
 # | you may use | what it is |
 # |---|---|
@@ -263,7 +263,8 @@ show_case("B5.waiting")
 #
 # Your function starts whenever the group enters `PREPARING`. When it ends, the group must be in its
 # next generation and state, and nobody who is still in `self.members` may be reading their old
-# partitions. Members can come and go meanwhile, and there may be none.
+# partitions. Members can come and go meanwhile, and there may be none. You may change that dict
+# yourself.
 #
 # | you may use | what it is |
 # |---|---|
@@ -341,8 +342,8 @@ check("Group.begin_generation", begin_generation)
 #
 # A consumer sends its heartbeats in the background, even while its program hangs. So `watch` keeps
 # it, and the whole group waits. That is why there is a second timeout, after which the group goes
-# on without that member. The others have been silent for all that time, so their sessions have to
-# begin again.
+# on without that member. It takes the longest one, so that everybody gets the time that they have
+# asked for. The others have been silent for all that time, so their sessions have to begin again.
 
 # %%
 show_case("B5.stuck")
@@ -456,8 +457,9 @@ show_case("B5.overtaken")
 #
 # ## Your coordinator
 #
-# Here is the first run again. This time, B is expelled after six seconds, and A continues at B's
-# last commit. To stop and kill consumers yourself, run `Groups(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. This time, B is expelled after six
+# seconds, and A continues at B's last commit. To stop and kill consumers yourself, run
+# `Groups(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

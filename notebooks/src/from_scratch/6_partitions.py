@@ -134,8 +134,8 @@ check("Replica.advance", advance)
 #     self.commit(min([self.log.end_offset, *ends]))
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, broker 3 is `joining`, so the controller may already
-# > elect it. The high watermark must be 5, but is 8.
+# > Stage 1 holds. Still to do: in stage 2, the next leader may lack a record that you have
+# > committed. The high watermark must be 5, but is 8.
 # >
 # > The story: The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR is [1, 2],
 # > broker 3 is joining, and `min_isr` is 2. The high watermark was 2, and must now be 5.
@@ -233,9 +233,9 @@ show_case("B6.busy")
 # Four times a second, the leader calls your function with each replica's broker id, including its
 # own, and asks the controller for any change. Return whether that broker should be in the ISR.
 #
-# The ISR should be as large as possible. But the controller may elect any member, and none may keep
-# an order waiting for longer than the limit. The tiny Kafka adds only a follower that has fetched
-# within the last second.
+# The ISR should be as large as possible. But the controller may elect any member, and a member must
+# leave if it keeps an order waiting for longer than the limit. The tiny Kafka adds only a follower
+# that has fetched within the last second.
 #
 # | you may use | what it is |
 # |---|---|
@@ -345,8 +345,8 @@ show_logs("Broker 2 has just become the leader", logs)
 # high watermark must agree with the leader's, as far as this response allows.
 #
 # A fetch also names the leader epoch of the follower's last record. If the leader sees from this
-# that the logs differ, or *diverge*, it sends only `diverging_epoch`. That says where this epoch
-# ends in the leader's log. A leader that lacks this epoch answers about the nearest earlier one.
+# that the logs differ, or *diverge*, it sends only `diverging_epoch`. That names the follower's
+# epoch, or the nearest earlier one that the leader has, and says where it ends in the leader's log.
 # Two records with the same offset and epoch are always the same record.
 #
 # | you may use | what it is |
@@ -538,9 +538,9 @@ show_case("B6.late")
 #
 # ## Your three copies
 #
-# Here is the first run again. This time, broker 1 does not acknowledge a cake that nobody can copy,
-# so the shop keeps it, and sends it to the new leader when its request has timed out. To send
-# orders yourself, run `Replication(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. This time, broker 1 does not
+# acknowledge a cake that nobody can copy, so the shop keeps it, and sends it to the new leader when
+# its request has timed out. To send orders yourself, run `Replication(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

@@ -169,7 +169,8 @@ show_case("B7.late")
 #
 # While a voter hears no leader, it calls `campaign` again and again, with random pauses, so each
 # call is one attempt. If a majority wants this voter, it must end as the leader, and the metadata
-# log must say so. No epoch may ever have two leaders. Begin with the fewest steps that can win.
+# log must say so. No epoch may ever have two leaders. An error that leaves your function stops the
+# broker. Begin with the fewest steps that can win.
 #
 # A role is only a name, which tells the pictures and the check what a voter is doing. They expect
 # `"Leader"`, `"Candidate"`, or `"Prospective"` for one that has given up on its leader, but is not
@@ -391,7 +392,8 @@ show_logs("A voter, and three possible candidates", logs)
 #
 # The leader calls `advance` after each write and each fetch. Afterwards, the high watermark of the
 # metadata log must be as high as is safe: whoever wins a later election must have every record
-# below it. Again, there can be any number of voters.
+# below it. Again, there can be any number of voters. The chapter's rule is a good start, but it has
+# an exception.
 #
 # | you may use | what it is |
 # |---|---|
@@ -451,9 +453,8 @@ check("Raft.advance", advance)
 # ```
 #
 # > Stage 1 holds. Still to do: in stage 2, the leader's log ends at 3, and those of its followers
-# > at 2, 2, 0, 0. The high watermark must be 0, but is 2. No majority has the record of epoch 4. If
-# > broker 5 has a record of epoch 3, it can still win an election, and replace the older records
-# > (Figure 8 of the Raft paper).
+# > at 2, 2, 0, 0. The high watermark must be 0, but is 2. The older records have the epochs 1
+# > and 2. If the last follower has one of epoch 3, it can still win an election, and replace them.
 # >
 # > The story: Five voters. The leader of epoch 4 has two older records, and then one of its own.
 # </details>
@@ -593,9 +594,9 @@ show_case("B7.forgotten")
 #
 # ## Your election
 #
-# Here is the first run again. This time, the two living nodes elect a controller, which later takes
-# the partition away from the dead node, so the shop can sell again. To kill and restart nodes
-# yourself, run `Election(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. This time, the two living nodes elect a
+# controller, which later takes the partition away from the dead node, so the shop can sell again.
+# To kill and restart nodes yourself, run `Election(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)

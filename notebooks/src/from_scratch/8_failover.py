@@ -55,7 +55,7 @@ viz.Failover(sim, title="Nobody replaces the leader")
 
 # %% [markdown]
 # **You need:** chapter [08](../08_failover.ipynb), and [B6](6_partitions.ipynb). [B7](7_raft.ipynb)
-# helps. **Time:** 65 minutes, in two sittings, without the optional tasks.
+# helps. **Time:** 70 minutes, in two sittings, without the optional tasks.
 #
 # Two complete copies are alive, but the shop can sell nothing. The controller has to choose the
 # next leader (task 1), and before that, it has to notice that the old one is dead (task 3). Then
@@ -153,9 +153,10 @@ show_logs("If broker 2 leads, three acknowledged orders are lost", logs)
 # `alive`, and about every partition, even one of a new topic. The function runs several times a
 # second, so do not fill the log with what everybody knows.
 #
-# The tiny Kafka has two conventions here. Each stored state has the next `partition_epoch`. And
-# each value in `alive` is an *incarnation*, a number that a broker chooses when it starts. A broker
-# takes no role from the log until it has read the entry with its new incarnation.
+# The tiny Kafka has two conventions here. Each stored state has the next `partition_epoch`, which
+# counts a partition's states. And each value in `alive` is an *incarnation*, a number that a broker
+# chooses when it starts. A broker takes no role from the log until it has read the entry with its
+# new incarnation.
 #
 # | you may use | what it is |
 # |---|---|
@@ -249,15 +250,15 @@ show_case("B8.returns")
 # ## Task 3 · `Failover.watch`: notice silence
 #
 # When the controller declares a broker dead, it *fences* that broker. A dead broker must be fenced
-# within 300 ms after its session has timed out, and a healthy one never. In the tiny Kafka, any
-# broker can become the controller, so each one starts `watch` once, for its whole life. Any wait
-# for the metadata log can raise `KafkaError`.
+# within half a second after its session has timed out, and a healthy one never. In the tiny Kafka,
+# any broker can become the controller, so each one starts `watch` once, for its whole life. Any
+# wait for the metadata log can raise `KafkaError`.
 #
 # | you may use | what it is |
 # |---|---|
 # | `self.broker.metadata.is_leader` | whether this broker is the controller now |
 # | `self.alive` | a dict by id of the brokers that are not fenced; only a commit changes it |
-# | `await self.decide(alive)` | fences the brokers that this copy of `self.alive` lacks |
+# | `await self.decide(alive)` | takes a copy of `self.alive` without the brokers to fence |
 # | `self.heard_at` | for each id, when a heartbeat last came here; you may change it |
 # | `self.broker.now`, `MS`, `await self.broker.sleep(ms)` | times are in microseconds, as in B5 |
 # | `self.broker.config.broker_session_timeout_ms` | how long a broker may be silent |
@@ -338,7 +339,7 @@ check("Failover.watch", watch)
 # A commit can time out, and your loop has to survive that, because nobody starts it again.
 #
 # Stage 3 is more dangerous. To a new controller, everybody seems to be dead, because the heartbeats
-# went to the old one. So it can count silence only from its own election.
+# went to the old one. So it can count silence only from about the time of its own election.
 
 # %%
 show_case("B8.old_notes")
@@ -360,12 +361,12 @@ show_case("B8.overtaken")
 #
 # The lease must be as long as possible, but end at least one *interval* before the controller could
 # fence this broker. The interval is the pause after a heartbeat: a quarter of the session timeout,
-# but at most 2000 ms. After a failed heartbeat, the pause is 100 ms.
+# but at most 2000 ms. After a heartbeat that raises `KafkaError`, the pause is 100 ms.
 #
 # | you may use | what it is |
 # |---|---|
 # | `BrokerHeartbeatRequest(self.broker.node_id, self.incarnation)` | a heartbeat |
-# | `await ask_controller(self.broker, request, interval_ms)` | sends it; may raise `KafkaError` |
+# | `await ask_controller(self.broker, request, interval_ms)` | sends it, with this timeout |
 # | `self.broker.serves_until`, `self.broker.now` | the lease's end, and the time, in microseconds |
 # | `self.broker.config.broker_session_timeout_ms`, `await self.broker.sleep(ms)` | as in task 3 |
 
@@ -433,8 +434,8 @@ check("Failover.send_heartbeats", send_heartbeats)
 #             await self.broker.sleep(100)
 # ```
 #
-# > not yet: the lease of broker-3 ends 1904 ms after it has *sent* its last heartbeat before the
-# > cut. That must be 1500 ms.
+# > not yet: the lease of broker-3 ends 96 ms before the controller could fence it. It must end one
+# > interval, or 500 ms, before that.
 # </details>
 #
 # While an answer is on its way, the controller is already counting. All you know is that it cannot
@@ -470,8 +471,8 @@ show_case("B8.late")
 # %% [markdown]
 # ## Your Kafka
 #
-# Here is the first run again. This time, the soup reaches a new leader. To cause the faults
-# yourself, run `viz.Failover(kafka=kafka)`.
+# Run this cell to repeat the first run with your functions. This time, the soup reaches a new
+# leader. To cause the faults yourself, run `viz.Failover(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)
@@ -484,8 +485,7 @@ show_map("B8")
 
 # %% [markdown]
 # Why did the cake survive? Follow one record through that map. A line appears when a function
-# starts, or continues after an `await`, and a message takes 1 ms. Look for the two lines of
-# `write`.
+# starts, or continues after an `await`. Look for the two lines of `write`.
 
 # %%
 follow_record(kafka)
@@ -513,20 +513,24 @@ found
 
 
 # %%
+from contextlib import closing
+
+
 def sell_for_real(kafka):
     from confluent_kafka import Producer
 
     sim = mk.Simulator(seed=7)
     leader, *_ = kafka.cluster(sim, default_replication_factor=3, broker_session_timeout_ms=3_000)
-    settings = {"client.id": "shop", "enable.idempotence": True, "log_level": 0}
+    settings = {"client.id": "shop", "enable.idempotence": True, "delivery.timeout.ms": 20_000}
     with sim.listen() as listener:
-        producer = Producer({"bootstrap.servers": listener.bootstrap_servers} | settings)
-        producer.produce("orders", b"tea")
-        producer.produce("orders", b"cake")
-        producer.flush(timeout=20)
-        leader.kill()
-        producer.produce("orders", b"soup")
-        producer.flush(timeout=20)
+        settings |= {"bootstrap.servers": listener.bootstrap_servers, "log_level": 0}
+        with closing(Producer(settings)) as producer:
+            producer.produce("orders", b"tea")
+            producer.produce("orders", b"cake")
+            producer.flush()
+            leader.kill()
+            producer.produce("orders", b"soup")
+            producer.flush()
     return sim
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
@@ -103,6 +104,8 @@ def export_kafka(folder: str | Path = "my_kafka", *, overwrite: bool = False) ->
     for name, text in (files | {CHECKSUMS: json.dumps(checksums, indent=1)}).items():
         (folder / name).write_text(text, encoding="utf-8")
     print(f"{folder}/ has {len(files)} files, with {len(own)} of your functions.")
+    if sys.platform == "emscripten":
+        print("But that folder is only in this page's memory. The website cannot save it.")
 
 
 def read(folder: Path) -> Kafka:

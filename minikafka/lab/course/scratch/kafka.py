@@ -61,7 +61,8 @@ def _print(calls: Iterator[int], quiet: bool, /, *values: object, **options: Any
     if earlier < MAX_PRINTED_LINES:
         print(*values, **options)
     elif earlier == MAX_PRINTED_LINES:
-        print("… Your functions print more, which pictures and searches leave out.")
+        who = "`quiet=True` leaves" if quiet else "pictures and searches leave"
+        print(f"… Your functions print more, which {who} out.")
 
 
 _GUARDS = {"__may_go_on__": _may_go_on, "__NoReturn__": NoReturn}

@@ -90,6 +90,7 @@ MISTAKES = {
     "Log.read": [
         ("max(max_bytes, first_batch.size_bytes)", "max_bytes", "read(0, 14, 1) has the length 1,"),
         ("max(max_bytes, first_batch.size_bytes)", "max_bytes", "but its first batch is whole."),
+        ("max_bytes <= 0", "max_bytes == 0", "has no room"),
         ("after - 1", "-1", "read(0, 14, 9999) begins with the batch at"),
         ("min(end - start, limit", "min(1 << 20, limit", "read(6, 8, 9999) has the length 243,"),
     ],

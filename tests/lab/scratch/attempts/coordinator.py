@@ -40,14 +40,14 @@ MISTAKES = {
         (" / MS", "", "and in microseconds?"),
     ],
     "Coordinator.commit_offset": [
-        ("state == EMPTY", "state != STABLE", "a tool, while the group has members, gets success"),
+        ("state == EMPTY", "state != STABLE", "would soon be overwritten, gets success"),
         (
             "if group.state == COMPLETING:",
             "group.hear(request.member_id, generation)\n        if group.state == COMPLETING:",
             "finished its last records gets REBALANCE_IN_PROGRESS",
         ),
         ("generation < 0 and ", "", "a former member of an empty group gets success"),
-        (" and group.state == EMPTY", "", "a tool, while the group has members, gets success"),
+        (" and group.state == EMPTY", "", "would soon be overwritten, gets success"),
         ("generation != group.generation", "False", "the generation before gets success"),
         (
             "await self.store_offset(request.group_id, topic, index, asked)",

@@ -56,7 +56,7 @@ MISTAKES = {
             "but the metadata log gets new entries",
         ),
         ("alive != self.alive", "set(alive) != set(self.alive)", "exactly one entry"),
-        (" or must_repeat", "", "has a replica on broker 4, but"),
+        (" or must_repeat", "", "broker 4 does not know, but"),
         ("store(*entries)", "store(entries)", "an argument of its own: `store(*entries)`"),
         (
             "old.partition_epoch + 1",
@@ -154,8 +154,8 @@ MISTAKES = {
         ),
     ],
     "Failover.send_heartbeats": [
-        ("sent_at + lease_us", "broker.now + lease_us", "That must be 1500 ms"),
-        ("(timeout_ms - interval_ms)", "timeout_ms", "That must be 1500 ms"),
+        ("sent_at + lease_us", "broker.now + lease_us", "96 ms before the controller"),
+        ("(timeout_ms - interval_ms)", "timeout_ms", "ends 0 ms before"),
         ("await broker.sleep(100)", "pass", "times in 1.5 s, not about every 100 ms"),
     ],
     "Failover.without_dead": [
@@ -166,8 +166,8 @@ MISTAKES = {
             "next(it for it in old.replicas if it in alive)",
             "the acknowledged record is lost",
         ),
-        ("else NOBODY", "else min(alive)", "The next leader is 3, not -1"),
-        (" if isr else old", "", "The next ISR is [], not [2, 1]"),
+        ("else NOBODY", "else min(alive)", "The next leader is 3, but must be -1"),
+        (" if isr else old", "", "Your next ISR is empty"),
         ("old.leader in alive", "False", "The next leader is 3, not 1"),
         ("old.leader_epoch + 1", "old.leader_epoch", "It adds 1 if the leader changes"),
         ("with_isr(self.broker, old, isr)", "replace(old, isr=isr)", "Use `with_isr`"),

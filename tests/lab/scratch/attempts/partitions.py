@@ -5,10 +5,14 @@ MISTAKES = {
             "data.high_watermark",
             "broker 3 commits records that it lacks.",
         ),
-        (".end_offset >= 0", ".end_offset > 0", "broker 1 has another record than the leader"),
+        (".end_offset >= 0", ".end_offset > 0", "broker 1 differs from the leader"),
         ("batches(data.records)", "[*batches(data.records)][::-1]", "begins at 4, not 0"),
         ("batches(data.records)", "[*batches(data.records)][:-1]", "file are 0, 1, 2, 3."),
-        ("min(own.end_offset, theirs.end_offset)", "own.end_offset", "at offset 2, broker 2 has"),
+        (
+            "min(own.end_offset, theirs.end_offset)",
+            "own.end_offset",
+            "at offset 2, broker 2 differs",
+        ),
         ("min(own.end_offset, theirs.end_offset)", "theirs.end_offset", "be sure to share"),
     ],
     "Replica.follow": [
@@ -31,7 +35,7 @@ MISTAKES = {
     ],
     "Replica.advance": [
         ("offset = self", "self.state.isr.extend(self.joining); offset = self", "changes the list"),
-        (" or replica in self.joining", "", "broker 3 is `joining`"),
+        (" or replica in self.joining", "", "the next leader may lack"),
         ("replica in self.state.isr or", "True or", "broker 3 is out of the ISR"),
         ("min(self.min_isr, len(self.state.replicas))", "self.min_isr", "`min_isr` is 4"),
         ("self.commit(offset)", "self.high_watermark = offset", "6 records were committed before"),

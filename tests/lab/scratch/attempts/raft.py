@@ -104,9 +104,9 @@ MISTAKES = {
         ("sum(votes.values())", "len(votes)", "only 2 of 4 voters"),
     ],
     "Raft.advance": [
-        ("offset > self.epoch_start", "True", "Figure 8"),
-        ("offset > self.epoch_start", "offset >= self.epoch_start", "Figure 8"),
-        ("offset > self.epoch_start", "self.log.last_epoch == self.epoch", "Figure 8"),
+        ("offset > self.epoch_start", "True", "can still win"),
+        ("offset > self.epoch_start", "offset >= self.epoch_start", "can still win"),
+        ("offset > self.epoch_start", "self.log.last_epoch == self.epoch", "can still win"),
         ("reverse=True", "", "Two of four voters are no majority"),
         ("[self.log.end_offset]", "[]", "IndexError"),
         ("self.commit(offset)", "self.high_watermark = offset", "only `self.commit` applies"),
@@ -158,7 +158,7 @@ REPORTED = {
     ],
     "Raft.advance": [
         # logcabin/logcabin#44, canonical/raft#220, async-raft/async-raft#108, bakwc/PySyncObj#169
-        ("offset > self.epoch_start", "True", "Figure 8"),
+        ("offset > self.epoch_start", "True", "can still win"),
     ],
 }
 

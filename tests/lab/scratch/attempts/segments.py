@@ -2,6 +2,7 @@ MISTAKES = {
     "Log.append": [
         ("active.file.flush()", "pass", "the power failure has left 0 of the 7 batches"),
         (" and active.size_bytes > 0", "", "the log has rolled although its segment was"),
+        ("+ len(batch) >", ">=", "has 162 bytes, but its limit is 161"),
         ("active = self.open_segment()", "self.open_segment()", "have 4, 3 and 0 batches"),
     ],
     "Segment.position_of": [

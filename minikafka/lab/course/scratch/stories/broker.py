@@ -290,6 +290,13 @@ def large_batch(run: Run) -> None:
     assert got == len(large), f"read(2, 4, 1) returns {got} bytes, but that batch has {len(large)}"
 
 
+@story("Log.read", promise="A response that is full gets no more bytes.")
+def has_no_room(run: Run) -> None:
+    """Another partition's large batch has used up more than the limit of a response."""
+    got = len(start_log(run, 1).node.log.read(0, 2, -50))
+    assert not got, f"read(0, 2, -50) returns {got} bytes, but the reader has no room for any"
+
+
 stages(
     "Partition.write",
     ("append the batch", writes),

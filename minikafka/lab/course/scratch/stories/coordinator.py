@@ -235,7 +235,7 @@ def dies(run: Run) -> None:
     a.join()
     a.expect_generation(3)
     run.sim.run(1_200)
-    assert a.beat() == "UNKNOWN_MEMBER_ID", "then a is silent for 1.2 s, and stays a member"
+    assert a.beat() == "UNKNOWN_MEMBER_ID", "later, a is silent for 1.2 s, and stays a member"
 
 
 @story("Group.watch", promise="A member is expelled when its session ends, and not before.")
@@ -290,7 +290,7 @@ def rewinds(run: Run) -> None:
     a.commit(4, "NONE", "a member of a stable group")
     tool = Member(run, "tool", generation=-1)
     for member in (a, b):
-        tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, while the group has members,")
+        tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, whose offset would soon be overwritten,")
         member.send(leave_group.LeaveGroupRequest("g", member.id))
     a.commit(6, "UNKNOWN_MEMBER_ID", "a former member of an empty group")
     tool.commit(0, "NONE", "a tool that rewinds an empty group")

@@ -86,10 +86,11 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
         "return a `State`, and leave `old` as it is"
     )
     assert new.leader in leaders, (
-        f"{case} The next leader is {new.leader}, not {' or '.join(map(str, leaders))}"
+        f"{case} The next leader is {new.leader}, but must be {' or '.join(map(str, leaders))}"
     )
     left = [replica for replica in isr if replica in alive] or isr
-    assert new.isr == left, f"{case} The next ISR is {new.isr}, not {left}"
+    assert new.isr, f"{case} Your next ISR is empty, so nobody knows which disks have every order"
+    assert new.isr == left, f"{case} The next ISR is {new.isr}, but must be {left}"
     epoch = 7 if new.leader == 1 else 8
     assert new.leader_epoch == epoch, (
         f"{case} `leader_epoch` goes from 7 to {new.leader_epoch}. It adds 1 if the leader changes"
@@ -184,7 +185,7 @@ def expect_decision(run: Run, alive: dict[int, int], returned: int = NOBODY) -> 
         if new == old and returned not in old.replicas:
             assert not got, f"nothing changes for {name}, but its state is stored"
             continue
-        why = f"has a replica on broker {returned}"
+        why = f"has a role that broker {returned} does not know"
         if new != old:
             why = f"gets the leader {new.leader} and the ISR {new.isr} from `elect`"
         assert got, f"{name} {why}, but its state is not stored"
@@ -500,9 +501,10 @@ def is_cut_off(run: Run) -> None:
     sent_at = _last_heartbeat(run, other)
     run.sim.run_until(lambda: not other.node.may_serve(), 3_000)
     lease_ms = round((other.node.serves_until - sent_at) / MS)
+    margin = f"{abs(2_000 - lease_ms)} ms {'before' if lease_ms <= 2_000 else 'after'}"
     assert 1_490 <= lease_ms <= 1_510, (
-        f"the lease of {other.name} ends {lease_ms} ms after it has *sent* its last heartbeat "
-        "before the cut. That must be 1500 ms"
+        f"the lease of {other.name} ends {margin} the controller could fence "
+        "it. It must end one interval, or 500 ms, before that"
     )
     run.sim.run(1_500)
     run.sim.heal()

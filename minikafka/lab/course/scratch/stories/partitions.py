@@ -55,7 +55,7 @@ def expect_copies(run: Run, leader: int, *followers: int) -> None:
         got = run.records(follower)
         for own, theirs in zip(got, wanted, strict=False):
             assert (own.offset, own.value) == (theirs.offset, theirs.value), (
-                f"at offset {theirs.offset}, broker {follower} has another record than the leader. "
+                f"at offset {theirs.offset}, broker {follower} differs from the leader. "
                 "Which of its records can it be sure to share with the leader?"
             )
         assert len(got) == len(wanted), (
@@ -131,7 +131,7 @@ def commits(run: Run) -> None:
 @story("Replica.advance", promise="Each replica that may be elected has every committed record.")
 def waits_for_a_joiner(run: Run) -> None:
     """The ISR is [1, 2], and the leader has asked the controller to add broker 3."""
-    case = "broker 3 is `joining`, so the controller may already elect it"
+    case = "the next leader may lack a record that you have committed"
     expect_commits(run, (2, [1, 2], [3], 2, 5, case))
 
 
@@ -158,9 +158,9 @@ def stays(run: Run) -> None:
     )
 
 
-@story("Replica.belongs_in_isr", promise="A live follower with all committed records joins.")
+@story("Replica.belongs_in_isr", promise="The ISR is as large as is safe.")
 def joins(run: Run) -> None:
-    """The leader has 10 records, and 6 are committed. `caught_up_at` does not matter here."""
+    """The leader has 10 records, and 6 are committed. Broker 3 wants to join."""
     expect_members(
         run,
         (False, 6, 5_000, 900, 0, True, "fetched 900 ms ago, and has all committed records"),

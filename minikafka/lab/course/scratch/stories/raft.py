@@ -30,7 +30,7 @@ LATEST = "A voter keeps the latest epoch that it has heard of, and acts in no ea
 COMPLETE = "Each leader has all committed records."
 ENDS = "While a majority is alive and connected, an election ends with a leader."
 STAYS = "A leader that a majority follows is not disturbed."
-GIVES_UP = "If a voter gets another role while it waits for votes, its attempt is over."
+GIVES_UP = "An old attempt never disturbs the leader that a voter follows now."
 FIRST_RECORD = "Each new leader writes a record of its own epoch at once, and commits it."
 FINAL = "A record is committed only when no later leader can replace it."
 
@@ -227,7 +227,9 @@ def keeps_the_epoch(run: Run) -> None:
         assert not result.vote_granted, f"broker 1 grants a {kind} in epoch 4, but has heard of 5"
     assert result.leader_epoch == 5, f"its response has the epoch {result.leader_epoch}, not 5"
     run.broken_promise = ENDS
-    assert vote(run, 3, 5).vote_granted, "it refuses 3 in epoch 5, where it gave only a pre-vote"
+    assert vote(run, 3, 5).vote_granted, (
+        "broker 1 refuses 3 in epoch 5, where it gave only a pre-vote"
+    )
 
 
 OFFERS = [  # a candidate's log, whether a voter with the log [1, 2, 2] accepts it, and why
@@ -268,7 +270,7 @@ def previews_logs(run: Run) -> None:
     offer_logs(run, "pre-vote")
 
 
-@story("Raft.handle_vote", promise="Nobody is drawn away from the winner of an epoch.")
+@story("Raft.handle_vote", promise="The winner of an epoch keeps its followers.")
 def comes_too_late(run: Run) -> None:
     """Broker 1 has not voted in epoch 5, but knows that 2 leads. 3 asks, also when 2 is silent."""
     raft = start(run, 1)
@@ -554,8 +556,8 @@ def figure_8(run: Run) -> None:
     """Five voters. The leader of epoch 4 has two older records, and then one of its own."""
     lead(run, voters=5, epochs=[1, 2, 4])
     why = (
-        "No majority has the record of epoch 4. If broker 5 has a record of epoch 3, it can still "
-        "win an election, and replace the older records (Figure 8 of the Raft paper)"
+        "The older records have the epochs 1 and 2. If the last follower has one of epoch 3, it "
+        "can still win an election, and replace them"
     )
     expect_commit(run, [2, 2, 0, 0], 0, why)
     expect_commit(run, [3, 2, 2, 0], 0, why)

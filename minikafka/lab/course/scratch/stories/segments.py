@@ -98,6 +98,14 @@ def rolls(run: Run) -> None:
     run.picture = run.draw
 
 
+@story("Log.append", promise="Segments keep their limit.")
+def almost_fits(run: Run) -> None:
+    """A second batch is one byte too large for the rest of its segment."""
+    limit = 2 * SIZE - 1
+    size = start_log(run, 2, log_segment_bytes=limit).node.log.segments[0].size_bytes
+    assert size <= limit, f"the first segment has {size} bytes, but its limit is {limit}"
+
+
 @story("Log.append", promise="An empty segment takes a batch of any size.")
 def large_batch(run: Run) -> None:
     """The first batch is larger than a whole segment."""
