@@ -183,7 +183,7 @@ show_case("B5.late")
 # | `self.members[name]` | the `member`; each JoinGroup puts a new object here |
 # | `member.heard_at`, `self.broker.now` | its last sign of life, and the time, in microseconds |
 # | `member.request.session_timeout_ms`, `MS` | its timeout; 1000, the microseconds in a ms |
-# | `member.has_joined` | true from its JoinGroup until the response |
+# | `member.has_joined` | true while it waits, in silence, for the response to JoinGroup |
 # | `await self.broker.sleep(ms)` | pauses this function |
 # | `await self.leave(name)` | removes it from `self.members`, and begins a rebalance |
 
@@ -262,7 +262,7 @@ show_case("B5.waiting")
 # ## Task 3 · `Group.begin_generation`: end the old generation
 #
 # Your function starts whenever the group enters `PREPARING`. When it ends, the group must be in its
-# next generation and state, and nobody who is still in `self.members` may be reading their old
+# next generation and state, and `self.members` must have only members that have given up their old
 # partitions. Members can come and go meanwhile, and there may be none. You may change that dict
 # yourself.
 #
@@ -353,8 +353,8 @@ show_case("B5.stuck")
 #
 # The assignor runs in one of the consumers, the group's *leader*, whose SyncGroup brings a *plan*
 # with a *share* for each member. The members' requests arrive in any order. Each must get its share
-# of this generation, or an error, so that no partition has two owners. A member that the plan
-# leaves out gets `b""`.
+# of this generation, or an error, so that no partition has two owners. The plan may be empty, and a
+# member that it leaves out gets `b""`.
 #
 # | you may use | what it is |
 # |---|---|

@@ -357,7 +357,7 @@ show_logs("Broker 2 has just become the leader", logs)
 # | `data.diverging_epoch` | has `epoch` and `end_offset`; that end is -1 if the logs agree |
 # | `self.log.end_offset` | where your log ends |
 # | `self.log.end_of_epoch(epoch).end_offset` | where that epoch ends in your log |
-# | `self.truncate(offset)` | removes your records from this offset on |
+# | `self.truncate(offset)` | the only safe way to remove your records from this offset on |
 
 
 # %%
@@ -509,9 +509,11 @@ show_tiny("Replica.follow", folded=True)
 # </details>
 #
 # It is not enough to look at the state before a fetch, because the leader can change while the
-# response is on its way. In the diagram, broker 3 would get two records for offset 0. Stage 3 has a
-# similar reason: a broker that has lost contact with the controller may have missed a change. So in
-# the tiny Kafka, it may not serve until the contact is back, as you will see in B8.
+# response is on its way. In the diagram, broker 3 would get two records for offset 0. A new ISR
+# must end the old call too, or two calls would copy the same record.
+#
+# Stage 3 has a similar reason: a broker that has lost contact with the controller may have missed a
+# change. So in the tiny Kafka, it may not serve until the contact is back, as you will see in B8.
 
 # %%
 show_case("B6.late")

@@ -168,9 +168,9 @@ show_case("B7.late")
 # ## Task 2 · `Raft.campaign`: stand for election
 #
 # While a voter hears no leader, it calls `campaign` again and again, with random pauses, so each
-# call is one attempt. If a majority wants this voter, it must end as the leader, and the metadata
-# log must say so. No epoch may ever have two leaders. An error that leaves your function stops the
-# broker. Begin with the fewest steps that can win.
+# call is one attempt. (To *stand* is to be a candidate.) If a majority wants this voter, it must
+# end as the leader, and the metadata log must say so. No epoch may ever have two leaders. An error
+# that leaves your function stops the broker. Begin with the fewest steps that can win.
 #
 # A role is only a name, which tells the pictures and the check what a voter is doing. They expect
 # `"Leader"`, `"Candidate"`, or `"Prospective"` for one that has given up on its leader, but is not
@@ -454,7 +454,7 @@ check("Raft.advance", advance)
 #
 # > Stage 1 holds. Still to do: in stage 2, the leader's log ends at 3, and those of its followers
 # > at 2, 2, 0, 0. The high watermark must be 0, but is 2. The older records have the epochs 1
-# > and 2. If the last follower has one of epoch 3, it can still win an election, and replace them.
+# > and 2. If broker 5 has one of epoch 3 instead, it can still win an election, and replace them.
 # >
 # > The story: Five voters. The leader of epoch 4 has two older records, and then one of its own.
 # </details>
@@ -503,7 +503,7 @@ show_logs("A majority has e4, so e2 is safe", five([1, 2, 4], [1, 2, 4], [1, 2, 
 #
 # | you may use | what it is |
 # |---|---|
-# | `self.epoch`, `self.voted_for` | only your function changes them |
+# | `self.epoch`, `self.voted_for` | only your function changes them; `learn` calls it too |
 # | `self.heard_at`, `self.broker.now` | when your timer was restarted; the time |
 # | `self.broker.emit("quorum_role", role=…, epoch=…, leader=…)` | the pictures need each role |
 # | `self.become(state)` | sets `self.state`, and begins to lead or to fetch |

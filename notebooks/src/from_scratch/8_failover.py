@@ -357,7 +357,8 @@ show_case("B8.overtaken")
 #
 # A broker that is only cut off never hears that it is fenced. With `acks=1`, it would go on
 # acknowledging orders that the new leader will never get. So a tiny broker serves clients only
-# while it has a *lease*, which your function extends for the broker's whole life.
+# while it has a *lease*, which your function extends for the broker's whole life. A broker starts
+# without one, so send the first heartbeat at once.
 #
 # The lease must be as long as possible, but end at least one *interval* before the controller could
 # fence this broker. The interval is the pause after a heartbeat: a quarter of the session timeout,
@@ -434,8 +435,8 @@ check("Failover.send_heartbeats", send_heartbeats)
 #             await self.broker.sleep(100)
 # ```
 #
-# > not yet: the lease of broker-3 ends 96 ms before the controller could fence it. It must end one
-# > interval, or 500 ms, before that.
+# > not yet: the lease of broker-3 ends 96 ms before the controller could fence it. The gap must be
+# > one interval, which is 500 ms.
 # </details>
 #
 # While an answer is on its way, the controller is already counting. All you know is that it cannot

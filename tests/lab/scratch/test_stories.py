@@ -155,6 +155,13 @@ def test_each_stage_can_hold_without_the_later_ones(name):
         assert why.count("✓ Stage") == missing - 1 and f"→ Stage {missing} is next" in why, why
 
 
+def test_a_follower_that_compares_only_epochs_is_refused():
+    code = our_code("Replica.follow")
+    code = code.replace(" is not state", ".leader_epoch != state.leader_epoch")
+    code = code.replace(" is state", ".leader_epoch == state.leader_epoch")
+    assert "The story: Broker 3 leaves the ISR" in verdict_of("Replica.follow", code).why
+
+
 def test_a_picture_shows_who_has_sent_what():
     deaf = verdict_of("Group.watch", "async def watch(self, name): pass")
     assert all(f">{name}<" in deaf.outputs()[1].svg() for name in "ab")

@@ -168,7 +168,7 @@ MISTAKES = {
         ),
         ("else NOBODY", "else min(alive)", "The next leader is 3, but must be -1"),
         (" if isr else old", "", "Your next ISR is empty"),
-        ("old.leader in alive", "False", "The next leader is 3, not 1"),
+        ("old.leader in alive", "False", "The next leader is 3, but must be 1"),
         ("old.leader_epoch + 1", "old.leader_epoch", "It adds 1 if the leader changes"),
         ("with_isr(self.broker, old, isr)", "replace(old, isr=isr)", "Use `with_isr`"),
     ],

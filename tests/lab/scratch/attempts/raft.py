@@ -56,6 +56,11 @@ MISTAKES = {
         ),
     ],
     "Raft.handle_vote": [
+        (
+            "self.learn(",
+            "if not (asked.pre_vote and self.hears_leader()): self.learn(",
+            "responds with the epoch 5",
+        ),
         ("self.state.leader == NOBODY", "not self.hears_leader()", "which the silent 2 has won"),
         ("self.vote_response(grants)", "grants", "returns a bool, which is no"),
         (  # the same as `epoch >= own epoch and offset >= own offset`
@@ -95,6 +100,7 @@ MISTAKES = {
         ),
     ],
     "Raft.ask_for_votes": [
+        ("self.state is state", "self.state.leader == NOBODY", "nobody has voted for it"),
         (" and self.state is state", "", 'enters "Leader" in epoch 2'),
         ("self.state is state", "self.epoch == state.leader_epoch", "hears that 3 leads epoch 0"),
         ("> len", ">= len", "only 2 of 4 voters"),

@@ -504,7 +504,7 @@ def is_cut_off(run: Run) -> None:
     margin = f"{abs(2_000 - lease_ms)} ms {'before' if lease_ms <= 2_000 else 'after'}"
     assert 1_490 <= lease_ms <= 1_510, (
         f"the lease of {other.name} ends {margin} the controller could fence "
-        "it. It must end one interval, or 500 ms, before that"
+        "it. The gap must be one interval, which is 500 ms"
     )
     run.sim.run(1_500)
     run.sim.heal()

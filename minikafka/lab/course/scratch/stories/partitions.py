@@ -340,6 +340,17 @@ def leads_again(run: Run) -> None:
     )
 
 
+@story("Replica.follow", promise="Only one call fetches, so no record is copied twice.")
+def changes_isr(run: Run) -> None:
+    """Broker 3 leaves the ISR. The leader and its epoch stay the same. Then a record is written."""
+    start(run)
+    run.appoint(1, isr=[1, 2], leader_epoch=0)
+    run.sim.run(50)
+    run.produce(batch())
+    run.sim.run(1_000)
+    expect_copies(run, 1, 2, 3)
+
+
 @story("Replica.follow", promise="A broker that may not serve does not fetch.")
 def may_not_serve(run: Run) -> None:
     """Broker 3 may not serve for a while. A record is written."""
@@ -473,6 +484,6 @@ stages(
 stages(
     "Replica.follow",
     ("keep fetching", copies, outage),
-    ("stop when the state changes", changes_leader, leads_again, diverges),
+    ("stop when the state changes", changes_leader, leads_again, changes_isr, diverges),
     ("wait until the broker may serve", may_not_serve),
 )

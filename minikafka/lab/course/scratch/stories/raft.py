@@ -292,6 +292,15 @@ def knows_a_leader(run: Run) -> None:
     )
 
 
+@story("Raft.handle_vote", promise=LATEST)
+def is_left_behind(run: Run) -> None:
+    """Broker 1 follows 2 in epoch 5. Broker 3 asks for a pre-vote in epoch 6. It cannot go back, so
+    it has no leader until the others move on."""
+    start(run, 1)
+    tell(run, 5, leader=2)
+    vote(run, 3, 6, pre_vote=True)  # this checks the epoch of the response
+
+
 @story("Raft.handle_vote", promise=ENDS)
 def keeps_its_timer(run: Run) -> None:
     """Broker 1's leader is dead. Broker 3 asks again and again, with an old epoch or log."""
@@ -484,6 +493,15 @@ def finds_the_leader(run: Run) -> None:
     expect_to_follow(run, f"hears that 3 leads epoch {epoch}")
 
 
+@story("Raft.ask_for_votes", promise=MAJORITY)
+def hears_a_later_epoch(run: Run) -> None:
+    """While 2's vote for epoch 1 is on its way, broker 1 hears of epoch 2, which has no leader."""
+    epochs = stand(run, Voter(epochs=[1], after_ms=100), None)
+    assert run.sim.run_until(lambda: bool(epochs), 1_000), "broker 1 asks for no real vote in 1 s"
+    tell(run, 2, leader=NOBODY)
+    assert not leads(run, 500), "broker 1 leads epoch 2, in which nobody has voted for it"
+
+
 @story("Raft.campaign", promise=ONE_VOTE)
 def keeps_its_vote(run: Run) -> None:
     """Broker 1 has voted for 2 in epoch 5. Then it hears nothing, and asks for pre-votes."""
@@ -556,7 +574,7 @@ def figure_8(run: Run) -> None:
     """Five voters. The leader of epoch 4 has two older records, and then one of its own."""
     lead(run, voters=5, epochs=[1, 2, 4])
     why = (
-        "The older records have the epochs 1 and 2. If the last follower has one of epoch 3, it "
+        "The older records have the epochs 1 and 2. If broker 5 has one of epoch 3 instead, it "
         "can still win an election, and replace them"
     )
     expect_commit(run, [2, 2, 0, 0], 0, why)
@@ -606,7 +624,7 @@ CRASHES = (stores, votes_once, crashes_while_voting, keeps_the_epoch, crashes_wh
 stages(
     "Raft.ask_for_votes",
     ("wait for a majority", *COUNTING),
-    ("survive a rival", is_overtaken, finds_the_leader, elects),
+    ("survive a rival", is_overtaken, finds_the_leader, hears_a_later_epoch, elects),
 )
 stages(
     "Raft.campaign",
@@ -620,7 +638,7 @@ stages(
     ("vote for one candidate in an epoch", votes_once, crashes_while_voting, cannot_commit),
     ("refuse a log that is behind", compares_logs),
     ("respect a known leader", comes_too_late),
-    ("answer pre-votes", *PRE_VOTES, meets_a_rival, elects),
+    ("answer pre-votes", *PRE_VOTES, is_left_behind, meets_a_rival, elects),
 )
 stages(
     "Raft.advance",
