@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 from collections.abc import Container
 from concurrent.futures import ThreadPoolExecutor
@@ -59,7 +60,8 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
             add = front.add if place.file == place.home else site.add
             add(place, notebook)
     for file, title, write in reference.PAGES:
-        site.add_prose(Place(file, title), markdown(f"# {title}\n\n{write()}", link=str))
+        text = re.sub(r"(?<=\s)docs/([\w-]+)\.md", r"[\g<0>](manual-\1.html)", write())
+        site.add_prose(Place(file, title), markdown(f"# {title}\n\n{text}", link=str))
     if site.frame.search:
         script = search.library() + search.documents(site.outlines)
         (folder / site.frame.search).write_text(script, encoding="utf-8")

@@ -17,8 +17,8 @@
 # service reads them when it has time. Kafka stands between the shop and these services, so that
 # nobody has to wait for anybody else.
 #
-# Click the cell below, and press `Shift`+`Enter`. (On the website, press **Run this chapter
-# here**.) Then use the buttons: send some orders, and let only billing read them.
+# Click the cell below, and press `Shift`+`Enter`. (The website needs no such step.) Then use the
+# buttons: send some orders, and let only billing read them.
 
 # %%
 from minikafka.viz import Offsets
@@ -213,7 +213,7 @@ check("00.1", (log_end, position, lag))
 # changes. (`subscribe` reads all partitions of a topic. It needs a `group.id`, which chapter 09
 # explains.)
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 import minikafka as mk
@@ -255,7 +255,8 @@ if has_package("confluent-kafka"):
 #
 # <details><summary>Add an order from a terminal</summary>
 #
-# Run `listener = sim.listen(port=19092)` in a new cell. In **File ▸ New ▸ Terminal**, type:
+# In JupyterLab, run `listener = sim.listen(port=19092)` in a new cell. In **File ▸ New ▸
+# Terminal**, type:
 #
 # ```sh
 # echo cake | minikafka produce orders -b 127.0.0.1:19092

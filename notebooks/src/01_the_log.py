@@ -343,7 +343,7 @@ check("01.3", place)
 # to name it in a *header*: a small label that travels beside the key and the value. (`real_brokers`
 # starts a minikafka broker without the simulator.)
 
-# %%
+# %% tags=["needs-sockets"]
 import json
 
 from minikafka.lab import real_brokers
@@ -368,7 +368,7 @@ with real_brokers() as address:
 # matters as well. The shop sends Carol's order with kafka-python, and the support desk cancels it
 # with confluent-kafka.
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 import minikafka as mk

@@ -413,7 +413,7 @@ check("00.3", write)
 # is true. An admin client shows a topic's configs, including the defaults that nobody has set. Here
 # are two topics with the same retention, and only `refunds` has its own `segment.ms`.
 
-# %%
+# %% tags=["needs-sockets"]
 import time
 
 from minikafka.lab import real_brokers

@@ -370,7 +370,7 @@ check("04.3", send_all)
 # We sell five teas and a cake. The connection breaks while the cake's acknowledgement is on its
 # way.
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 import minikafka as mk

@@ -380,7 +380,7 @@ check("00.2", reread)
 # So always ask for `error()` before you read the value. The next cell shows all three results. Its
 # topic holds one old tea.
 
-# %%
+# %% tags=["needs-sockets"]
 from minikafka.lab import real_brokers
 
 with real_brokers() as address:

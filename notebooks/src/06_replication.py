@@ -375,7 +375,7 @@ check("06.3", sim)
 # three replicas and a minimum of two. But somebody forgets to create `refunds`, and just writes to
 # it.
 
-# %%
+# %% tags=["needs-sockets"]
 from minikafka.lab import real_brokers
 
 

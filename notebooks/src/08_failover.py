@@ -417,7 +417,7 @@ def sell_cake(acks):
     return sim
 
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 from minikafka.lab import has_package

@@ -437,7 +437,7 @@ check("09.4", steps)
 # five seconds (*auto commit*). That sounds safe, but it depends on *when* the client does it. Here,
 # confluent-kafka gives us a tea, and we need two seconds to write its bill. (We shorten the timer.)
 
-# %%
+# %% tags=["needs-sockets"]
 import time
 
 from minikafka.lab import real_brokers
@@ -523,7 +523,7 @@ def sell_until(readers):  # one name for each of the two partitions
     raise TimeoutError(f"the readers are {latest}")
 
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 import minikafka as mk

@@ -424,7 +424,7 @@ def write_invoice(producer, order):
 # Our `write_invoice` fails on the soup, after it has written that invoice. Automatic commits must
 # be off, because they are not part of the transaction.
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from contextlib import closing, suppress
 
 from IPython.display import display

@@ -16,7 +16,7 @@
 # This service reads orders, writes a bill for each into a database, and then commits. It looks
 # correct, but what happens if we kill it?
 
-# %%
+# %% tags=["needs-sockets"]
 import json
 
 from aiokafka import AIOKafkaConsumer
@@ -64,7 +64,7 @@ run(version_1, KILL, unique=False).around_kill()
 # Here is that whole run. Each row is an order, its line shows how long it waited, and each dot is a
 # bill. (We will come back to the long wait after the kill.)
 
-# %%
+# %% tags=["needs-sockets"]
 run(version_1, KILL, unique=False)
 
 # %% [markdown]
@@ -78,7 +78,7 @@ run(version_1, KILL, unique=False)
 # [idempotent](glossary.ipynb#idempotent-handler), and a service that ignores duplicate messages in
 # this way is an *idempotent consumer*. The handler also gets a producer, for later.
 
-# %%
+# %% tags=["needs-sockets"]
 from functools import partial
 
 from aiokafka import AIOKafkaProducer
@@ -99,7 +99,7 @@ async def loop(handle, db, servers):
             await consumer.commit()
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def handle(record, db, producer):
     order = json.loads(record.value)
     bill(db, order["id"], order["cents"])
@@ -118,7 +118,7 @@ run(version_2, KILL)
 # Kafka stores any bytes, so one day somebody will send nonsense. Here, one record is not JSON, and
 # another one is null.
 
-# %%
+# %% tags=["needs-sockets"]
 run(version_2, poison=True)
 
 # %% [markdown]
@@ -131,7 +131,7 @@ run(version_2, poison=True)
 # called a [dead letter](glossary.ipynb#dead-letter), and its topic is a *dead letter queue* (DLQ).
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def dead_letter(record, error, producer):
     origin = f"{record.topic}-{record.partition}@{record.offset}"
     headers = [("origin", origin.encode()), ("error", str(error).encode())]
@@ -161,7 +161,7 @@ run(version_3, poison=True)
 # `"price": {"cents": 300, "currency": "EUR"}`. The format of a topic's records is called its
 # [schema](glossary.ipynb#schema), and changing it over time is *schema evolution*.
 
-# %%
+# %% tags=["needs-sockets"]
 from minikafka.lab import ask
 
 ask("15.b", run(version_3, new_schema=True))
@@ -185,7 +185,7 @@ ask("15.b", run(version_3, new_schema=True))
 # </details>
 
 
-# %%
+# %% tags=["needs-sockets"]
 def parse(value):
     match json.loads(value or b"null"):
         case {"id": str(name), "price": {"cents": int(cents), "currency": "EUR"}}:
@@ -219,7 +219,7 @@ run(version_4, new_schema=True)
 # service just after a commit.
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def hasty(record, db, producer):
     name, cents = parse(record.value)
     bill(db, name, cents)
@@ -238,7 +238,7 @@ run(partial(loop, hasty), EARLY_KILL, receipts=True)
 # handler:
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def handle(record, db, producer):
     try:
         name, cents = parse(record.value)
@@ -262,7 +262,7 @@ run(version_5, EARLY_KILL, receipts=True)
 # letters would be wrong, because these orders are good. A popular idea is to send a failed order to
 # the topic again, so that the service can go on with the next one.
 
-# %%
+# %% tags=["needs-sockets"]
 import sqlite3
 
 
@@ -285,7 +285,7 @@ run(partial(loop, send_again), outage=True)
 # `consume`, which polls between the tries. After a failure, `seek` moves the consumer back, and the
 # next `getmany` (aiokafka's `poll`) returns the same record.
 
-# %%
+# %% tags=["needs-sockets"]
 import asyncio
 import logging
 
@@ -317,7 +317,7 @@ async def consume(handle, db, consumer, producer, stop):
 # `settings` in the next sections.
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def version_6(db, servers, stop=None, **settings):
     async with (
         AIOKafkaProducer(bootstrap_servers=servers, enable_idempotence=True) as producer,
@@ -336,7 +336,7 @@ run(version_6, outage=True, receipts=True)
 # Most services are stopped much more often by their own programmers than by a failure. Here we kill
 # the old process, and start the new one a tenth of a second later.
 
-# %%
+# %% tags=["needs-sockets"]
 run(version_6, ["4 s: kill program billing", "4.1 s: restart program billing"], receipts=True)
 
 # %% [markdown]
@@ -350,7 +350,7 @@ run(version_6, ["4 s: kill program billing", "4.1 s: restart program billing"], 
 # a *graceful shutdown*.
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def deploy(db, servers):
     stop = asyncio.Event()
     asyncio.get_running_loop().call_later(2, stop.set)  # on a real machine, SIGTERM sets it
@@ -371,7 +371,7 @@ run(deploy, receipts=True)
 # other members too. To avoid that, give each member a name that outlives its process,
 # `group.instance.id`. It is then a *static* member. Here is the kill from above again.
 
-# %%
+# %% tags=["needs-sockets"]
 static = partial(version_6, group_instance_id="billing-1")
 run(static, ["4 s: kill program billing", "4.1 s: restart program billing"], receipts=True)
 
@@ -397,7 +397,7 @@ run(static, ["4 s: kill program billing", "4.1 s: restart program billing"], rec
 # kill.
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def serve(handle, db, servers, stop=None):
     stop = stop or asyncio.Event()
     while not stop.is_set():
@@ -503,7 +503,7 @@ check("15.1", add)
 # raise an error if the broker refuses one. This exercise needs aiokafka.
 
 
-# %%
+# %% tags=["needs-sockets"]
 async def forward(records, producer):
     for record in records:
         await producer.send("receipts", record.value)

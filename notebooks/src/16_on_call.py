@@ -138,11 +138,11 @@ it
 # Each incident begins with a complaint and its graph. (The alarm `ConsumerLag` is the sum of all
 # the lines.) Is one partition behind, or all, or none?
 #
-# Look closer in a new cell, for example with `incident_1.look("logs")`. Then write a remedy, and
-# name one of these causes: `added partitions`, `hot key`, `idle consumers`, `min.insync.replicas`,
-# `no leader`, `open transaction`, `poison record`, `quota`, `retention` or `slow handler`. (A *hot
-# key* is a very frequent key, a *poison record* or *poison pill* is one that a consumer cannot
-# read, and a *quota* is a broker's limit on a client's speed.)
+# To look closer, add a line such as `incident_1.look("logs")` to the cell that draws the graph.
+# Then write a remedy, and name one of these causes: `added partitions`, `hot key`, `idle
+# consumers`, `min.insync.replicas`, `no leader`, `open transaction`, `poison record`, `quota`,
+# `retention` or `slow handler`. (A *hot key* is a very frequent key, a *poison record* or *poison
+# pill* is one that a consumer cannot read, and a *quota* is a broker's limit on a client's speed.)
 #
 # The check plays the incident again, calls your remedy, and draws the same graph for another
 # minute. No record may be lost, repeated or out of order, or still be late when that minute ends.

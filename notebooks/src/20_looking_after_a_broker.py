@@ -16,7 +16,7 @@
 # This cell starts three real brokers on your computer, with three topics. It is your job to keep
 # them healthy.
 
-# %% tags=["nbval-ignore-output"]
+# %% tags=["needs-sockets", "nbval-ignore-output"]
 import minikafka as mk
 from minikafka.lab import RealCluster
 from minikafka.viz import ClusterWatch
@@ -86,7 +86,7 @@ def picture():
     return still_of(watch)
 
 
-# %% tags=["nbval-ignore-output"]
+# %% tags=["needs-sockets", "nbval-ignore-output"]
 cluster.kill(2)
 wait_until(lambda: watch.alarms["OfflinePartitionsCount"])
 picture()
@@ -107,7 +107,7 @@ picture()
 # stops all its writes. You can change that setting while the cluster runs (it is a *dynamic
 # config*), and the second alarm stops although broker 2 is still dead.
 
-# %% tags=["nbval-ignore-output"]
+# %% tags=["needs-sockets", "nbval-ignore-output"]
 admin.alter_configs({("topic", "ledger"): {"min.insync.replicas": 2}})
 wait_until(lambda: watch.alarms["UnderMinIsrPartitionCount"] == 0)
 picture()
@@ -179,7 +179,7 @@ def sell_during(work):
     return chart.update_layout(xaxis_title="seconds", yaxis_title="under-replicated partitions")
 
 
-# %% tags=["nbval-ignore-output"]
+# %% tags=["needs-sockets", "nbval-ignore-output"]
 def wait_for(under_replicated):
     """Wait until the alarm has had this value for ten orders."""
     wait_until(lambda: alarms[-10:] == [under_replicated] * 10)
@@ -226,7 +226,7 @@ def run_job(producer):
     return chart.update_layout(xaxis_title="seconds", yaxis_title="MB written")
 
 
-# %% tags=["nbval-ignore-output"]
+# %% tags=["needs-sockets", "nbval-ignore-output"]
 admin.alter_quotas({"client-id": "reports"}, {"producer_byte_rate": 100_000})
 with mk.Producer(cluster.address, client_id="reports") as reports:
     chart = run_job(reports)

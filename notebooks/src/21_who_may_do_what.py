@@ -194,7 +194,7 @@ def tls_broker(certified_host="127.0.0.1"):
             yield capture, ca_file
 
 
-# %%
+# %% tags=["needs-sockets"]
 from IPython.display import display
 
 from minikafka.lab import has_package
@@ -217,7 +217,7 @@ if has_package("trustme"):  # the package that makes our certificates
 # broker at 127.0.0.1. You have a valid certificate from the same authority, but it is for your own
 # host name. Does she send you her password?
 
-# %%
+# %% tags=["needs-sockets"]
 import logging
 
 if has_package("trustme"):
@@ -240,7 +240,7 @@ if has_package("trustme"):
 # certificate. This is where they go in confluent-kafka. A consumer needs the same six settings,
 # besides its `group.id`.
 
-# %%
+# %% tags=["needs-sockets"]
 if has_package("trustme") and has_package("confluent-kafka"):
     from confluent_kafka import Producer
 

@@ -128,6 +128,7 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
     assert page.locator(".widget > .mk-widget").count() == page.locator(".widget").count()
     assert_accessible(page)
     assert_linked(folder, name, page.evaluate(TARGETS))
+    assert not re.search(r"manual's\s+page\s+[^<\s]", page.inner_html("main"))
 
     page.evaluate("document.querySelectorAll('details').forEach(node => { node.open = true; })")
     for more in page.locator(".mk-microscope .mk-more").all():  # it opens without a track
@@ -153,6 +154,7 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
         model.locator(".mk-step").click()
         page.wait_for_function("([node, before]) => node.innerHTML !== before", arg=[node, before])
     for plot in page.locator(".plot").all():
+        plot.scroll_into_view_if_needed()
         plot.locator(".main-svg").first.wait_for()
     assert any("/plotly-" in each for each in visit.requested) == bool(
         page.locator(".plot").count()
@@ -224,11 +226,13 @@ def test_the_first_screen_says_what_this_is_and_where_to_start(
     page = visit.page
     page.set_viewport_size({"width": 1280, "height": 720})
     start = page.get_by_role("link", name="Start the course")
-    picture = page.locator(".front img")
+    picture = page.locator(".front .mk-first")
     for part in page.get_by_text("Learn how Apache Kafka works"), picture, start:
         assert part.evaluate("node => node.getBoundingClientRect().bottom") < 720
-    assert "<animate" in page.request.get(picture.evaluate("img => img.currentSrc")).text()
-    assert not page.locator("#run").count()
+    assert page.locator("main :is(img, .mk-first)").count() == 1
+    assert not page.locator("#run").is_visible() and "Start here" not in page.inner_text("main")
+    page.get_by_role("link", name="Teach it").click()
+    assert page.locator(":target + p a").first.get_attribute("href") == "workshop.html"
     assert page.locator(".front").get_by_text("Repository").get_attribute("href") == REPOSITORY
     preview = page.locator("[property='og:image']").get_attribute("content")
     assert (folder / preview.removeprefix(ADDRESS)).read_bytes().startswith(b"\x89PNG")
@@ -342,14 +346,14 @@ def test_a_prediction_made_from_a_folder_is_compared_and_remembered(
     visit.leave()
 
 
-def test_answers_fold_and_exercises_say_what_they_need(browser: Any, server: str) -> None:
+def test_answers_fold_and_exercises_can_be_edited(browser: Any, server: str) -> None:
     visit = Visit(browser, server, PAGES[1])
     answer = visit.page.locator("details:has(pre)").first
     code = answer.locator("pre")
     assert not code.is_visible()
     answer.locator("summary").click()
     assert code.is_visible()
-    assert visit.page.locator(".to-do").count() == len(CHAPTERS[0].exercises)
+    assert visit.page.locator(".exercise textarea").count() == len(CHAPTERS[0].exercises)
     visit.leave()
 
 

@@ -1,4 +1,4 @@
-"""The Python kernel that runs in a reader's browser after a click on "Run this chapter here".
+"""The Python kernel that runs in a reader's browser, from the first click that needs it.
 
     the page                   a web worker
     tools/pages/live.js  ◄──►  worker.js ──► Pyodide (CPython as WebAssembly)

@@ -4,7 +4,8 @@
                                              "outputs": [{"text": "1\\n"}, {"text": "2"}]}}
 
 The status is "ok", "error" or "skipped". A cell is skipped when it needs sockets, or a name that a
-skipped cell would have defined. This needs no tags in the chapters, and works for edited cells.
+skipped cell would have defined. That works for edited cells too. In a chapter, such a cell also has
+the tag "needs-sockets", so that its page can say so before Python runs.
 """
 
 from __future__ import annotations
@@ -217,7 +218,7 @@ class Kernel:
             children += getattr(widget, "drawn", [])
             classes = ["row"] * isinstance(widget, ipywidgets.HBox) + [*widget._dom_classes]
             return {"id": widget.model_id, "classes": classes, "children": children}
-        if control := control_of(widget):
+        if control := control_of(widget.get_state()):
             return {"id": widget.model_id, "control": control}
         if isinstance(widget, ipywidgets.HTML):
             return {"html": widget.value}

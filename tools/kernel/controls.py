@@ -10,25 +10,23 @@ import ipywidgets
 from minikafka.lab.course.live_stage import Stage
 
 
-def control_of(widget: Any) -> dict[str, Any] | None:
-    """An HTML input's properties, with the widget's label and its value in words."""
+def control_of(state: dict[str, Any]) -> dict[str, Any] | None:
+    """An HTML input's properties and its label, for a widget with this state."""
     found: dict[str, Any]
-    value = getattr(widget, "value", None)
-    if hasattr(widget, "_options_labels") and not isinstance(widget.index, tuple):
-        options = widget._options_labels
-        found = {"options": options, "value": widget.index}
-        if isinstance(widget, ipywidgets.SelectionSlider):
-            found = {"type": "range", "max": len(options) - 1, "value": widget.index}
-            found["words"] = widget.label
+    value = state.get("value")
+    if "_options_labels" in state and not isinstance(state["index"], tuple | list):
+        options = state["_options_labels"]
+        slider = {"type": "range", "max": len(options) - 1} if "readout" in state else {}
+        found = {**slider, "options": options, "value": state["index"]}
     elif isinstance(value, bool):
         found = {"type": "checkbox", "checked": value}
-    elif isinstance(value, int | float) and hasattr(widget, "readout"):
-        found = {"type": "range", "min": widget.min, "max": widget.max, "step": widget.step}
-        found["value"] = math.log(value, widget.base) if hasattr(widget, "base") else value
-        found["words"] = f"{round(value, 4):,}"
+    elif isinstance(value, int | float) and "readout" in state:
+        found = {"type": "range"} | {name: state[name] for name in ("min", "max", "step", "value")}
+        if base := state.get("base"):
+            found |= {"base": base, "value": math.log(value, base)}
     else:
         return None
-    return {"label": widget.description, **found}
+    return {"label": state["description"], **found}
 
 
 def choose(widget: Any, value: float) -> None:

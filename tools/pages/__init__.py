@@ -9,7 +9,8 @@
     manual.py    the manual, and the files that it links to
     reference.py the API reference and the list of trace events, from the package's code
     site.js      starts the widgets and plots of a page
-    live.js      "Run this chapter here", with editor.js and the kernel in tools/kernel
+    live.js      runs the cells, with editor.js, controls.js and the kernel in tools/kernel
+    recordings.js  the outputs before Python runs, and how they become live
     slides.js    a page with speaker's notes as a slide deck, with slides.css
     words.toml   the text of the controls, in each language
 

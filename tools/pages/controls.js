@@ -24,17 +24,28 @@ async function drawBox(node, { classes = [], children }, kernel, choose) {
   }
 }
 
-function drawControl(node, { label, words = "", options, ...properties }, choose) {
+// `options` are the words for each value, of a menu or of a slider.
+function drawControl(node, { label, options, base, ...properties }, choose) {
+  const isMenu = !properties.type;
   if (!node.input) {
-    const input = node.input = create(options ? "select" : "input");
-    input.oninput = () => choose(input.type === "checkbox" ? input.checked : Number(input.value));
-    node.append(create("label", { className: "control" }, label, input, create("span", { ariaHidden: true })));
+    node.input = create(isMenu ? "select" : "input");
+    node.append(create("label", { className: "control" }, label, node.input, create("span", { ariaHidden: true })));
   }
-  node.input.nextSibling.textContent = words;
-  node.input.ariaValueText = words || null;
-  if (node.input === document.activeElement) return; // the reader's hand may be ahead of the kernel
-  if (options) node.input.replaceChildren(...options.map((each, value) => create("option", { value }, each)));
-  Object.assign(node.input, properties);
+  const { input } = node;
+  function showValue() {
+    if (input.type !== "range") return;
+    const number = base ? base ** input.value : Number(input.value);
+    input.ariaValueText = options?.[number] ?? number.toLocaleString("en", { maximumFractionDigits: 4 });
+    input.nextSibling.textContent = input.ariaValueText;
+  }
+  input.oninput = () => {
+    showValue();
+    choose(input.type === "checkbox" ? input.checked : Number(input.value));
+  };
+  if (input === document.activeElement) return; // the reader's hand may be ahead of the kernel
+  if (isMenu) input.replaceChildren(...options.map((each, value) => create("option", { value }, each)));
+  Object.assign(input, properties);
+  showValue();
 }
 
 // While the kernel is busy, only the last value of each control waits.
@@ -50,6 +61,13 @@ async function drawLiveBox(node, box, kernel) {
       await drawBox(node, await kernel.choose(box.id, control, latest), kernel, choose);
     }
     isBusy = false;
+  }
+  // The reader may have used the controls while they were a recording (recordings.js), and may still be doing so.
+  const nextChosen = () => [...node.querySelectorAll("[data-control]")].find(part => part.key && "chosen" in part);
+  for (let part = nextChosen(); part; part = nextChosen()) {
+    const { key, chosen } = part;
+    delete part.chosen;
+    box = await kernel.choose(box.id, key, chosen);
   }
   await drawBox(node, box, kernel, choose);
 }

@@ -82,6 +82,8 @@ class Content:
     notebook: str = ""
     """The path of its notebook, to download."""
     has_cells_to_run: bool = False
+    cells: list[str] = field(default_factory=list)
+    """The HTML of each cell of that notebook."""
 
 
 @dataclass(slots=True)
@@ -126,7 +128,7 @@ class Frame:
             file=place.file,
             home=place.home,
             status=words["without_kernel"] if content.has_cells_to_run and not can_run else "",
-            links=self._bar_links(place, content),
+            links=self._bar_links(place),
             search=f'<button id="search" title="/">{words["search"]}</button>'
             if self.search
             else "",
@@ -138,14 +140,13 @@ class Frame:
             scripts="\n".join(f'<script src="{name}"></script>' for name in scripts),
         )
 
-    def _bar_links(self, place: Place, content: Content) -> str:
-        """A chapter has no room in its bar for the link to the manual."""
+    def _bar_links(self, place: Place) -> str:
         manual = _anchor(Link("manual.html", WORDS[place.language]["manual"]))
         editions = "".join(
             f'<a lang="{language}" href="{file}">{WORDS[language]["language"]}</a>'
             for language, file in place.editions
         )
-        return editions if content.has_cells_to_run else manual + editions
+        return manual + editions
 
     def _reference(self, place: Place) -> list[Link]:
         words = WORDS[place.language]
@@ -154,6 +155,7 @@ class Frame:
         return [*links, Link(self.repository, words["repository"])] if self.repository else links
 
     def _menu(self, place: Place, content: Content, sections: list[Section]) -> str:
+        """A page's sections and files stand below its own entry, or else at the top."""
         words = WORDS[place.language]
         below_title = [each for each in sections if each.level > 1]
         top = min((each.level for each in below_title), default=0)
@@ -165,10 +167,16 @@ class Frame:
         files = [_anchor(each) for each in place.sources]
         if content.notebook:
             files.insert(0, f'<a href="{content.notebook}" download>{words["download"]}</a>')
-        groups = [_group(words["files"], files), _group(words["sections"], own, "sections")]
+        about_page = _group("", own, "sections") + _group(words["files"], files, "files")
         paths = self.chapters.get(place.language, {}) | {words["look_up"]: self._reference(place)}
+        groups = []
+        if not any(each.file == place.file for links in paths.values() for each in links):
+            groups = [_group(words["sections"], own, "sections"), _group(words["files"], files)]
         for heading, links in paths.items():
-            groups.append(_group(heading, [_anchor(each, place.file) for each in links]))
+            entries = [
+                _anchor(each, place.file) + about_page * (each.file == place.file) for each in links
+            ]
+            groups.append(_group(heading, entries))
         return "".join(groups)
 
 

@@ -1,11 +1,12 @@
 """The top of the front page, which says what minikafka is, and its end, which says how to get it.
 
 The contents notebook stands between them. It has neither part, because whoever opens it as a
-notebook has already installed minikafka.
+notebook has already installed minikafka. The top takes its picture, and replaces its introduction.
 """
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from html import escape
@@ -20,15 +21,9 @@ _TOP = """<div class="front">
 <div>{about}
 <a class="start" href="{first_chapter}">{words[front_start]}</a>
 {links}</div>
-<figure><picture>{sources}<img alt="{words[front_picture]}" src="{picture}"></picture>
-<figcaption>{words[front_caption]}</figcaption></figure>
+<figure>{picture}<figcaption>{words[front_caption]}</figcaption></figure>
 </div>"""
 PREVIEW = "preview.png"
-PICTURES = {
-    "(prefers-reduced-motion: reduce) and (prefers-color-scheme: dark)": "failover-still-dark.svg",
-    "(prefers-reduced-motion: reduce)": "failover-still.svg",
-    "(prefers-color-scheme: dark)": "failover-dark.svg",
-}
 
 
 class FrontPage:
@@ -45,16 +40,16 @@ class FrontPage:
     def add(self, place: Place, notebook: Notebook) -> None:
         """Write the contents notebook as the front page."""
         content = self.site.content_of(place, notebook)
-        contents = content.html.replace("<h1 ", "<h2 ").replace("</h1>", "</h2>")
-        content.html = f"{self._top(place)}\n{contents}\n{self._installation(place)}"
-        content.has_cells_to_run = False  # so that the page has only one button to start
+        introduction, picture, *chapters, _links = content.cells
+        heading = re.sub(r"(?s)<h1(.*?)</h1>\s*<p>.*?</p>", r"<h2\1</h2>", introduction)
+        content.html = "\n".join([self._top(place, picture), heading, *chapters, self._end(place)])
         self.site.write(place, content)
 
     def preview(self) -> str:
         """The path of the picture for shared links."""
-        return self._figure(PREVIEW)
+        return self.site.asset(PREVIEW, (self.root / "figures" / PREVIEW).read_bytes())
 
-    def _top(self, place: Place) -> str:
+    def _top(self, place: Place, picture: str) -> str:
         words = WORDS[place.language]
         links = markdown(words["front_links"], link=str)
         if repository := self.site.frame.repository:
@@ -68,16 +63,12 @@ class FrontPage:
             about=markdown(about, link=str),
             first_chapter=place.after.file,
             links=links,
-            sources="".join(
-                f'<source media="{media}" srcset="{self._figure(name)}">'
-                for media, name in PICTURES.items()
-            ),
-            picture=self._figure("failover.svg"),
+            picture=picture,
         )
 
-    def _installation(self, place: Place) -> str:
-        text = WORDS[place.language]["front_install"].format(wheel=self.wheel.name)
-        return f'<div class="prose">{markdown(text, link=str, anchor=lambda _: "install")}</div>'
-
-    def _figure(self, name: str) -> str:
-        return self.site.asset(name, (self.root / "figures" / name).read_bytes())
+    def _end(self, place: Place) -> str:
+        words = WORDS[place.language]
+        install = words["front_install"].format(wheel=self.wheel.name)
+        teaching = markdown(words["front_teach"], link=str, anchor=lambda _: "teach")
+        installing = markdown(install, link=str, anchor=lambda _: "install")
+        return f'<div class="prose">{installing}{teaching}</div>'

@@ -1,5 +1,5 @@
-// "Run this chapter here": the cells of the page become editable, and Python runs them in a worker
-// (tools/kernel). The browser stores edits, accepted exercises and the functions of Build Kafka.
+// The cells of a page are editable, and Python runs them in a worker (tools/kernel). It starts when the reader first
+// needs it. The browser stores edits, accepted exercises and the functions of Build Kafka.
 //
 // The Stop button terminates the worker, so all variables are lost. Interrupting only the cell
 // would need shared memory, which browsers allow only with HTTP headers that a plain file server
@@ -19,7 +19,7 @@ class Kernel {
       else if (data.box) this.choices.shift()(this.connect(data.box));
       else this.finish(data.result);
     };
-    this.started = this.nextResult();
+    this.started = this.nextResult().then(() => { this.hasStarted = true; });
   }
 
   nextResult() { return new Promise(resolve => { this.resolve = resolve; }); }
@@ -35,9 +35,11 @@ class Kernel {
     return new Promise(resolve => this.choices.push(resolve));
   }
 
+  send(model, changes) { this.worker.postMessage({ model, changes }); }
+
   connect(output) {
     const { model, state, children = [] } = output;
-    if (model) this.models[model] ??= createModel(state, changes => this.worker.postMessage({ model, changes }));
+    if (model) this.models[model] ??= createModel(state, changes => this.send(model, changes));
     for (const child of children) this.connect(child);
     return output;
   }
@@ -54,18 +56,51 @@ class Kernel {
 }
 
 class Cell {
-  constructor(root) {
+  // `startKernel` is called when the reader uses a recorded control that needs Python.
+  constructor(root, startKernel) {
     this.root = root;
     this.outputs = root.querySelector(".outputs");
     this.storedOutputs = this.outputs.innerHTML;
     this.original = root.querySelector("pre.code").textContent;
+    this.canRun = !root.matches(".needs-sockets");
+    this.note = create("span");
+    this.isLive = false; // whether its outputs are no longer the recorded ones
+    this.isQueued = false; // whether this kernel has run it, or will do so
+    this.isAwaited = false; // whether the reader has pressed its Run, and still waits
+    if (this.canRun) this.outputs.startKernel = node => this.isLive || startKernel(this, node);
   }
 
-  get isEdited() { return this.input.value !== this.original; }
+  get code() { return this.input?.value ?? this.original; }
+
+  get isEdited() { return this.code !== this.original; }
 
   set status(status) {
     this.root.dataset.status = status;
     this.note.textContent = WORDS[`cell_${status}`] ?? "";
+  }
+
+  // Lay a notice over the visible part of the picture that waits for Python.
+  addNotice(picture) {
+    const { top, bottom } = picture.getBoundingClientRect();
+    const whole = this.root.getBoundingClientRect();
+    const middle = (Math.max(top, 0) + Math.min(bottom, innerHeight)) / 2;
+    this.notice ??= this.root.appendChild(create("div", { className: "notice" }));
+    this.notice.style.top = `${100 * (middle - whole.top) / whole.height}%`;
+  }
+
+  removeNotice() {
+    this.notice?.remove();
+    this.notice = null;
+  }
+
+  showProgress(words, amounts) {
+    if (this.root.dataset.status === "waiting") this.note.textContent = this.isAwaited ? words : "";
+    this.notice?.replaceChildren(words, create("progress", { ariaLabel: words, ...amounts }));
+  }
+
+  showFailure(words) {
+    if (this.isAwaited) this.note.textContent = words;
+    this.notice?.replaceChildren(words, create("button", { onclick: () => this.removeNotice() }, WORDS.close));
   }
 
   makeEditable(number, run) {
@@ -86,7 +121,6 @@ class Cell {
       if (this.root.matches(".opening")) this.outputs.scrollIntoView({ block: "nearest" }); // the output is above the code
       run();
     };
-    this.note = create("span");
     this.input = createEditor(this.root.querySelector("pre.code"), { label: `${WORDS.cell} ${number}`, onChange, onRun });
     this.input.parentNode.after(create("div", { className: "actions" },
       create("button", { onclick: onRun, title: "Shift+Enter" }, WORDS.run_cell), restore, this.note));
@@ -94,37 +128,47 @@ class Cell {
     this.input.oninput();
   }
 
-  async run(kernel) {
+  // With `keepsRecordings`, the pictures stay as the reader has left them.
+  async run(kernel, keepsRecordings) {
     this.status = "running";
-    const { status, outputs, accepted, functions } = await kernel.run(this.input.value);
+    const { status, outputs, accepted, functions } = await kernel.run(this.code);
     store("exercises", [...new Set(accepted.concat(load("exercises") ?? []))]);
     if (Object.keys(functions).length) store("functions", { ...load("functions"), ...functions });
-    this.status = status;
-    if (status === "skipped") return this.showStored();
+    if (status === "skipped") {
+      this.status = status;
+      await this.showStored();
+      return this.showFailure(WORDS.cell_skipped);
+    }
+    if (keepsRecordings && !this.isLive) adopt(this.outputs, outputs, kernel);
     this.isLive = true;
-    await this.replaceOutputs(() => Promise.all(outputs.map(output => drawOutput(output, this.outputs, kernel)
-      .catch(error => drawOutput({ error: `${error}` }, this.outputs)))));
-    if (this.root.matches(".opening")) autoplay(this.root);
+    const kept = outputs.map(output => output.node);
+    await this.replaceOutputs(kept, () => Promise.all(outputs.map((output, i) =>
+      drawOutput(output, this.outputs, kernel, kept.slice(i).find(Boolean))
+        .catch(error => drawOutput({ error: `${error}` }, this.outputs)))));
+    if (this.notice) await kernel.run(""); // the worker answers in order, so the picture has its answer after this
+    this.removeNotice();
+    this.status = status;
+    if (this.root.matches(".opening") && !keepsRecordings) autoplay(this.root);
     this.root.dispatchEvent(new Event("ran"));
   }
 
   // The stored outputs belong to the original code, so an edited cell shows none.
+  // A control that has waited in vain returns to the value that its picture shows.
   async showStored() {
-    if (!this.isLive && !this.isEdited) return;
+    if (!this.isLive && !this.isEdited && !this.notice) return;
     if (this.root.dataset.status !== "skipped") this.status = this.isEdited ? "edited" : "";
     this.isLive = this.isEdited;
-    await this.replaceOutputs(() => {
+    await this.replaceOutputs([], () => {
       if (!this.isEdited) this.outputs.innerHTML = this.storedOutputs;
       return drawStored(this.outputs);
     });
   }
 
   // The old height stays until the new outputs are drawn, so the page does not jump.
-  async replaceOutputs(draw) {
+  async replaceOutputs(kept, draw) {
     const { outputs } = this;
     outputs.style.minHeight = `${outputs.offsetHeight}px`;
-    release(outputs);
-    outputs.replaceChildren();
+    release(create("div", {}, ...[...outputs.children].filter(node => !kept.includes(node))));
     await draw();
     requestAnimationFrame(() => requestAnimationFrame(() => { outputs.style.minHeight = ""; }));
   }
@@ -132,16 +176,17 @@ class Cell {
 
 const addedStyles = new Set();
 
-async function drawOutput(output, parent, kernel) {
-  const add = (tag, className, properties) => parent.appendChild(create(tag, { className, ...properties }));
-  if (output.children) await drawLiveBox(add("div", "box"), output, kernel);
+async function drawOutput(output, parent, kernel, before = null) {
+  const add = (tag, className, properties) => parent.insertBefore(create(tag, { className, ...properties }), before);
+  if (output.children) await drawLiveBox(output.node ?? add("div", "box"), output, kernel);
+  else if (output.node?.parentNode === parent) return;
   else if (output.model) {
     if (!addedStyles.has(output.css)) document.head.append(create("style", {}, output.css));
     addedStyles.add(output.css);
     const node = add("div", "widget");
     await (node.view = mount(output.module, output.state, node, kernel.models[output.model]));
   } else if (output.plot) await drawPlot(add("div", "plot"), output.plot);
-  else if (output.svg) add("figure", "output", { innerHTML: output.svg });
+  else if (output.svg) add("figure", "output", { tabIndex: 0, innerHTML: output.svg });
   else if (output.html) add("div", "output", { innerHTML: output.html });
   else if (output.markdown) add("div", "prose", { innerHTML: output.markdown });
   else add("pre", output.error ? "output error" : "output", { tabIndex: 0, textContent: output.error ?? output.text });
@@ -149,75 +194,104 @@ async function drawOutput(output, parent, kernel) {
 
 class Chapter {
   constructor() {
-    this.cells = [...document.querySelectorAll(".cell")].map(root => new Cell(root));
-    this.first = this.cells; // the cells that run when Python starts
+    this.cells = [...document.querySelectorAll(".cell")].map(root => new Cell(root, (cell, picture) => {
+      cell.addNotice(picture);
+      this.run(this.waiting.includes(cell) ? [] : [...this.cellsBefore(cell), cell]);
+    }));
+    this.waiting = []; // the cells that have not finished yet, in their order
+    this.finished = 0; // how many have finished since Python was last idle
     this.startLabel = WORDS.run;
     this.button = document.querySelector("button#run");
-    this.button.onclick = () => this.kernel ? this.stop("stopped") : this.start();
+    this.button.onclick = () => this.offersStop ? this.stop("stopped") : this.run(this.cellsBefore());
   }
 
-  // Show the code that the reader has edited on an earlier visit, before Python is started.
-  showEdits() {
-    const edits = load("edits") ?? {};
+  // The cells that have yet to run before this one. Without a cell, those that the button in the bar runs.
+  cellsBefore(cell) {
+    return this.cells.slice(0, cell && this.cells.indexOf(cell)).filter(each => !each.isQueued);
+  }
+
+  get offersStop() {
+    return Boolean(this.kernel) && (this.waiting.length > 0 || this.cellsBefore().every(cell => cell.isQueued));
+  }
+
+  // Make the cells editable, and show the code that the reader has edited on an earlier visit.
+  showEditors(cells = this.cells) {
     document.body.style.setProperty("--without-edit", JSON.stringify(WORDS.without_edit)); // site.css shows it
-    for (const cell of this.cells.filter(each => each.root.dataset.key in edits)) {
-      if (!cell.input) this.makeEditable(cell);
-      cell.input.closest("details")?.setAttribute("open", "");
+    for (const cell of cells.filter(each => each.canRun)) {
+      cell.makeEditable(cells.indexOf(cell) + 1, () => {
+        cell.isAwaited = true;
+        this.run([...this.cellsBefore(cell), cell], cell);
+      });
+      cell.root.addEventListener("restored", () => this.restored(cell));
+      if (cell.isEdited) cell.input.closest("details")?.setAttribute("open", "");
       cell.showStored();
     }
+  }
+
+  // Once Python has run a cell, the output of that run stays.
+  restored(cell) {
+    if (!cell.isQueued) cell.showStored();
   }
 
   show(state, detail = "") {
     document.body.dataset.kernel = state;
     document.getElementById("status").textContent = `${WORDS[state]} ${detail}`;
-    this.button.textContent = this.kernel ? WORDS.stop : this.startLabel;
+    this.button.textContent = this.offersStop ? WORDS.stop : this.startLabel;
   }
 
-  // Start Python and run the first cells. An error does not stop the others: exercises are independent.
-  start() {
-    if (location.protocol === "file:") return this.show("needs_server");
-    this.kernel = new Kernel(reason => this.stop("failed", reason));
-    this.queue = this.kernel.started.then(() => this.show("running"));
-    for (const cell of this.first) {
-      if (!cell.input) this.makeEditable(cell);
-      this.enqueue(cell);
+  showProgress() {
+    const { finished, waiting, kernel } = this;
+    this.show(kernel.hasStarted ? "running" : "starting");
+    for (const cell of waiting) {
+      const max = finished + waiting.indexOf(cell) + 1;
+      const words = WORDS.progress.replace("{number}", finished + 1).replace("{count}", max);
+      if (kernel.hasStarted) cell.showProgress(words, { max, value: finished + 0.5 });
+      else cell.showProgress(WORDS.starting);
     }
-    this.show("starting");
   }
 
-  makeEditable(cell) {
-    cell.makeEditable(this.cells.indexOf(cell) + 1, () => {
-      const runsAtStart = !this.kernel && this.first.includes(cell);
-      if (!this.kernel) this.start();
-      if (this.kernel && !runsAtStart) this.enqueue(cell);
-    });
-    cell.root.addEventListener("restored", () => this.restored(cell));
-  }
-
-  // While Python runs, the output of the last run stays.
-  restored(cell) {
-    if (!this.kernel) cell.showStored();
+  // Run these cells, of which the reader has `chosen` one. An error does not stop the others: exercises are independent.
+  run(cells, chosen) {
+    if (location.protocol === "file:") return this.stop("needs_server");
+    this.kernel ??= new Kernel(reason => this.stop("failed", reason));
+    for (const cell of cells) this.enqueue(cell, cell !== chosen);
+    this.showProgress();
   }
 
   // The worker gets one cell at a time, so it can serve widgets between cells.
-  enqueue(cell) {
+  enqueue(cell, keepsRecordings) {
     const { kernel } = this;
     cell.status = "waiting";
-    if (document.body.dataset.kernel === "ready") this.show("running");
-    const done = this.queue = this.queue.then(async () => {
-      if (kernel === this.kernel) await cell.run(kernel);
-      if (done !== this.queue) return;
-      const failed = this.cells.filter(each => each.root.dataset.status === "error").length;
-      this.show("ready", failed ? `${WORDS.errors} ${failed}.` : "");
+    cell.isQueued = true;
+    this.waiting.push(cell);
+    this.queue = (this.queue ?? kernel.started).then(async () => {
+      if (kernel !== this.kernel) return;
+      this.showProgress();
+      await cell.run(kernel, keepsRecordings);
+      if (kernel === this.kernel) this.finishOne();
     });
   }
 
-  stop(state, detail) {
+  finishOne() {
+    this.waiting.shift().isAwaited = false;
+    this.finished += 1;
+    if (this.waiting.length) return;
+    this.finished = 0;
+    const failed = this.cells.filter(each => each.root.dataset.status === "error").length;
+    this.show("ready", failed ? `${WORDS.errors} ${failed}.` : "");
+  }
+
+  stop(state, detail = "") {
     this.kernel?.stop();
     this.kernel = this.queue = null;
+    this.waiting = [];
+    this.finished = 0;
     for (const cell of this.cells) {
       cell.status = "";
       cell.showStored();
+      if (state === "stopped") cell.removeNotice();
+      else cell.showFailure(`${WORDS[state]} ${detail}`);
+      cell.isQueued = cell.isAwaited = false;
     }
     this.show(state, detail);
   }

@@ -6,7 +6,7 @@
     03_the_wire.html              prose, code, outputs; each widget's state as JSON
     assets/course-3f2a.css, .js   what every page needs
     assets/widget-91c4.js         a widget's module, once for all pages that show one
-    assets/plotly-77d0.js         loaded when a page draws its first plotly figure
+    assets/plotly-77d0.js         loaded when the reader comes near a plotly figure
     notebooks/03_the_wire.ipynb   the notebook without its outputs, to download
 
 File names contain a content hash, so that a browser can cache them forever. Modules are strings in
@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urljoin, urlsplit
 
+from kernel.controls import control_of
 from kernel.markup import code, jupyter_anchor, markdown, numbered, plain
 from plotly.offline import get_plotlyjs
 
@@ -41,7 +42,15 @@ HERE = Path(__file__).parent
 VIEW = "application/vnd.jupyter.widget-view+json"
 STATE = "application/vnd.jupyter.widget-state+json"
 PLOTLY = "application/vnd.plotly.v1+json"
-SCRIPTS = "editor.js", "controls.js", "live.js", "slides.js", "search.js", "site.js"
+SCRIPTS = (
+    "editor.js",
+    "controls.js",
+    "recordings.js",
+    "live.js",
+    "slides.js",
+    "search.js",
+    "site.js",
+)
 STYLES = "site.css", "frame.css", "slides.css"
 
 Notebook = Any  # nbformat's NotebookNode
@@ -49,6 +58,8 @@ Cell = Any
 
 _AS_SCRIPT = "(globalThis.modules ??= {{}})[document.currentScript.getAttribute('src')] = {};\n"
 _EXERCISE = re.compile(r"\bcheck\(\s*\"")
+_ONLY_A_DIAGRAM = re.compile(r'(from .*\n+)?show_(case|map)\("[\w.]+"\)')
+_PAGE_OF_MANUAL = re.compile(r"(manual's\s+page\s+|매뉴얼의\s+)<em>([^<]+)</em>")
 _MARK = ".site-of-minikafka"
 
 
@@ -96,11 +107,11 @@ class Site:
     def content_of(self, place: Place, notebook: Notebook) -> Content:
         """A notebook as HTML. This also writes the copy that readers download."""
         page = _Page(self, notebook, place)
-        html = "\n".join(page.cell(cell) for cell in notebook.cells)
+        cells = [page.cell(cell) for cell in notebook.cells]
         download = f"notebooks/{place.file.removesuffix('.html')}.ipynb"
         self._save(download, _to_download(notebook, page.links if self.frame.address else {}))
         has_code = any(cell.cell_type == "code" for cell in notebook.cells)
-        return Content(html, page.styles, page.scripts, download, has_cells_to_run=has_code)
+        return Content("\n".join(cells), page.styles, page.scripts, download, has_code, cells)
 
     def write(self, place: Place, content: Content) -> None:
         sections = outline(content.html)
@@ -119,6 +130,21 @@ class Site:
         if not (self.folder / path).exists():
             (self.folder / path).write_bytes(data)
         return path
+
+    def link_manual(self, html: str) -> str:
+        """Link each "manual's page *Title*". A notebook cannot, because its copy has no manual.
+
+        Raises FileNotFoundError if no page that has been written has that title.
+        """
+        pages = {place.title: place.file for place, _ in self.outlines}
+
+        def linked(found: re.Match[str]) -> str:
+            title = " ".join(found[2].split())
+            if title not in pages:
+                raise FileNotFoundError(f"the manual has no page with the title {title!r}")
+            return f'{found[1]}<a href="{pages[title]}">{title}</a>'
+
+        return _PAGE_OF_MANUAL.sub(linked, html)
 
     def link(self, target: str) -> str:
         """The target of a chapter's link on the site. A linked file is copied into the site.
@@ -156,7 +182,8 @@ class _Page:
         """A cell as HTML. An opening's widget (lab/course/opening.py) comes before its code."""
         if cell.cell_type == "markdown":
             html = markdown(without_animation(cell), self.link, self.anchor)
-            return f'<div class="prose">{html}</div>'
+            return f'<div class="prose">{self.site.link_manual(html)}</div>'
+        words = WORDS[self.place.language]
         # The browser stores a reader's edit under this key, which survives changes to other cells.
         identity = f"{self.place.file} {self.sources.count(cell.source)} {cell.source}"
         key = hashlib.sha256(identity.encode()).hexdigest()[:12]
@@ -165,9 +192,14 @@ class _Page:
         if cell.metadata.get("jupyter", {}).get("source_hidden"):
             summary = escape(cell.source.partition("\n")[0].removeprefix("# "))  # as in JupyterLab
             source = f"<details><summary>{summary}</summary>{source}</details>"
+        elif _ONLY_A_DIAGRAM.fullmatch(cell.source):
+            source = f"<details><summary>{words['diagram']}</summary>{source}</details>"
         if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
         kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"
+        if self.site.frame.worker and "needs-sockets" in cell.metadata.get("tags", ()):
+            kind += " needs-sockets"
+            source += f'<p class="to-do">{words["needs_sockets"]}</p>'
         return f'<div class="{kind}" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
 
     def link(self, target: str) -> str:
@@ -182,9 +214,8 @@ class _Page:
     def outputs(self, cell: Cell) -> str:
         words = WORDS[self.place.language]
         outputs = "".join(map(self.output, cell.outputs))
-        if _EXERCISE.search(cell.source):
-            hint = words["exercise" if self.site.frame.worker else "exercise_without_kernel"]
-            outputs = f'<p class="to-do">{hint}</p>{outputs}'
+        if _EXERCISE.search(cell.source) and not self.site.frame.worker:
+            outputs = f'<p class="to-do">{words["exercise_without_kernel"]}</p>{outputs}'
         return f'<div class="outputs">{outputs}</div>'
 
     def output(self, output: Any) -> str:
@@ -205,7 +236,7 @@ class _Page:
         if "text/markdown" in data:
             return f'<div class="prose">{markdown(data["text/markdown"], self.site.link)}</div>'
         if "image/svg+xml" in data:
-            return f'<figure class="output">{data["image/svg+xml"]}</figure>'
+            return f'<figure class="output" tabindex="0">{data["image/svg+xml"]}</figure>'
         if "image/png" in data:
             picture = f"data:image/png;base64,{data['image/png'].strip()}"
             words = escape(data.get("text/plain", "a picture"))
@@ -213,18 +244,24 @@ class _Page:
         return f'<pre class="output" tabindex="0">{plain(data.get("text/plain", ""))}</pre>'
 
     def _model(self, model_id: str) -> str:
-        """One of our widgets, or a box of them. It is empty if a part needs a kernel."""
+        """A widget, with the same elements as controls.js gives it. It is empty if it has none."""
         models = self.notebook.metadata["widgets"][STATE]["state"]
         state = models[model_id.removeprefix("IPY_MODEL_")]["state"]
         if "_esm" in state:
             return self._widget(state)
+        if control := control_of(state):
+            return f'<div class="part" data-control="{escape(json.dumps(control))}"></div>'
         if state["_model_name"] == "HTMLModel":
             return f'<div class="output">{state["value"]}</div>'
-        classes = ["box", *["row"] * (state["_model_name"] == "HBoxModel"), *state["_dom_classes"]]
-        parts = [] if "mk-live" in classes else [*map(self._model, state.get("children", ()))]
+        if state["_model_name"] == "LabelModel":
+            return f'<pre class="output">{plain(state["value"])}</pre>'
+        parts = [*map(self._model, state.get("children", ()))]
+        parts += map(self.output, state.get("outputs", ()))
         if not parts or not all(parts):
             return ""
-        inside = "".join(f"<div>{part}</div>" for part in parts)
+        is_part = re.compile('<div class="(box|part)').match
+        inside = "".join(it if is_part(it) else f'<div class="part">{it}</div>' for it in parts)
+        classes = ["box", *["row"] * (state["_model_name"] == "HBoxModel"), *state["_dom_classes"]]
         return f'<div class="{escape(" ".join(classes))}">{inside}</div>'
 
     def _widget(self, state: dict[str, Any]) -> str:

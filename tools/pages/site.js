@@ -31,11 +31,14 @@ function loadScript(src) {
     });
 }
 
-// Draw the outputs that were stored in the page. Each is followed by a script element with its data.
-function drawStored(root) {
-  for (const node of root.querySelectorAll(".plot")) drawPlot(node, node.nextElementSibling.textContent);
-  return Promise.all([...root.querySelectorAll(".widget")].map(node =>
-    node.view = mount(globalThis.modules[node.dataset.module], JSON.parse(node.nextElementSibling.textContent), node)));
+// plotly.js is large, so a stored plot is drawn only when the reader comes near it.
+function drawPlotWhenNear(node, json) {
+  const watch = new IntersectionObserver(entries => {
+    if (!entries.at(-1).isIntersecting) return;
+    watch.disconnect();
+    drawPlot(node, json);
+  }, { rootMargin: "300px" });
+  watch.observe(node);
 }
 
 // Figures use the light theme's colours. DARK maps them to dark ones.
@@ -54,26 +57,35 @@ function setProjector(isOn) {
   window.dispatchEvent(new Event("resize"));
 }
 
+// Scroll the menu, if this page's entry and its sections are out of sight.
+function showCurrentChapter() {
+  const entry = menu.querySelector("li:has(> [aria-current])");
+  if (entry?.offsetTop + entry?.offsetHeight > menu.clientHeight) menu.scrollTop = entry.offsetTop - menu.clientHeight / 5;
+}
+
 function clearProgress() {
   if (!confirm(WORDS.confirm_clear)) return;
   for (const key of ["predictions", "exercises", "functions", "edits"]) store(key, null);
   location.reload();
 }
 
-darkScheme.addEventListener("change", () => document.querySelectorAll(".plot").forEach(node => drawPlot(node)));
+darkScheme.addEventListener("change", () => document.querySelectorAll(".js-plotly-plot").forEach(node => drawPlot(node)));
 document.getElementById("projector").onclick = ({ target }) => setProjector(target.ariaPressed !== "true");
 document.getElementById("clear").onclick = clearProgress;
 if (SEARCH) new Search(document.getElementById("search"));
+const menu = document.getElementById("menu");
 // On a narrow screen, the menu would cover the section that was chosen.
-document.getElementById("menu").onclick = ({ target, currentTarget }) => {
-  if (target.matches("a")) currentTarget.togglePopover(false);
+menu.onclick = ({ target }) => {
+  if (target.matches("a")) menu.togglePopover(false);
 };
+menu.ontoggle = showCurrentChapter;
+showCurrentChapter();
 
 const isDeck = Boolean(document.querySelector(".notes"));
 if (isDeck) new Deck();
 else setProjector(Boolean(load("projector")));
-if (WORKER) new (isDeck ? Tasks : Chapter)().showEdits(); // first, because it copies the outputs before they are drawn
-drawStored(document).then(widgets => {
+if (WORKER) new (isDeck ? Tasks : Chapter)().showEditors(); // first, because it copies the outputs before they are drawn
+Promise.all([...document.querySelectorAll(".outputs")].map(drawStored)).then(widgets => {
   autoplay(document.querySelector(".opening"));
-  globalThis.minikafka = { widgets };
+  globalThis.minikafka = { widgets: widgets.flat() };
 });

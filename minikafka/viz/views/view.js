@@ -23,9 +23,9 @@ import {
 } from "../widgets/drawing.js";
 import { momentOf, Motion } from "./view.motion.js";
 import { coverWhenReplaced } from "./view.replacing.js";
-import { renderer } from "../widgets/frame.js";
+import { canStartKernel, renderer } from "../widgets/frame.js";
 
-export const NO_KERNEL = "This is a recording. Run this cell to make it live.";
+const NO_KERNEL = "This is a recording. Run this cell to make it live.";
 
 const FRAME = ["settings", "note", "missing", "is_built_in"];
 const NOTHING = {
@@ -135,16 +135,26 @@ export class FirstView {
     this.model.save_changes();
   }
 
+  // The reader has used a control that needs Python. Returns whether an answer can be expected.
+  needKernel() {
+    this.model.startKernel?.();
+    const isExpected = this.isLive || canStartKernel(this.model);
+    if (!isExpected) this.say(NO_KERNEL);
+    return isExpected;
+  }
+
   // Ask the kernel to act. A busy kernel has not answered the greeting yet, so the request is sent anyway.
   ask(act) {
-    if (!this.isLive) this.say(NO_KERNEL);
+    this.needKernel();
     this.save({ request: { id: Math.random(), act } });
   }
 
   // "more" has been pressed, but there is no instrument yet.
   explainMore() {
-    const waiting = this.isLive ? "Preparing the details …" : NO_KERNEL;
-    this.say(this.model.get("more") ? (this.model.get("behind").error ?? waiting) : this.motion.said);
+    const { files, error } = this.model.get("behind");
+    if (!this.model.get("more")) this.say(this.motion.said);
+    else if (error) this.say(error);
+    else if (!files && this.needKernel()) this.say("Preparing the details …");
   }
 
   // Show the current state: its controls at once, and its picture in motion.

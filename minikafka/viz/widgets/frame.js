@@ -20,11 +20,20 @@ export const frameBody = (side, ...parts) =>
   element("div", { class: "mk-body" }, element("div", { class: "mk-column" }, ...parts), side);
 
 const KERNEL_CHECK_MS = 500;
-export const KERNEL_WAIT_MS = 8000;
+const KERNEL_WAIT_MS = 8000;
 const KERNEL_ENDED =
   "The kernel has stopped or restarted, so this is a recording. To make it live, run the cells up to this one again.";
-export const KERNEL_SILENT =
+const KERNEL_SILENT =
   "The kernel has not responded yet. It may be busy. If it has restarted, run the cells up to this one again.";
+
+// The course's website starts Python when a control first needs it, and delivers the request afterwards.
+export const canStartKernel = model => Boolean(model.startKernel);
+
+// Call this with each request. The result is a timer. The website needs no `warn`, because it shows its own progress.
+export function waitForKernel(model, warn) {
+  model.startKernel?.();
+  return setTimeout(() => canStartKernel(model) || warn(KERNEL_SILENT), KERNEL_WAIT_MS);
+}
 
 // Whether Jupyter has lost this widget's kernel. anywidget hides the connection of its own model, but
 // the layout's model has a connection to the same kernel.

@@ -397,7 +397,7 @@ Offsets(sim, title="Billing reads while audit waits")
 # Now your broker listens on a real socket, for confluent-kafka, which knows nothing of minikafka.
 # The website has no sockets, so it shows a stored output.
 
-# %%
+# %% tags=["needs-sockets"]
 from minikafka.lab import has_package
 
 if has_package("confluent-kafka"):

@@ -535,7 +535,7 @@ def sell_for_real(kafka):
     return sim
 
 
-# %% tags=["real-time", "nbval-ignore-output"]
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from IPython.display import display
 
 from minikafka.lab import has_package

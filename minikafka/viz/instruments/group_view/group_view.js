@@ -20,13 +20,13 @@ import {
 } from "../../widgets/drawing.js";
 import {
   BRIEF_PICTURE_PX,
+  canStartKernel,
   foldingSection,
   FRAME_PICTURE_PX,
   frameBody,
-  KERNEL_SILENT,
-  KERNEL_WAIT_MS,
   LookForSection,
   renderer,
+  waitForKernel,
 } from "../../widgets/frame.js";
 import { cross, diamond, parked } from "../../widgets/glyphs.js";
 import {
@@ -120,7 +120,7 @@ class GroupView extends Player {
     this.story = model.get("story");
     this.only = -1; // the only visible lane, or -1 for all
     this.chosen = null; // the selected member's name
-    this.hasKernel = false;
+    this.hasKernel = canStartKernel(model) && !this.story.isRecorded;
     this.error = "";
     this.build(root);
     this.load();
@@ -132,7 +132,7 @@ class GroupView extends Player {
     for (const name in this.listeners) model.on(name, this.listeners[name]);
     this.begin();
     this.listeners["change:at_ms"]();
-    if (!this.story.isRecorded) this.send("hello");
+    if (!this.story.isRecorded && !this.hasKernel) this.send("hello");
   }
 
   remove() {
@@ -370,7 +370,7 @@ class GroupView extends Player {
   }
 
   send(what, member = "") {
-    this.pending = setTimeout(() => this.onResponse({ error: KERNEL_SILENT }, this.hasKernel), KERNEL_WAIT_MS);
+    this.pending = waitForKernel(this.model, error => this.onResponse({ error }, this.hasKernel));
     this.model.set("request", { id: `${Math.random()}`, what, member, at_ms: whole(this.place) });
     this.model.save_changes();
   }

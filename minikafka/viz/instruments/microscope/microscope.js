@@ -7,7 +7,7 @@
 // To detect a kernel, the widget sets `asked`. A kernel copies the value to `answered`.
 
 import { button, chrome, element, flat, glyph, kbd, textWidth, withCode } from "../../widgets/drawing.js";
-import { foldingSection, LookForSection, renderer } from "../../widgets/frame.js";
+import { canStartKernel, foldingSection, LookForSection, renderer } from "../../widgets/frame.js";
 import { callOuts, parked } from "../../widgets/glyphs.js";
 import { buffered, draw, GAP, LANE_TALL, layout, packing, processingBar } from "./microscope.picture.js";
 import {
@@ -299,8 +299,16 @@ class Microscope extends Player {
     return list;
   }
 
+  get hasKernel() {
+    return this.isLive || canStartKernel(this.model);
+  }
+
+  isStored(name) {
+    return Boolean(this.model.get("stored").names?.includes(name));
+  }
+
   moves({ name }) {
-    return this.isLive || Boolean(this.model.get("stored").names?.includes(name));
+    return this.hasKernel || this.isStored(name);
   }
 
   // The sliders that are always shown: the settings that differ, then those listed in `sliders`.
@@ -320,7 +328,7 @@ class Microscope extends Player {
         front = this.frontOf(movable);
       this.knobs.replaceChildren(...front.map(each => this.slider(each)));
       this.moreKnobs.replaceChildren(
-        ...(this.isLive && this.story.b ? [this.chooser(list)] : []),
+        ...(this.hasKernel && this.story.b ? [this.chooser(list)] : []),
         ...movable.filter(each => !front.includes(each)).map(each => this.slider(each)),
         ...(movable.length < list.length ? [this.fixedWords()] : []),
       );
@@ -407,15 +415,14 @@ class Microscope extends Player {
   turn({ name, sides }, value) {
     const knobs = { ...this.story.knobs };
     for (const side of sides) knobs[side] = { ...knobs[side], [name]: value };
-    this.ask(knobs);
+    this.ask(knobs, this.isStored(name));
   }
 
-  ask(knobs) {
+  ask(knobs, isStored = false) {
     this.released = performance.now();
-    if (!this.isLive) {
-      this.takeStored(knobs);
-      return;
-    }
+    if (isStored && !this.isLive) return this.takeStored(knobs);
+    this.model.startKernel?.();
+    this.isLive = true;
     this.model.set("knobs", knobs);
     this.model.save_changes();
   }

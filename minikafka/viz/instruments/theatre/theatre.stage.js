@@ -25,11 +25,11 @@ import {
 } from "../../widgets/drawing.js";
 import {
   BRIEF_PICTURE_PX,
+  canStartKernel,
   foldingSection,
   FRAME_PICTURE_PX,
-  KERNEL_SILENT,
-  KERNEL_WAIT_MS,
   LookForSection,
+  waitForKernel,
 } from "../../widgets/frame.js";
 import { Glide, Player } from "../../widgets/player.js";
 import { fieldList, messageFields, nodeFields, programFields, WhySection } from "./theatre.details.js";
@@ -240,7 +240,7 @@ export class Stage extends Player {
     this.selected = null; // { node }, { program }, { from, to }, { message } or { replicas }, with its view and its position in it
     this.requestId = null; // of the last request
     this.pending = null; // while the widget waits for the response: the timer that ends the wait
-    this.isLive = false; // whether a kernel has responded
+    this.isLive = canStartKernel(model) && !model.get("problem"); // otherwise, once a kernel has responded
     this.note = "";
     this.views = scenes.map(() => new View(() => this.redraw()));
     this.figure = this.views[0].figure; // all views have the same width
@@ -662,7 +662,7 @@ export class Stage extends Player {
   send(request) {
     this.pause();
     clearTimeout(this.pending);
-    this.pending = setTimeout(() => this.stopWaiting(KERNEL_SILENT), KERNEL_WAIT_MS);
+    this.pending = waitForKernel(this.model, note => this.stopWaiting(note));
     this.showStatus("Simulating …");
     this.model.set("request", { ...request, id: (this.requestId = `${Math.random()}`) });
     this.savePosition();

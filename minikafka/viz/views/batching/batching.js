@@ -2,7 +2,7 @@
 
 import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
-import { firstOrMore, lastSentence, NO_KERNEL, stillOf } from "../view.js";
+import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
 import { duration, recordText, shortNames, straightArrow, valueOf } from "../view.shapes.js";
 import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, filmFrom, INSTRUMENTS } from "../view.timing.js";
@@ -444,7 +444,7 @@ class Batching extends TimedView {
 
   // Move the selected record.
   place(ms) {
-    if (!this.isLive) return this.say(NO_KERNEL);
+    if (!this.needKernel()) return;
     this.wanted_ms = Math.max(0, Math.min(LAST_MS, whole(ms)));
     this.paint();
   }

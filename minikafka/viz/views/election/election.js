@@ -6,7 +6,7 @@
 
 import { actOn, button, fitting, hasModifier, Picture, plural, textWidth } from "../../widgets/drawing.js";
 import { nodeWord, stepsOf, storyOf } from "./election.steps.js";
-import { firstOrMore, FirstView, lastSentence, NO_KERNEL, stillOf } from "../view.js";
+import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
 import { between, CENTRED, duration, partOf, straightArrow } from "../view.shapes.js";
 import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
@@ -290,7 +290,7 @@ class Election extends FirstView {
     if (!node) return;
     if (steps[at + 1]?.isFatal && steps[at + 1].struck === node.name) return this.playFault(steps[at + 1].time);
     this.motion.stopAt(this.motion.position);
-    if (!this.isLive) this.say(NO_KERNEL);
+    this.needKernel();
     this.awaited = { id: Math.random(), time: (step.ms + 1) * 1000 };
     this.save({ request: { id: this.awaited.id, act: `${step.ms + 1}${node.life === DOWN ? "m" : "k"}${node.id}` } });
   }
