@@ -12,6 +12,7 @@ MISTAKES = {
         (" if each.has_joined}", "}", "b is still a member: it gets ILLEGAL_GENERATION."),
     ],
     "Group.sync": [
+        ("name == self.leader", "request.assignments", "the plan is empty, and"),
         ("lambda: self", "lambda: name in self.assignments or self", 'instead of the share "all"'),
         (" and name == self.leader", "", "b gets success before the leader has sent its plan."),
         ("await self.broker", "self.broker", "Without `await`"),
@@ -19,6 +20,9 @@ MISTAKES = {
         ("self.hear(name, request.generation_id)  #", "#", "instead of REBALANCE_IN_PROGRESS"),
     ],
     "Group.watch": [
+        ("max(left_ms, 1)", "150", "nobody reads its partitions"),
+        ("max(left_ms, 1)", "200", "nobody reads its partitions"),
+        ("max(left_ms, 1)", "left_ms + 150", "nobody reads its partitions"),
         (
             "silence_ms = 0",
             "if member.has_joined and self.broker.now - member.heard_at > 500 * MS: return\n"
@@ -40,6 +44,7 @@ MISTAKES = {
         (" / MS", "", "and in microseconds?"),
     ],
     "Coordinator.commit_offset": [
+        ("state == EMPTY", "state in (EMPTY, COMPLETING)", "soon be overwritten, gets success"),
         ("state == EMPTY", "state != STABLE", "would soon be overwritten, gets success"),
         (
             "if group.state == COMPLETING:",

@@ -154,6 +154,7 @@ MISTAKES = {
         ),
     ],
     "Failover.send_heartbeats": [
+        ("while True:", "await broker.sleep(interval_ms)\n    while True:", "serves no client"),
         ("sent_at + lease_us", "broker.now + lease_us", "96 ms before the controller"),
         ("(timeout_ms - interval_ms)", "timeout_ms", "ends 0 ms before"),
         ("await broker.sleep(100)", "pass", "times in 1.5 s, not about every 100 ms"),

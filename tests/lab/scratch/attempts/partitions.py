@@ -1,5 +1,6 @@
 MISTAKES = {
     "Replica.copy": [
+        ("self.truncate(", "self.log.truncate(", "before anybody has copied it"),
         (
             "min(data.high_watermark, self.log.end_offset)",
             "data.high_watermark",

@@ -57,6 +57,11 @@ MISTAKES = {
     ],
     "Raft.handle_vote": [
         (
+            "candidate not in self.followers",
+            "(candidate not in self.followers and not asked.pre_vote)",
+            "grants a pre-vote to broker 9",
+        ),
+        (
             "self.learn(",
             "if not (asked.pre_vote and self.hears_leader()): self.learn(",
             "responds with the epoch 5",

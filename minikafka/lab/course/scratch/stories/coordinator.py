@@ -127,7 +127,7 @@ def shares(run: Run) -> None:
 @story("Group.sync", promise=ONE_PLAN)
 def keeps_the_plan(run: Run) -> None:
     """a, the leader, sends two different plans in one generation. Then b asks. In the next
-    generation, b asks first, and the plan gives it everything."""
+    generation, b asks first, and the plan gives it everything. The last plan is empty."""
     a, b = start_pair(run)
     a.sync(**{a.id: b"0", b.id: b"1"})
     expect_share(run, a.sync(**{a.id: b"1"}), "a", b"0")
@@ -139,6 +139,13 @@ def keeps_the_plan(run: Run) -> None:
     waiting = b.sync()
     expect_share(run, a.sync(**{b.id: b"all"}), "a", b"")
     expect_share(run, waiting, "b", b"all")
+    b.join()
+    a.join()
+    a.expect_generation(4)
+    b.expect_generation(4)
+    for name, job in ("b", b.sync()), ("a", a.sync()):
+        assert run.wait(job, 10).took_ms is not None, f"the plan is empty, and {name} keeps waiting"
+        expect_share(run, job, name, b"")
 
 
 @story("Group.begin_generation", promise="The group waits for all, up to the longest timeout.")
@@ -219,7 +226,7 @@ def is_late(run: Run) -> None:
 @story("Group.watch", promise="A member is expelled when its session ends, and not before.")
 def dies(run: Run) -> None:
     """a and b wait in JoinGroup, and form a group. The session timeout is 1 s. a keeps sending
-    heartbeats. b sends its last one after 300 ms."""
+    heartbeats. b sends its last one after 300 ms. Later, a falls silent too."""
     a, b = start_pair(run)
     b.beat(300)
     got = a.beat(900)
@@ -236,6 +243,20 @@ def dies(run: Run) -> None:
     a.expect_generation(3)
     run.sim.run(1_200)
     assert a.beat() == "UNKNOWN_MEMBER_ID", "later, a is silent for 1.2 s, and stays a member"
+    for delay_ms in range(0, 150, 30):  # a loop that looks too rarely can be on time by luck
+        run.since_ms = run.sim.now / MS
+        a.id = ""
+        with run.during("a joins an empty group, and falls silent. Its session timeout is 1 s."):
+            response = a.join().value
+            assert response, f"a's JoinGroup gets {a.joining.outcome}"
+            a.expect_generation(response.generation_id)
+            run.sim.run(delay_ms)
+            a.beat()
+            run.sim.run(1_100)
+            assert a.beat() == "UNKNOWN_MEMBER_ID", (
+                "a is still a member more than 100 ms after its session has timed out, so nobody "
+                "reads its partitions"
+            )
 
 
 @story("Group.watch", promise="A member is expelled when its session ends, and not before.")
@@ -284,13 +305,16 @@ def commits(run: Run) -> None:
 
 @story("Coordinator.commit_offset", promise="The next reader starts at a tool's accepted offset.")
 def rewinds(run: Run) -> None:
-    """A tool commits while the group has members. Then all leave, and a and the tool commit."""
+    """A tool commits in each state of a rebalance. When all have left, a and the tool commit."""
     a, b = start_pair(run)
+    tool = Member(run, "tool", generation=-1)
+    too_early = "a tool, whose offset would soon be overwritten,"
+    with run.during("A tool, which is no member, commits while a and b wait for their partitions."):
+        tool.commit(3, "UNKNOWN_MEMBER_ID", too_early)
     a.sync()
     a.commit(4, "NONE", "a member of a stable group")
-    tool = Member(run, "tool", generation=-1)
     for member in (a, b):
-        tool.commit(5, "UNKNOWN_MEMBER_ID", "a tool, whose offset would soon be overwritten,")
+        tool.commit(5, "UNKNOWN_MEMBER_ID", too_early)
         member.send(leave_group.LeaveGroupRequest("g", member.id))
     a.commit(6, "UNKNOWN_MEMBER_ID", "a former member of an empty group")
     tool.commit(0, "NONE", "a tool that rewinds an empty group")

@@ -514,8 +514,12 @@ def is_cut_off(run: Run) -> None:
 
 @story("Failover.send_heartbeats", promise=STEADY)
 def is_patient(run: Run) -> None:
-    """The session timeout is 60 s."""
+    """A single broker starts. The session timeout is 60 s."""
     start_brokers(run, 1, 60_000)
+    took_ms = run.sim.now // MS  # this includes the controller's election
+    assert took_ms < 1_000, (
+        f"broker-1 has no lease for its first {took_ms} ms, so it serves no client in that time"
+    )
     count = run.count("BrokerHeartbeat", 5_000, "broker-1")
     assert count >= 2, f"it sends {count} heartbeats in 5 s, but the interval is at most 2 s"
 

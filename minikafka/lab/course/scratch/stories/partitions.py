@@ -263,7 +263,8 @@ def catches_up(run: Run) -> None:
 @story("Replica.copy", "Replica.follow", promise=SAME_LOG)
 def diverges(run: Run) -> None:
     """Three times, a new leader lacks the last two records of the old one, and appends others.
-    In the third round, the new leader has no record of the old leader's last epoch."""
+    In the third round, the new leader has no record of the old leader's last epoch. In the end,
+    a broker leads whose damaged disk has lost a committed record."""
     start(run)
     for old, new, size in ((1, 2, 4), (2, 3, 5), (3, 1, 6)):
         replica = run.partition(old)
@@ -284,6 +285,17 @@ def diverges(run: Run) -> None:
         expect_copies(run, new, 1, 2, 3)
         cut = [it.what["offset"] for it in run.trace.of("truncate") if it.what["topic"] == "orders"]
         assert cut[-1] == end, f"broker {old} truncates at {cut[-1]} instead of {end}"
+    run.appoint(-1)
+    run.sim.run(100)
+    end = run.partition(2).log.end_offset - 1
+    run.partition(2).truncate(end)
+    run.appoint(2)
+    run.sim.run(700)
+    mark = run.partition(3).high_watermark
+    assert mark <= end, (
+        f"only {end} records are left, but broker 3's high watermark is still {mark}. As a leader, "
+        "it would acknowledge the next record before anybody has copied it"
+    )
 
 
 @story("Replica.follow", promise="A follower keeps trying, with a pause after each error.")

@@ -319,12 +319,16 @@ def keeps_its_timer(run: Run) -> None:
 
 @story("Raft.handle_vote", promise=ENDS)
 def outlives_its_leader(run: Run) -> None:
-    """Broker 1 has voted for 2, which has been silent for 2 s. Then 3 asks for a pre-vote."""
+    """Broker 1 has voted for 2, which has been silent for 2 s. Then 3 and 9 ask for pre-votes."""
     start(run, 1)
     vote(run, 2, 5)
     run.sim.run(2_000)
     assert vote(run, 3, 5, pre_vote=True).vote_granted, (
         "broker 1 refuses the pre-vote, although it no longer hears its leader"
+    )
+    assert not vote(run, 9, 5, pre_vote=True).vote_granted, (
+        "broker 1 grants a pre-vote to broker 9, which is no voter. So 9 can begin an epoch that "
+        "it cannot win, and interrupt the voters' own election"
     )
 
 
