@@ -60,6 +60,7 @@ class Clients:
 
     def __init__(self, entries: Entries) -> None:
         self.moment = 0
+        self.time_us = 0  # of the entry that is being read, which may be long after that moment
         self.by_name: dict[str, Client] = defaultdict(Client)
         self.group_states: dict[str | None, list[str]] = defaultdict(lambda: ["Empty"])
         self.outages: dict[str, str] = {}  # the nodes that are "down" or "paused"
@@ -70,7 +71,8 @@ class Clients:
         """Read the run. Yields each client just before it stops reading, and the others last."""
         entries = self._entries
         starts = [call for call in entries.calls if "group_id" in call.what]
-        for moment, (_, node, kind, _, what) in in_order(entries.events, starts + entries.reports):
+        for moment, entry in in_order(entries.events, starts + entries.reports):
+            self.time_us, node, kind, _, what = entry
             client = self.by_name[node]
             if kind == "closed":
                 client.hang_up = entries.hang_ups.get(moment, client.hang_up)

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.node import MS
+from minikafka.node import MS, NEVER
 from minikafka.simulator.account.clients import Client, Clients, is_library, short_names
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.members import Group
@@ -53,6 +53,7 @@ class Wait(NamedTuple):
     group: str | None = None
     has_ended: bool = False
     client: str = ""
+    until_us: int = NEVER  # the sentence is false from then on, even if the trace has not grown
 
 
 class Waits:
@@ -69,9 +70,10 @@ class Waits:
 
     def at_end(self, sim: Any) -> list[Wait]:
         """The newest consumer comes before the others, because its user has just tried it."""
-        others = [*self._consumers[1:], *self._producers(sim.now)]
+        consumers = [wait for wait in self._consumers if wait.has_ended or sim.now < wait.until_us]
+        others = [*consumers[1:], *self._producers(sim.now)]
         others.sort(key=lambda wait: wait.has_ended or wait.kind in ("unused", *FOUND_NOTHING))
-        return [*_programs(sim), *self._consumers[:1], *others]
+        return [*_programs(sim), *consumers[:1], *others]
 
     def name(self, client: str) -> str:
         return self.names.get(client, client)
@@ -349,10 +351,12 @@ class Case:
         yield from self._unreachable(client.coordinator)
         if client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
             yield self._say("rebalance", f"<is|was> still joining group {client.group}")
-        age_us = self._history.time_of(self._now) - self._history.time_of(client.began)
+        until_us = self._history.time_of(client.began) + JUST_US
+        is_new = self._clients.time_us < until_us
         reports_polls = "group_protocol" in client.settings
-        if age_us < JUST_US and not client.starts and (client.has_polled or not reports_polls):
-            yield self._say("unused", "<has|had> not had the time to fetch yet")
+        if is_new and not client.starts and (client.has_polled or not reports_polls):
+            wait = self._say("unused", "<has|had> not had the time to fetch yet")
+            yield wait._replace(until_us=until_us)
 
     def _found_nothing(self, keys: list[Key]) -> Iterator[Wait]:
         """It applies only if no partition has a record that the consumer could have got."""

@@ -354,6 +354,24 @@ def test_a_tiny_broker_lacks_a_partition_and_a_tiny_consumer_is_new():
     assert said(sim).startswith("b has not had the time to fetch yet.")
 
 
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_consumer_does_not_stay_new_while_time_passes_without_events(is_killed):
+    sim = mk.Simulator(seed=7)
+    tiny.cluster(sim, brokers=1)
+    sim.producer().send("orders", b"tea").result()
+    sim.broker_hosts()[0].pause()
+    consumer = tiny.Consumer(sim, sim.address(), "orders", "b")
+    consumer.poll(50)
+    assert said(sim) == "b has not had the time to fetch yet."
+    event_count = len(sim.trace)
+    consumer.poll(2_000)
+    assert len(sim.trace) == event_count
+    if is_killed:
+        consumer.host.kill()
+    assert not said(sim)
+    assert "time to fetch" not in viz.Offsets(sim).text()
+
+
 def test_a_view_begins_with_the_newest_consumer_and_counts_the_rest():
     sim = shop()
     for name in "abc":
