@@ -542,11 +542,18 @@ show_case("B6.late")
 #
 # Run this cell to repeat the first run with your functions. This time, broker 1 does not
 # acknowledge a cake that nobody can copy, so the shop keeps it, and sends it to the new leader when
-# its request has timed out. To send orders yourself, run `Replication(kafka=kafka)`.
+# its request has timed out. That takes all 30 s of `request.timeout.ms`, because our producer stops
+# waiting earlier only for a broker that has left the metadata, and the tiny Kafka always lists all
+# of its brokers there.
+#
+# Then the cell repairs the network, so your `copy` replaces broker 1's uncommitted cake with the
+# committed one. To send orders yourself, run `Replication(kafka=kafka)`.
 
 # %%
 kafka = my_kafka(quiet=True)
 sim = cut_off(kafka)
+sim.heal()
+sim.run(5_000)
 whose_functions(kafka, "B6")
 Replication(sim, title="The cake is late, but it is safe")
 

@@ -60,6 +60,14 @@ def test_the_learners_functions_end_the_trouble(lesson, file, capsys):
     assert f"Your functions that ran: {own}." in " ".join(capsys.readouterr().out.split())
 
 
+def test_b6_ends_with_the_committed_cake_on_every_broker():
+    cells = *cells_of("B6")[1][1:3], *cells_with("whose_functions(kafka", "B6")
+    names = {}
+    assert "acknowledgement, after 30." in view_of("\n".join(cells), names).text()
+    replicas = [host.node.partitions["orders", 0] for host in names["sim"].broker_hosts()]
+    assert [(it.log.last_epoch, it.high_watermark) for it in replicas] == [(1, 2)] * 3
+
+
 def sell_for_real():
     pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
     shown = []
