@@ -49,8 +49,8 @@ watch
 # The picture is live, so it follows whatever you do below, and its slider goes back in time. To get
 # this picture for your own cluster, even an Apache Kafka one, run `minikafka watch -b ADDRESS`.
 #
-# (The website cannot start brokers, so it shows stored results, and its live picture is from the
-# end of the chapter. To run the cells, use `minikafka lab`.)
+# (The website cannot start brokers, so it shows stored results, and this picture has no slider and
+# is from the end of the chapter. To run the cells, use `minikafka lab`.)
 #
 # ## Monitoring: under-replicated and offline partitions
 #

@@ -141,7 +141,8 @@ def test_a_cell_that_needs_sockets_says_so_and_has_no_dead_button(open_page):
 @pytest.mark.parametrize("name", [GROUPS, SERVICE])
 def test_a_page_has_two_widths_on_one_axis_and_the_menu_shows_it(open_page, name):
     page = open_page(name)
-    parts = page.locator("main > .prose > p, .cell pre.code, .mk-first, .mk-card, figure.output")
+    pictures = ".outputs > .widget > .mk-first, .mk-live, .mk-card, figure.output"
+    parts = page.locator(f"main > .prose > p, .cell pre.code, {pictures}")
     for width in 1366, 1920:
         page.set_viewport_size({"width": width, "height": 650})
         page.reload()
