@@ -15,7 +15,9 @@
 #
 # A **producer** appends **records** to a **topic**, and a **consumer** reads them. Reading removes
 # nothing. A topic's **partitions** are logs, and records with the same **key** go to the same one,
-# so they keep their sequence. The **members** of a **consumer group** share the partitions.
+# so they keep their sequence. The **members** of a **consumer group** share the partitions. **After
+# a crash, a record can come twice,** because the next member continues at the last committed
+# offset. So recognise duplicates, for example by an order number.
 
 # %% jupyter={"source_hidden": true}
 # The run of task 4

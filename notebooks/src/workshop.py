@@ -14,22 +14,33 @@
 # # Kafka in 90 minutes
 #
 # Kafka carries data, such as a shop's orders, from the programs that write it to the programs that
-# read it. Today you write both. At the end, you will be able to:
+# read it. Today you write both.
 #
-# 1. send and read records, and keep each customer's records in sequence;
-# 2. share the work among several readers;
-# 3. choose settings that lose no record when a server dies.
+# 1. Send and read records, and keep them in sequence.
+# 2. Share the work among several readers.
+# 3. Lose no record when a server dies.
 #
 # **Press Start Python now**, at the bottom right. (In JupyterLab, choose **Run ▸ Run All
 # Cells**.)
 
 # %% jupyter={"source_hidden": true}
-# Imports, and two helpers for the last tasks
+# Imports, and a helper for task 4
 import minikafka as mk
 from minikafka.lab import ask, check
 from minikafka.viz import Failover, Groups, Offsets, Replication
 
 
+def work(members):
+    """Let the members poll in turns. Each has time for only two orders."""
+    billed = {member: [] for member in members}
+    for member in members * 10:
+        if len(billed[member]) < 2:
+            billed[member] += member.poll(timeout_ms=500)
+    return [record.value for records in billed.values() for record in records]
+
+
+# %% jupyter={"source_hidden": true}
+# Two helpers for tasks 5 and 6
 def leader_of(sim, topic):
     """The broker that leads the topic's first partition."""
     partition = sim.admin().describe_topics([topic])[topic].partitions[0]
@@ -44,16 +55,36 @@ def cut_off(sim, leader):
             sim.cut(leader.name, broker.name)
 
 
+# %% jupyter={"source_hidden": true}
+# A shop sends six orders, and two readers share them
+sim = mk.Simulator(seed=7)
+sim.broker()
+sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
+with sim.producer(client_id="shop") as shop:
+    for number, order in enumerate(b"tea cake soup pie bun jam".split()):
+        shop.send("orders", order, partition=number % 2)
+reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+members = [sim.consumer(client_id=name, **reading) for name in "AB"]
+for member in members:
+    member.subscribe("orders")
+for member in members * 10:
+    member.poll(timeout_ms=500)
+Groups(sim, title="What you will build")
+
 # %% [markdown]
 # <details class="notes"><summary>Notes: 4 minutes</summary>
+#
+# Press **Projector** at the bottom, on your own computer only. A task's code and its picture then
+# take turns, so both are large enough for the room. Participants see them side by side.
 #
 # Share this page's address. Everybody opens it, and presses **Start Python**, and so do you. When
 # Python has started, the bottom line says "Ready". Somebody whose laptop does not get there before
 # task 1 joins a neighbour.
 #
 # Say that everybody has their own Kafka in a simulator, so they cannot break anything. There are
-# six tasks. Each begins with working code, so whoever has not finished one can still do the next.
-# Go on early when most have finished.
+# six tasks. Each begins with its own program, which runs but does not reach the goal yet, so
+# whoever has not finished one can still do the next. Go on early when most have finished. The last
+# slide has an open task for those who are fast.
 #
 # Page Down or → turns the slide. Participants turn their own slides.
 # </details>
@@ -61,23 +92,22 @@ def cut_off(sim, leader):
 # %% [markdown]
 # ## Kafka keeps a log
 #
-# A **producer** appends **records** to a log, and a **consumer** reads them at its own pace. The
-# log has a name, its **topic**, and lives on a server, the **broker**.
-#
-# A record's number is its **offset**. The blue arrow points at the offset that the billing service
-# reads next. Its **lag** is the number of records that it has not read yet.
+# - A **producer** appends **records** to a log. A **consumer** reads them at its own pace.
+# - The log has a name, its **topic**. It is stored on a server, the **broker**.
+# - A record's number is its **offset**. The **lag** counts the records that are not read yet.
 
 # %% jupyter={"source_hidden": true}
 # The shop sends three orders, and billing reads one
 sim = mk.Simulator(seed=7)
 sim.broker()
-shop = sim.producer(client_id="shop")
+shop = sim.producer(client_id="shop (producer)")
 for order in [b"tea", b"cake", b"soup"]:
     shop.send("orders", order).result()
-billing = sim.consumer(client_id="billing", auto_offset_reset="earliest", max_poll_records=1)
+reading = {"auto_offset_reset": "earliest", "max_poll_records": 1}
+billing = sim.consumer(client_id="billing (consumer)", **reading)
 billing.assign([("orders", 0)])
 billing.poll(timeout_ms=1_000)
-Offsets(sim, title="The topic orders")
+Offsets(sim, title="One broker stores the topic “orders”")
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 2 minutes</summary>
@@ -85,15 +115,16 @@ Offsets(sim, title="The topic orders")
 # Ask why the shop does not simply call the billing service. It would have to wait whenever billing
 # is slow or down. With a log between them, the orders wait instead.
 #
-# Press **replay**, which shows the run from its beginning. Each record gets the next offset.
-# Billing reads only the tea, so the picture ends with "lag 2".
+# Press **replay**, which shows the run from its beginning. Each record gets the next offset. The
+# blue arrow points at the offset that billing reads next. Billing reads only the tea, so the
+# picture ends with "lag 2".
 # </details>
 
 # %% [markdown]
 # ## Task 1: send
 #
-# `mk` is minikafka, a Kafka that runs in a simulator. Press **Run** to see what this program does.
-# Then press **Code**, **send three more orders**, and run it again.
+# `mk` is minikafka, a Kafka that runs in a simulator. The tea is in the log, but the cake, the soup
+# and the pie are missing. **Send these three orders, and press Run.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -109,7 +140,8 @@ check("workshop.send", sim)
 # %% [markdown]
 # <details><summary>Hint</summary>
 #
-# Copy the line with `send`, and change the word. Keep the `b`, because Kafka stores bytes.
+# Copy the line with `send`, and change the word. Keep the `b`, because Kafka stores bytes. For
+# letters outside ASCII, write `"café".encode()`.
 # </details>
 # <details><summary>Answer</summary>
 #
@@ -128,9 +160,10 @@ check("workshop.send", sim)
 # %% [markdown]
 # <details class="notes"><summary>Notes: 8 minutes</summary>
 #
-# Show the controls once. Press **Run**: the picture of your run replaces the code, and the line
-# below it says "The goal is 4". Press **Code** to go back. Shift+Enter runs too, and Escape goes
-# back. If a loop never ends, they press Stop at the bottom, and run again. Give them 7 minutes.
+# Show the controls once. Press **Run**: on the projector, the picture of your run replaces the
+# code, and the line below it says "The goal is 4". Press **Code** to go back. Shift+Enter runs too,
+# and Escape goes back. If a loop never ends, they press Stop at the bottom, and run again. Give
+# them 7 minutes.
 #
 # With the answer, the check says "The log has 4 orders".
 #
@@ -142,8 +175,8 @@ check("workshop.send", sim)
 # %% [markdown]
 # ## Task 2: read
 #
-# A consumer has to ask for records. `billing.poll(timeout_ms=10_000)` returns a list of them.
-# **Poll, and print each record's `offset` and `value`.**
+# Billing has read nothing, because it must ask for records. `billing.poll(timeout_ms=10_000)`
+# returns a list of them. **Poll, and print each record's `offset` and `value`.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -154,7 +187,8 @@ for order in [b"tea", b"cake", b"soup", b"pie"]:
 shop.flush()
 
 reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
-billing = sim.consumer(client_id="billing", **reading)  # ** passes the dict's items
+# ** passes the dict's items
+billing = sim.consumer(client_id="billing", **reading)
 billing.subscribe("orders")
 # Poll and print here.
 
@@ -227,11 +261,10 @@ ask("workshop.late", Offsets(sim))
 # %% [markdown]
 # ## One topic, two logs
 #
-# A busy topic has several logs, its **partitions**. Each can have its own reader, so Kafka keeps
+# - A busy topic has several logs, its **partitions**. Each can have its own reader, so Kafka keeps
 # the sequence only within a partition.
-#
-# Ann orders tea, and then cancels it. But the two records go to different partitions, and the
-# consumer B reads the cancellation before anybody has read the tea.
+# - Ann orders tea, and cancels it. The two records go to different partitions, and the consumer B
+#   reads the cancellation first.
 
 # %% jupyter={"source_hidden": true}
 # The two records go to different partitions, and B is faster than A
@@ -259,29 +292,30 @@ Offsets(sim, title="Two partitions")
 # %% [markdown]
 # ## Task 3: add a key
 #
-# Records with the same **key** go to the same partition, and `send` has an argument `key=`. **Give
-# each order a key, so that each customer's orders stay in sequence.**
+# Billing gets Ann's cancellation before her tea. Records with the same *key* go to the same
+# partition. **Pass `key=` to `send`, so that each customer's orders stay in sequence.**
 
 # %%
-sim = mk.Simulator(seed=7)
+sim = mk.Simulator(seed=1)
 sim.broker()
 sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
-shop = sim.producer(client_id="shop")
-for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+shop = sim.producer(client_id="shop", batch_size=1)
+orders = [(b"ann", b"tea"), (b"ann", b"cancel"), (b"kim", b"cake")]
+for customer, order in orders:
     shop.send("orders", order)
 shop.flush()
 
 reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
 billing = sim.consumer(client_id="billing", **reading)
 billing.subscribe("orders")
-billing.poll(timeout_ms=10_000)
-
+records = billing.poll(timeout_ms=10_000)
+print("billing got:", [record.value for record in records])
 check("workshop.key", sim)
 
 # %% [markdown]
 # <details><summary>Hint</summary>
 #
-# Which variable of the loop has the same value for Ann's two orders?
+# Which variable of the loop has the same value for Ann's tea and for her cancellation?
 # </details>
 # <details><summary>Answer</summary>
 #
@@ -299,13 +333,13 @@ check("workshop.key", sim)
 # %% [markdown]
 # <details class="notes"><summary>Notes: 7 minutes</summary>
 #
-# Without keys, these three orders land in one partition, but that is not a promise: this producer
-# and Java's may change the partition after about 16 kB, and kafka-python with every record. Give
-# them 6 minutes.
+# At first, the lines in the picture cross, and the check says that the cancellation "came before"
+# the tea. Without keys, this producer and Java's may change the partition after `batch_size` bytes.
+# The default is 16 kB, so a small test usually hides this mistake. Give them 6 minutes.
 #
 # With the answer, the check says "Each customer's orders are in one partition". The crossed lines
-# show that billing got the soup before the cake. That does no harm, because Ann's tea still comes
-# before her soup.
+# are gone, and billing gets the tea before its cancellation. Kim's cake is in another partition, so
+# Kafka does not promise whether it comes before or after them.
 #
 # *The extra:* the partition is a hash of the key, modulo the number of partitions. With three, both
 # customers move to "orders-2". So adding partitions to a running topic can break the sequence.
@@ -316,24 +350,24 @@ check("workshop.key", sim)
 # %% [markdown]
 # ## Task 4: share
 #
-# Consumers with the same `group_id` are **members** of a **consumer group**, and share the work.
-# **Add a second member, B, and let it poll too.**
+# A has time for only two orders, so the cake waits. Consumers with the same `group_id` are
+# *members* of a *consumer group*, and share the work. **Add a second member, B.**
 
 # %%
 sim = mk.Simulator(seed=7)
 sim.broker()
 sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
 shop = sim.producer(client_id="shop")
-for customer, order in [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]:
+orders = [(b"ann", b"tea"), (b"kim", b"cake"), (b"ann", b"soup")]
+for customer, order in orders:
     shop.send("orders", order, key=customer)
 shop.flush()
 reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
+reading["max_poll_records"] = 1  # one order at a time
 a = sim.consumer(client_id="A", **reading)
 a.subscribe("orders")
 members = [a]
-for member in members * 10:  # they take turns, ten times
-    for record in member.poll(timeout_ms=500):
-        print(record.key, record.value)
+print("billing got:", work(members))  # they poll in turns
 check("workshop.group", sim)
 
 # %% [markdown]
@@ -354,22 +388,22 @@ check("workshop.group", sim)
 # </details>
 # <details><summary>Finished early?</summary>
 #
-# Replace B's `**reading` by `group_id="audit", auto_offset_reset="earliest"`. The check fails, but
-# how often is each order printed?
+# Write `reading["group_id"] = "audit"` above the line that creates B. The check fails, but
+# which orders does B get? Then try the [open task](#Open-task).
 # </details>
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 8 minutes</summary>
 #
-# At work, each member is the same program, started once more. Here they take turns in one loop.
-# Give them 7 minutes. A common mistake is to leave `b` out of `members`.
+# At work, each member is the same program, started once more. Here our helper `work` lets them poll
+# in turns, and stops each after two orders. So at first, the cake's partition has "1 unread". Give
+# them 7 minutes. A common mistake is to leave `b` out of `members`.
 #
 # With the answer, the check says "A and B have shared the work". Nobody has told them who reads
-# what, because the group decides that by itself. The small print names its method, and you can
-# ignore that today.
+# what, because the group decides that by itself.
 #
-# *The extra:* with B in its own group, the check says "B is not in the group". Each order is
-# printed twice, because each group gets all records.
+# *The extra:* with B in its own group, the check says "B is not in the group". B gets the tea and
+# the soup too, and the cake still waits, because each group reads the whole topic for itself.
 # </details>
 
 # %% [markdown]
@@ -406,7 +440,8 @@ ask("workshop.idle", Groups(sim, title="Who reads?"))
 # %% [markdown]
 # ## A member dies
 #
-# B is killed, and cannot say that it leaves. Nobody reads its partition until Kafka notices.
+# B is killed, and nobody reads its partition until Kafka notices. A continues at the last offset
+# that B has stored, its *commit*. **So after a crash, a record can come twice.**
 
 
 # %% jupyter={"source_hidden": true}
@@ -444,10 +479,11 @@ Groups(sim, title="B is killed")
 #
 # Then the group shares out its partitions again, which is called a *rebalance*. Members regularly
 # store their next offset in Kafka, which is called a *commit*, and A continues at B's last commit.
-# B had read the cake after that, so the picture says "1 record read twice".
+# B had read the cake after that, so the picture says "1 record read twice". Billing must recognise
+# such a *duplicate*, for example by an order number, or the customer pays twice.
 #
-# **If you are late,** only say that Kafka notices a dead program by its missing heartbeats, after
-# 45 s for a member. That saves 2 minutes.
+# **If you are late,** only read the slide aloud, and say that Kafka notices after 45 s. That saves
+# 2 minutes.
 # </details>
 
 # %% [markdown]
@@ -493,8 +529,7 @@ def bill(sim):
 # %% [markdown]
 # ## Three copies
 #
-# One broker, the **leader**, takes each order. Two **followers** copy it, so there are three
-# **replicas**.
+# The **leader** takes each order, and two **followers** copy it. All three are **replicas**.
 
 # %% jupyter={"source_hidden": true}
 # One order is written to a topic with three copies
@@ -520,45 +555,46 @@ Replication(sim, title="Three copies")
 # </details>
 
 # %% [markdown]
-# ## Task 5: kill the leader
+# ## Task 5: survive a crash
 #
-# **Call `leader.kill()` between the two orders**, and see what happens. A **controller** tries to
-# choose a new leader. Then **change one number, so that billing still gets both orders.**
+# The leader is killed between two orders, and billing gets nothing. **Change one number, so that
+# billing gets both.** Then step through the picture: who chooses the new leader?
 
 # %%
 sim = mk.Simulator(seed=7)
 sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
-topic = mk.NewTopic("orders", replication_factor=1)  # the number of copies
+topic = mk.NewTopic("orders", replication_factor=1)
 sim.admin().create_topics([topic])
 shop = sim.producer(client_id="shop")
 
-shop.send("orders", b"tea", key=b"ann").result()  # waits for the acknowledgement
+# result() waits for the acknowledgement
+shop.send("orders", b"tea", key=b"ann").result()
 leader = leader_of(sim, "orders")
-# Kill the leader here.
+leader.kill()
 shop.send("orders", b"cake", key=b"ann")
 sim.run(20_000)  # 20 seconds pass
-bill(sim)
+print("billing got:", bill(sim))
 
 check("workshop.kill", sim)
 
 # %% [markdown]
 # <details><summary>Hint</summary>
 #
-# Another broker can take over only if it has a copy. How many copies does the topic have?
+# Another broker can take over only if it has a copy. A copy is also called a replica. How many does
+# the topic have?
 # </details>
 # <details><summary>Answer</summary>
 #
-# Change the line with `NewTopic`, and write the second line in place of the comment:
+# Change the line with `NewTopic`:
 #
 # ```python
 # topic = mk.NewTopic("orders", replication_factor=3)
-# leader.kill()
 # ```
 # </details>
 # <details><summary>Finished early?</summary>
 #
 # After the 20 seconds, add `leader.restart()` and `sim.run(20_000)`. Does it get the cake? Does it
-# lead again?
+# lead again? Then try the [open task](#Open-task).
 # </details>
 
 # %% [markdown]
@@ -566,12 +602,13 @@ check("workshop.kill", sim)
 #
 # `fast_failover_enable=False` gives the simulator Apache Kafka's timing. Give them 8 minutes.
 #
-# With the kill alone, the check says "The only copy was on the dead broker". One copy is Kafka's
-# default, even in a cluster of three brokers.
+# At first, the program prints "billing got: []", and the check says "The only copy was on the dead
+# broker". One copy is Kafka's default, even in a cluster of three brokers. The picture leaves out
+# the other two, because they have no copy. The cake still waits in the producer.
 #
-# With the answer, the check says "waited 9.2 s for a new leader". Press **replay**. Brokers send
-# heartbeats too, and the controller waits for them before it chooses a follower. The producer finds
-# that broker by itself, so the shop's code has not changed.
+# With the answer, billing gets both orders, and the check says "waited 9.2 s for a new leader".
+# Press **replay**. Brokers send heartbeats too, and the controller waits for them before it chooses
+# a follower. The producer finds that broker by itself, so the shop's code has not changed.
 #
 # *The extra:* after a restart, broker 1 copies the cake, and is a "follower" for now.
 # </details>
@@ -609,12 +646,12 @@ ask("workshop.billed", Failover(sim))
 # %% [markdown]
 # ## When does the leader acknowledge?
 #
-# - **`acks`** is a setting of the producer. With `1`, the leader answers as soon as it has the
-#   record. With `"all"`, it waits for all copies that are **in sync**.
-# - A follower that has been behind for 30 to 45 seconds is no longer in sync, so the leader stops
-#   waiting for it.
-# - **`min.insync.replicas`** is a setting of the topic. If fewer copies are in sync, the leader
-#   acknowledges nothing with `acks="all"`. The leader counts as one copy.
+# - **The producer sets `acks`.** With `1`, the leader answers as soon as it has the record. With
+#   `"all"`, it waits for all copies that are *in sync*.
+# - **A follower can fall out of sync.** When it has been behind for 30 to 45 seconds, the leader
+#   stops waiting for it.
+# - **The topic sets `min.insync.replicas`.** If fewer copies are in sync, the leader acknowledges
+#   nothing with `acks="all"`. The leader counts as one copy.
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 2 minutes</summary>
@@ -627,24 +664,24 @@ ask("workshop.billed", Failover(sim))
 # %% [markdown]
 # ## Task 6: lose nothing
 #
-# The leader is cut off for 50 s, and dies. **Change the two settings until billing gets both
-# orders.**
+# The leader is cut off for 50 s, and dies. It has acknowledged both orders, but billing gets
+# nothing. **Change the two settings until billing gets both orders.**
 
 # %%
 sim = mk.Simulator(seed=7)
 sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
-configs = {"min.insync.replicas": 1}  # a setting of the topic
+configs = {"min.insync.replicas": 1}  # the first setting
 topic = mk.NewTopic("orders", replication_factor=3, configs=configs)
 sim.admin().create_topics([topic])
-shop = sim.producer(client_id="shop", acks=1)  # a setting of the producer
+shop = sim.producer(client_id="shop", acks=1)  # the second one
 shop.send("orders", b"tea", key=b"ann").result()
 leader = leader_of(sim, "orders")
-cut_off(sim, leader)  # the followers cannot reach the leader any more
+cut_off(sim, leader)  # the followers cannot reach it any more
 shop.send("orders", b"cake", key=b"ann")
 sim.run(50_000)
 leader.kill()
 sim.run(20_000)
-bill(sim)
+print("billing got:", bill(sim))
 check("workshop.safe", sim)
 
 # %% [markdown]
@@ -664,14 +701,16 @@ check("workshop.safe", sim)
 # </details>
 # <details><summary>Finished early?</summary>
 #
-# Is `"min.insync.replicas": 3` even safer? Try it. The check fails, but why?
+# Is `"min.insync.replicas": 3` even safer? Try it. The check fails, but why? Then try the [open
+# task](#Open-task).
 # </details>
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 12 minutes</summary>
 #
-# At first, the picture says "no other replica is in sync". So nobody can read the orders until the
-# dead broker returns, and the cake is lost if its disk is broken. Give them 10 minutes.
+# At first, the shop has two acknowledgements, but the program prints "billing got: []". The picture
+# says "no other replica is in sync". So nobody can read the orders until the dead broker returns,
+# and the cake is lost if its disk is broken. Give them 10 minutes.
 #
 # One setting is not enough. With only `acks="all"`, the check says "the leader stopped waiting for
 # its followers". (The small numbers on the orders let a broker recognise a retry.) With only the
@@ -690,18 +729,21 @@ check("workshop.safe", sim)
 # %% [markdown]
 # ## Key points
 #
-# - A topic's partitions are logs. Reading removes nothing.
-# - Records with the same key go to one partition, so they keep their sequence.
-# - In a group, each partition has one reader. Each group gets all records.
-# - Kafka needs about 9 s to replace a dead leader, and 45 s for a dead member.
-# - Use three copies, `acks="all"` and `min.insync.replicas=2`. Then one broker can die, and no
+# - **A partition is a log.** Reading removes nothing, so each group can get all records.
+# - **A key keeps the sequence.** Records with the same key go to the same partition.
+# - **A consumer group shares the work.** Each partition has one reader in the group.
+# - **After a crash, a record can come twice.** Your program must recognise the duplicate.
+# - **A takeover needs time.** By default, it takes about 9 seconds for a dead leader, and 45 for a
+#   dead member.
+# - **With three copies, one broker can die.** Use `acks="all"` and `min.insync.replicas=2`, and no
 #   acknowledged record is lost.
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 2 minutes</summary>
 #
-# Read the points aloud, and ask which task has shown each of them. These are the three things that
-# the first slide promised.
+# Read the points aloud, and ask which task or slide has shown each of them. The duplicate was the
+# cake on slide 10. This guarantee is called *at least once*, and the open task shows how to handle
+# it.
 # </details>
 
 # %% [markdown]
@@ -753,4 +795,57 @@ check("workshop.safe", sim)
 # If you have 20 more minutes, and everybody has installed minikafka, end with one real cluster for
 # the whole class. Everybody joins one group, and you kill a broker. Prepare it before the lesson,
 # as the manual's page on teaching describes.
+# </details>
+
+# %% [markdown]
+# ## Open task
+#
+# Each value has an order's number and its price, and the shop has sent one order twice. **Compute
+# each customer's total in your own way.** Ann owes 7, and Kim owes 5.
+
+# %%
+sim = mk.Simulator(seed=7)
+sim.broker()
+with sim.producer(client_id="shop") as shop:
+    shop.send("orders", b"#1 $3", key=b"ann")
+    shop.send("orders", b"#2 $5", key=b"kim")
+    shop.send("orders", b"#3 $4", key=b"ann")
+    shop.send("orders", b"#2 $5", key=b"kim")
+totals = {}
+# Read the orders, and fill in the totals.
+print("totals:", totals)
+Offsets(sim)
+
+# %% [markdown]
+# <details><summary>Hint</summary>
+#
+# Read as in task 2. `record.value.split(b" $")` gives the number and the price. Remember the
+# numbers that you have seen.
+# </details>
+# <details><summary>Answer</summary>
+#
+# Write this in place of the comment:
+#
+# ```python
+# reading = {"group_id": "totals", "auto_offset_reset": "earliest"}
+# reader = sim.consumer(client_id="reader", **reading)
+# reader.subscribe("orders")
+# seen = set()
+# for record in reader.poll(timeout_ms=10_000):
+#     number, price = record.value.split(b" $")
+#     if number not in seen:
+#         seen.add(number)
+#         totals[record.key] = totals.get(record.key, 0) + int(price)
+# ```
+# </details>
+
+# %% [markdown]
+# <details class="notes"><summary>Notes: 0 minutes</summary>
+#
+# This slide is not part of the plan. Fast participants can work on it at any time after task 3. It
+# has no check, so they compare their totals with the slide.
+#
+# With the answer, the program prints "{b'ann': 7, b'kim': 5}". A total of 10 for Kim includes the
+# duplicate. Ask what happens to `seen` in a crash. A real service stores the order's number and the
+# total in one database transaction.
 # </details>

@@ -12,7 +12,18 @@ import pytest
 from minikafka.lab import real_brokers
 from minikafka.lab.course.chapters import CHAPTERS
 
-from .workshop import AUDIT, CELLS, NOTEBOOKS, RESTART, TASKS, edited, python_in, solved, sources
+from .workshop import (
+    AUDIT,
+    CELLS,
+    NOTEBOOKS,
+    OPEN_TASK,
+    RESTART,
+    TASKS,
+    edited,
+    python_in,
+    solved,
+    sources,
+)
 
 NOTES = [" ".join(text.split()) for _, text in CELLS if 'class="notes"' in text]
 MANUAL = (NOTEBOOKS.parent / "docs/teaching.md").read_text(encoding="utf-8")
@@ -25,7 +36,8 @@ def minutes(pattern, notes=NOTES):
 def test_half_of_the_90_minutes_belong_to_the_participants():
     assert minutes("Notes:") == 90
     assert minutes("Give them") == 45
-    for note in NOTES:
+    assert minutes("Notes:", NOTES[-1:]) == 0  # the open task
+    for note in NOTES[:-1]:
         assert minutes("Give them", [note]) < minutes("Notes:", [note])
         assert minutes("saves", [note]) <= minutes("Notes:", [note])
 
@@ -80,7 +92,44 @@ def test_the_extras_of_tasks_4_and_5_end_as_their_notes_say(capsys):
     partition = world["sim"].admin().describe_topics(["orders"])["orders"].partitions[0]
     assert partition.leader == 2 and 1 in partition.in_sync_replicas
     verdict_of(edited(solved("group"), AUDIT))
-    assert capsys.readouterr().out.count("b'cake'") == 2
+    assert capsys.readouterr().out.endswith("[b'tea', b'soup', b'tea', b'soup']\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("task", "before", "after"),
+    [
+        ("key", b"cancel tea cake", b"tea cancel cake"),
+        ("group", b"tea soup", b"tea soup cake"),
+        ("kill", b"", b"tea cake"),
+        ("safe", b"", b"tea cake"),
+    ],
+)
+def test_a_task_prints_what_billing_has_got(task, before, after, capsys):
+    for code, got in (TASKS[task][0], before), (solved(task), after):
+        verdict_of(code)
+        assert capsys.readouterr().out == f"billing got: {got.split()}\n"
+
+
+@pytest.mark.slow
+def test_the_open_task_counts_the_duplicate_once(capsys):
+    verdict_of(OPEN_TASK)
+    assert capsys.readouterr().out == "totals: {b'ann': 7, b'kim': 5}\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("task", "edits"),
+    [
+        ("key", {"key=customer": 'key=b"customer-" + customer'}),
+        ("key", {'b"cancel"': 'b"soup"', ", batch_size=1": ""}),  # as in earlier copies
+        ("group", {"[a, b]": "[b, a]"}),
+        ("kill", {"factor=3": "factor=2"}),
+        ("safe", {', acks="all"': ""}),
+    ],
+)
+def test_other_right_answers_are_accepted(task, edits):
+    assert verdict_of(edited(solved(task), edits)).is_accepted
 
 
 @pytest.mark.slow
@@ -91,12 +140,14 @@ def test_an_order_that_is_sent_after_the_takeover_has_not_waited_for_it():
 
 
 MISTAKES = [
+    ("send", {'"shop")': '"shop", acks=0)'}, "`flush` waits for no answer"),
     ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
     ("read", {"10_000": "1_000"}, "Poll for 10_000 ms"),
     ("read", {"earliest": "latest"}, "keep the two settings"),
     ("key", {"    shop.send": "    pass\nshop.send"}, "inside the loop"),
     ("key", {"key=customer": "key=order"}, "is the order itself"),
+    ("key", {"key=customer": "partition=0"}, "Pass `key=`"),
     ("key", {"key=customer": 'key=b"customer"'}, "All orders have the same key"),
     ("key", {"key=customer": "key=customer + order"}, "they need the same key"),
     ("key", {"key=customer": "key=customer, partition=len(order) % 2"}, "in two partitions"),

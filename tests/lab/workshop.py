@@ -24,12 +24,17 @@ TASKS = {
 }
 """Each task's code, and the lines of its answer."""
 
+OPEN_TASK = CELLS[-3][1].replace(
+    "# Read the orders, and fill in the totals.", python_in(CELLS[-2][1])[0]
+)
+"""The last slide's code, with its answer."""
+
 REPLACED = {
     "send": ["# Send three more orders here."],
     "read": ["# Poll and print here."],
     "key": ['    shop.send("orders", order)'],
     "group": ["members = [a]"],
-    "kill": ['topic = mk.NewTopic("orders", replication_factor=1)', "# Kill the leader here."],
+    "kill": ['topic = mk.NewTopic("orders", replication_factor=1)'],
     "safe": [
         'configs = {"min.insync.replicas": 1}',
         'shop = sim.producer(client_id="shop", acks=1)',
@@ -37,8 +42,8 @@ REPLACED = {
 }
 """What each answer tells participants to replace. Two places get one line of it each."""
 
-AUDIT = {'"B", **reading': '"B", group_id="audit", auto_offset_reset="earliest"'}
-RESTART = {"bill(sim)": "leader.restart()\nsim.run(20_000)\nbill(sim)"}
+AUDIT = {"b = sim": 'reading["group_id"] = "audit"\nb = sim'}
+RESTART = {"print(": "leader.restart()\nsim.run(20_000)\nprint("}
 """The extras of tasks 4 and 5."""
 
 

@@ -1,7 +1,7 @@
 """The six tasks of the workshop, in which one program grows from a `send` to safe settings.
 
 Each check gets the participant's simulator after their program has run, reads what has happened to
-the orders, and draws that run. A task starts from working code, so the first run is drawn too.
+the orders, and draws that run. A task starts from a run that goes wrong, so that is drawn too.
 
 A slide has room for two lines of a verdict.
 """
@@ -32,6 +32,11 @@ CUT_MS = 50_000
 def _send(sim: Simulator) -> Verdict:
     orders = _orders(sim)
     if waiting := [order for order in orders if order["offset"] is None]:
+        if waiting[0]["acknowledged_ms"] is not None:
+            return not_yet(
+                f"{_name(waiting[0])} has left the producer, but is not in the log yet. "
+                "With `acks=0`, `flush` waits for no answer, so remove that setting."
+            )
         return not_yet(
             f"{_name(waiting[0])} has not reached the log. `send` only puts an order into the "
             "producer's buffer, and `flush` waits until the broker has answered."
@@ -57,6 +62,12 @@ def _key(sim: Simulator) -> Verdict:
     orders = _orders(sim)
     if len(orders) < 3:
         return not_yet("Send all three orders. Is the line with `send` inside the loop?")
+    keyless = {order["record"]: order["value"] for order in orders if order["key"] is None}
+    got = [keyless.get(read["record"]) for read in sim.reads()]
+    if [value for value in got if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
+        return not_yet("“cancel” came before “tea”.")
+    if b"cancel" in keyless.values():
+        return not_yet("Ann's cancellation has no key. Pass `key=` to `send`.")
     for order in orders:
         if order["key"] is None:
             return not_yet(
@@ -68,8 +79,9 @@ def _key(sim: Simulator) -> Verdict:
     keys = {order["key"] for order in orders}
     if len(keys) == 1:
         return not_yet("All orders have the same key. Use the variable `customer`, without quotes.")
-    if len({order["key"] for order in orders if order["value"] in (b"tea", b"soup")}) > 1:
-        return not_yet("Ann has ordered the tea and the soup, so they need the same key.")
+    anns = (b"tea", b"cancel", b"soup")  # in earlier copies of the workshop, she orders soup
+    if len({order["key"] for order in orders if order["value"] in anns}) > 1:
+        return not_yet("Two of the records are Ann's, so they need the same key.")
     if len({(order["key"], order["partition"]) for order in orders}) > len(keys):
         return not_yet("One key is in two partitions, because `partition=` overrules the key.")
     return accepted("Each customer's orders are in one partition, so they keep their sequence.")
@@ -81,7 +93,11 @@ def _group(sim: Simulator) -> Verdict:
     others = [read["consumer"] for read in sim.reads() if read["group"] != "billing"]
     if len(members) < 2 and others:
         return not_yet(f"{others[0]} is not in the group `billing`, so it shares no work with it.")
+    if len({order["partition"] for order in _orders(sim)}) == 1:
+        return not_yet("All orders are in one partition. Keep the keys, and keep `partitions=2`.")
     if unread := _unread(sim):
+        if len(members) == len(_events(sim, "member_joined")) == 1:
+            return not_yet(f"{_name(unread[0])} waits. The goal is two members that both poll.")
         return not_yet(
             f"Nobody in the group has read {_name(unread[0])}. "
             "Each member needs `**reading`, must subscribe, and must be in the list that polls."
