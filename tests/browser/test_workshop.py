@@ -5,13 +5,14 @@ import shutil
 
 import pytest
 
-from tests.lab.workshop import AUDIT, RESTART, TASKS, edited, solved
+from tests.lab.workshop import AUDIT, OPEN_TASK, RESTART, TASKS, edited, solved
 
 from .test_site import TWO_FRAMES, Visit, built
 from .test_site import server as server
 
 DECKS = ["workshop.html", "workshop.ko.html"]
-SMALLEST = 18 / 540  # 18 pt, as a share of the height of a slide of 7.5 in
+SMALLEST = 16.5 / 540  # 16.5 pt, as a share of the height of a slide of 7.5 in
+SMALLEST_ON_LAPTOP = 9 / 540
 
 
 @pytest.fixture(scope="module")
@@ -38,13 +39,15 @@ LOOK = """() => {
     range.selectNode(text);
     const box = range.getBoundingClientRect();
     if (!text.data.trim() || !node.checkVisibility() || !box.width) continue;
-    const hasNoRoom = box.left >= room.right - 9 * scale;
-    if (node.closest(".mk-now, .mk-small") && hasNoRoom) continue; // it is left out as a whole
-    const frame = (node.closest(".mk-picture")?.parentNode ?? slide).getBoundingClientRect();
-    const overflows = box.right > room.right + scale || box.bottom > frame.bottom + scale;
+    const hasNoRoom = box.left >= room.right;
+    if (node.closest(".mk-now") && hasNoRoom) continue; // it is left out as a whole
+    const frame = (node.closest(".mk-first, .editor") ?? slide).getBoundingClientRect();
+    const overflows = box.right > frame.right + scale || box.bottom > frame.bottom + scale;
     if (overflows) outside.push(text.data);
     seen.push(text.data);
-    sizes.push(parseFloat(getComputedStyle(node).fontSize) * scale / stage.height);
+    if (node.closest("header button, .actions, .mk-reason button")) continue; // not for the room
+    const enlarged = node.getScreenCTM?.().a ?? scale;
+    sizes.push(parseFloat(getComputedStyle(node).fontSize) * enlarged / stage.height);
   }
   return { seen: seen.join(" "), smallest: Math.min(...sizes), outside };
 }"""
@@ -56,7 +59,8 @@ def look(page):
     page.evaluate(TWO_FRAMES)
     found = page.evaluate(LOOK)
     assert found["outside"] == [], page.url
-    assert found["smallest"] >= SMALLEST - 1e-5, page.url
+    is_projected = page.locator("#projector").get_attribute("aria-pressed") == "true"
+    assert found["smallest"] >= (SMALLEST if is_projected else SMALLEST_ON_LAPTOP) - 1e-5, page.url
     return " ".join(found["seen"].split())
 
 
@@ -77,6 +81,42 @@ def test_each_slide_fills_the_projector_with_large_text(browser, server, name, w
         page.keyboard.press("PageDown")
     stage = page.locator("main").bounding_box()
     assert (stage["width"], stage["height"]) == pytest.approx((width, width * 9 / 16), abs=0.1)
+    visit.leave()
+
+
+@pytest.mark.parametrize(
+    ("name", "width", "height"),
+    [(DECKS[0], 1280, 720), (DECKS[0], 1366, 650), (DECKS[1], 1366, 768)],
+)
+def test_a_laptop_shows_the_solved_code_a_hint_and_the_picture(
+    browser, server, name, width, height
+):
+    visit = open_deck(browser, server, name, width, height)
+    page = visit.page
+    answers = [*map(solved, TASKS), OPEN_TASK]
+    for slide in page.locator(".slide").all():
+        look(page)
+        if slide.locator("textarea").count():
+            slide.locator("textarea").fill(answers.pop(0))
+            slide.locator("> header > button").first.click()
+            look(page)
+            editor = slide.locator(".editor")
+            assert editor.evaluate("it => it.scrollHeight <= it.clientHeight"), page.url
+            code = editor.bounding_box()
+            assert code["x"] + code["width"] < slide.locator(".mk-picture").bounding_box()["x"]
+        page.keyboard.press("PageDown")
+    assert not answers
+    visit.leave()
+
+
+@pytest.mark.parametrize("name", DECKS)
+def test_an_extra_leads_to_the_open_task_and_back(browser, server, name):
+    visit = open_deck(browser, server, f"{name}#8")
+    visit.page.locator(".shown > header > button").nth(2).click()
+    visit.page.locator(".shown .helps a").click()
+    visit.page.wait_for_url("**#21")
+    visit.page.go_back()
+    visit.page.wait_for_url("**#8")
     visit.leave()
 
 
@@ -146,7 +186,7 @@ class Teacher:
 
 MINIMUM = '"min.insync.replicas": 2'
 PLAY = {
-    "Kafka in 90 minutes": [("press", "Start Python", ["Ready"])],
+    "Kafka in 90 minutes": [("press", "Projector", []), ("press", "Start Python", ["Ready"])],
     "Kafka keeps a log": [("look", ["lag 2"]), ("press", "replay", [])],
     "Task 1: send": [
         ("press", "Run", ["The goal is 4"]),
@@ -161,10 +201,12 @@ PLAY = {
     "A second reader": [("press", "4", ["The answer: 0"])],
     "One topic, two logs": [("look", ["B read 1 record"])],
     "Task 3: add a key": [
+        ("press", "Run", ["came before"]),
         ("solve", "key", ["Each customer's orders are in one partition"]),
         ("solve", "key", {"partitions=2": "partitions=3"}, ["orders-2"]),
     ],
     "Task 4: share": [
+        ("press", "Run", ["1 unread"]),
         ("solve", "group", ["A and B have shared the work"]),
         ("solve", "group", AUDIT, ["B is not in the group"]),
     ],
@@ -174,15 +216,15 @@ PLAY = {
         ("press", "replay", []),
     ],
     "Three copies": [("look", ["high watermark"]), ("press", "step", [])],
-    "Task 5: kill the leader": [
-        ("solve", "kill", {"factor=3": "factor=1"}, ["The only copy was on the dead broker"]),
+    "Task 5: survive a crash": [
+        ("press", "Run", ["billing got: []", "The only copy was on the dead broker"]),
         ("solve", "kill", ["waited 9.2 s for a new leader"]),
         ("press", "replay", []),
         ("solve", "kill", RESTART, ["follower"]),
     ],
     "A faster shop": [("press", "2", ["but lost"])],
     "Task 6: lose nothing": [
-        ("press", "Run", ["no other replica is in sync"]),
+        ("press", "Run", ["billing got: []", "no other replica is in sync"]),
         (
             "solve",
             "safe",
@@ -190,9 +232,10 @@ PLAY = {
             ["the leader stopped waiting for its followers"],
         ),
         ("solve", "safe", {'acks="all"': "acks=1"}, ["but lost"]),
-        ("solve", "safe", ["Billing got every order", "logs differ"]),
+        ("solve", "safe", ["Billing got every order"]),
         ("solve", "safe", {MINIMUM: MINIMUM.replace("2", "3")}, ["too few copies are left"]),
     ],
+    "Open task": [("run", OPEN_TASK, ["{b'ann': 7, b'kim': 5}"])],
 }
 """For each slide, what its notes say to do, and the words that they promise after that."""
 

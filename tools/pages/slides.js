@@ -9,6 +9,8 @@
 // A slide has room only for the participant's own line of a traceback, and for the message.
 const LIBRARY_FRAMES = /^(Traceback .*\n|  File "(?!<cell).*\n(    .*\n)*)/gm;
 
+const isProjected = () => document.documentElement.dataset.size === "projector";
+
 class Deck {
   constructor() {
     this.stage = document.querySelector("main");
@@ -34,12 +36,16 @@ class Deck {
     document.addEventListener("keydown", event => this.onKey(event), true);
     window.addEventListener("hashchange", () => this.go(this.number));
     window.addEventListener("resize", () => this.fit());
+    setProjector(Boolean(load("projector")));
     this.fit();
     this.show(this.number);
   }
 
+  // A link in the text names a heading, because it must also work in JupyterLab.
   get number() {
-    const asked = parseInt(location.hash.slice(1)) || 1;
+    const name = location.hash.slice(1);
+    const linked = this.slides.findIndex(slide => encodeURI(slide.querySelector("h1, h2").id) === name);
+    const asked = linked + 1 || parseInt(name) || 1;
     return Math.max(1, Math.min(this.slides.length, asked));
   }
 
@@ -67,6 +73,7 @@ class Deck {
     const shown = this.speaker ? number + 1 : number;
     this.slides.forEach((slide, i) => slide.classList.toggle("shown", i + 1 === shown));
     this.place.textContent = `${number} / ${this.slides.length}`;
+    this.stage.style.setProperty("--progress", number / this.slides.length);
     this.speaker?.show(number);
   }
 
@@ -104,21 +111,35 @@ class Deck {
   // Go from a task's picture back to its code, or else out of the editor.
   leave() {
     const slide = this.slides[this.number - 1];
-    if (slide.matches(".with-picture")) showPicture(slide, false);
+    if (isProjected() && slide.matches(".with-picture")) showPicture(slide, false);
     else document.activeElement.blur();
   }
 }
+
+// What a slide contains decides its layout in slides.css. The first match counts.
+const LAYOUTS = {
+  cover: "h1",
+  task: ".prose > details",
+  card: ".mk-card",
+  figure: ".widget",
+  listing: "pre",
+  points: "ul",
+  pause: "p",
+};
 
 // The heading goes into a row of its own, which also has the buttons of a task.
 function createSlide(parts) {
   const slide = create("section", { className: "slide" }, ...parts);
   const header = create("header", {}, slide.querySelector("h1, h2"));
   slide.prepend(header);
-  slide.classList.toggle("text", !slide.querySelector(".outputs > *, :is(.cell, .prose) > pre"));
-  const task = slide.querySelector(".exercise");
-  if (!task) return slide;
+  slide.dataset.layout = Object.keys(LAYOUTS).find(name => slide.querySelector(LAYOUTS[name]));
+  if (slide.dataset.layout !== "task") return slide;
 
+  const task = slide.querySelector(".cell");
+  // A topic that creates itself has one log. Its picture is low, so it can be larger.
+  slide.classList.toggle("one-log", !task.querySelector("pre.code").textContent.includes("create_topics"));
   const helps = [...slide.querySelectorAll(".prose > details")];
+  helps[0].parentNode.classList.add("helps");
   for (const help of helps) {
     const button = create("button", { ariaExpanded: "false" }, help.querySelector("summary").textContent);
     button.onclick = () => {
@@ -138,16 +159,17 @@ function createSlide(parts) {
 function showResult(slide, outputs) {
   const error = outputs.querySelector(".error");
   if (error) error.textContent = error.textContent.replace(LIBRARY_FRAMES, "");
-  else if (!outputs.querySelector(".mk-verdict")) outputs.append(create("pre", { className: "output error" }, WORDS.check_last));
+  else if (outputs.matches(".exercise > :not(:has(.mk-verdict))")) outputs.append(create("pre", { className: "output error" }, WORDS.check_last));
   showPicture(slide, Boolean(outputs.querySelector(".widget")));
 }
 
-// Large enough for the back row, a task's code and its picture do not fit side by side, so they take turns.
+// Large enough for the back row, a task's code and its picture do not fit side by side, so on the projector
+// they take turns. A laptop shows both, and the cursor stays in the code.
 function showPicture(slide, isShown) {
   const flip = slide.querySelector(".flip");
   slide.classList.toggle("with-picture", isShown);
   flip.textContent = isShown ? WORDS.code : WORDS.picture;
-  (isShown ? flip : slide.querySelector("textarea"))?.focus({ preventScroll: true });
+  (isShown && isProjected() ? flip : slide.querySelector("textarea"))?.focus({ preventScroll: true });
 }
 
 // The speaker's window. Its stage shows the next slide.
@@ -196,7 +218,7 @@ class Speaker {
 class Tasks extends Chapter {
   constructor() {
     super();
-    const tasks = this.cells.filter(cell => cell.root.matches(".exercise"));
+    const tasks = this.cells.filter(cell => cell.root.closest("[data-layout=task]"));
     this.first = this.cells.filter(cell => !cell.storedOutputs);
     this.cells = [...tasks, ...this.first];
     this.button.textContent = this.startLabel = WORDS.start_python;
