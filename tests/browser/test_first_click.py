@@ -82,7 +82,15 @@ def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(
     before = drawing(first)
     first.get_by_role("slider").first.press("End")
     chosen = drawing(first)
-    assert chosen != before and not page.workers
+    assert chosen != before
+    linger_ms = first.get_by_role("slider").first.get_attribute("aria-valuetext").split()[-1]
+    first.get_by_role("button", name="more").click()
+    detailed = first.locator("[data-knob=linger_ms]")
+    assert detailed.get_attribute("aria-valuetext") == f"{linger_ms} ms"
+    detailed.press("Home")
+    first.get_by_role("button", name="less").click()
+    chosen = drawing(first)
+    assert "linger.ms 0" in first.inner_text() and not page.workers
 
     chart = page.locator(".mk-live").first
     before = drawing(chart)
@@ -100,6 +108,7 @@ def test_the_last_choice_in_a_menu_is_applied(open_page):
 
     chart = page.locator(".mk-live").first
     menu = chart.get_by_role("combobox")
+    page.locator(".cell", has=chart).first.get_by_role("button", name="Run").click()
     menu.select_option(index=2)
     menu.select_option(index=1)
     wait_for_python(page)
@@ -108,6 +117,18 @@ def test_the_last_choice_in_a_menu_is_applied(open_page):
     )
     menu.select_option(index=0)
     chart.get_by_text("The eager protocol").wait_for()
+
+
+def test_the_last_act_behind_more_is_applied(open_page):
+    page = open_page(GROUPS)
+    cell = page.locator(".cell").first
+    cell.get_by_role("button", name="more").click()
+    assert not page.workers
+    for key in "Home", *"." * 12, "a", "1", "k":  # add a member, but then kill A instead
+        cell.locator(".mk-widget").press(key)
+    wait_for_python(page)
+    assert "kill" in drawing(cell)
+    assert not cell.get_by_role("button", name="D", exact=True).count()
 
 
 def test_run_first_runs_the_cells_above(open_page):

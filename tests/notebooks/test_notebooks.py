@@ -47,7 +47,7 @@ SCRIPTS = sorted(ROOT.glob("notebooks/src/**/*.py"))
 PUBLIC = re.compile(r"minikafka(\.(lab|lab\.build_kafka|viz|streams|connect|tiny(\.\w+)?))?")
 TAUGHT = re.compile(r"minikafka\.(node|record|wire)\b.*")
 """A lesson may be about these modules, if the manual describes them."""
-TRUSTED_TAGS = {"raises-exception", "nbval-ignore-output", "opening", "real-time"}
+TRUSTED_TAGS = {"raises-exception", "nbval-ignore-output", "opening", "real-time", "needs-sockets"}
 REBUILD = "run `make notebooks`"
 RECIPE = 'See "Add a chapter" in CONTRIBUTING.md.'
 

@@ -34,7 +34,13 @@ async function start() {
     env: { HOME: "/home/pyodide", MINIKAFKA_PROGRESS: "" }, // the page stores the progress
   });
   const extractDir = python.runPython("import site; site.getsitepackages()[0]");
-  const unpack = name => python.unpackArchive(download(name, "arraybuffer"), "zip", { extractDir });
+  function unpack(name) {
+    try {
+      python.unpackArchive(download(name, "arraybuffer"), "zip", { extractDir });
+    } catch (error) {
+      fail(error); // it is not the fault of the cell whose `import` has asked for it
+    }
+  }
   unpack("minikafka.zip");
   python.pyimport("kernel.standins").install(python.toPy(download("modules.json", "json")), unpack, code => (0, eval)(code));
   const kernel = python.pyimport("kernel.cells").Kernel(text => postMessage(JSON.parse(text)));

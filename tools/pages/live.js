@@ -118,7 +118,8 @@ class Cell {
     };
     const onRun = () => {
       this.outputs.ariaLive = "polite"; // set late, or a screen reader would read the whole chapter
-      if (this.root.matches(".opening")) this.outputs.scrollIntoView({ block: "nearest" }); // the output is above the code
+      this.isAwaited = true;
+      if (!this.isLive) this.redraw(this.storedOutputs); // a run starts the picture again, and later clicks are kept
       run();
     };
     this.input = createEditor(this.root.querySelector("pre.code"), { label: `${WORDS.cell} ${number}`, onChange, onRun });
@@ -128,8 +129,7 @@ class Cell {
     this.input.oninput();
   }
 
-  // With `keepsRecordings`, the pictures stay as the reader has left them.
-  async run(kernel, keepsRecordings) {
+  async run(kernel) {
     this.status = "running";
     const { status, outputs, accepted, functions } = await kernel.run(this.code);
     store("exercises", [...new Set(accepted.concat(load("exercises") ?? []))]);
@@ -139,7 +139,7 @@ class Cell {
       await this.showStored();
       return this.showFailure(WORDS.cell_skipped);
     }
-    if (keepsRecordings && !this.isLive) adopt(this.outputs, outputs, kernel);
+    if (!this.isLive) adopt(this.outputs, outputs, kernel);
     this.isLive = true;
     const kept = outputs.map(output => output.node);
     await this.replaceOutputs(kept, () => Promise.all(outputs.map((output, i) =>
@@ -148,7 +148,6 @@ class Cell {
     if (this.notice) await kernel.run(""); // the worker answers in order, so the picture has its answer after this
     this.removeNotice();
     this.status = status;
-    if (this.root.matches(".opening") && !keepsRecordings) autoplay(this.root);
     this.root.dispatchEvent(new Event("ran"));
   }
 
@@ -158,8 +157,12 @@ class Cell {
     if (!this.isLive && !this.isEdited && !this.notice) return;
     if (this.root.dataset.status !== "skipped") this.status = this.isEdited ? "edited" : "";
     this.isLive = this.isEdited;
-    await this.replaceOutputs([], () => {
-      if (!this.isEdited) this.outputs.innerHTML = this.storedOutputs;
+    await this.redraw(this.isEdited ? "" : this.storedOutputs);
+  }
+
+  redraw(html) {
+    return this.replaceOutputs([], () => {
+      this.outputs.innerHTML = html;
       return drawStored(this.outputs);
     });
   }
@@ -196,7 +199,7 @@ class Chapter {
   constructor() {
     this.cells = [...document.querySelectorAll(".cell")].map(root => new Cell(root, (cell, picture) => {
       cell.addNotice(picture);
-      this.run(this.waiting.includes(cell) ? [] : [...this.cellsBefore(cell), cell]);
+      this.runThrough(cell, this.waiting.includes(cell));
     }));
     this.waiting = []; // the cells that have not finished yet, in their order
     this.finished = 0; // how many have finished since Python was last idle
@@ -215,13 +218,11 @@ class Chapter {
   }
 
   // Make the cells editable, and show the code that the reader has edited on an earlier visit.
-  showEditors(cells = this.cells) {
+  showEditors() {
+    const { cells } = this;
     document.body.style.setProperty("--without-edit", JSON.stringify(WORDS.without_edit)); // site.css shows it
     for (const cell of cells.filter(each => each.canRun)) {
-      cell.makeEditable(cells.indexOf(cell) + 1, () => {
-        cell.isAwaited = true;
-        this.run([...this.cellsBefore(cell), cell], cell);
-      });
+      cell.makeEditable(cells.indexOf(cell) + 1, () => this.runThrough(cell, cell.root.dataset.status === "waiting"));
       cell.root.addEventListener("restored", () => this.restored(cell));
       if (cell.isEdited) cell.input.closest("details")?.setAttribute("open", "");
       cell.showStored();
@@ -250,16 +251,19 @@ class Chapter {
     }
   }
 
-  // Run these cells, of which the reader has `chosen` one. An error does not stop the others: exercises are independent.
-  run(cells, chosen) {
+  runThrough(cell, isOnItsWay) { this.run(isOnItsWay ? [] : [...this.cellsBefore(cell), cell]); }
+
+  // An error does not stop the later cells, because exercises are independent.
+  run(cells) {
+    for (const cell of this.cells) if (cell !== cells.at(-1) && !this.kernel) cell.removeNotice(); // of an earlier failure
     if (location.protocol === "file:") return this.stop("needs_server");
     this.kernel ??= new Kernel(reason => this.stop("failed", reason));
-    for (const cell of cells) this.enqueue(cell, cell !== chosen);
+    for (const cell of cells) this.enqueue(cell);
     this.showProgress();
   }
 
   // The worker gets one cell at a time, so it can serve widgets between cells.
-  enqueue(cell, keepsRecordings) {
+  enqueue(cell) {
     const { kernel } = this;
     cell.status = "waiting";
     cell.isQueued = true;
@@ -267,18 +271,21 @@ class Chapter {
     this.queue = (this.queue ?? kernel.started).then(async () => {
       if (kernel !== this.kernel) return;
       this.showProgress();
-      await cell.run(kernel, keepsRecordings);
+      await cell.run(kernel);
       if (kernel === this.kernel) this.finishOne();
     });
   }
 
   finishOne() {
-    this.waiting.shift().isAwaited = false;
+    const cell = this.waiting.shift();
+    const failed = this.cells.filter(each => each.root.dataset.status === "error");
+    if (failed.indexOf(cell) > 0 && cell.outputs.textContent.includes("NameError")) cell.outputs.prepend(
+      create("p", { className: "to-do" }, WORDS.error_above));
+    cell.isAwaited = false;
     this.finished += 1;
     if (this.waiting.length) return;
     this.finished = 0;
-    const failed = this.cells.filter(each => each.root.dataset.status === "error").length;
-    this.show("ready", failed ? `${WORDS.errors} ${failed}.` : "");
+    this.show("ready", failed.length ? `${WORDS.errors} ${failed.length}.` : "");
   }
 
   stop(state, detail = "") {

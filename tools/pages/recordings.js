@@ -47,6 +47,7 @@ function adopt(root, outputs, kernel) {
   }
   for (const [part, { id, control }] of pairs("[data-control]", "control"))
     if (isEqual(JSON.parse(part.dataset.control), control)) part.key = id;
+  for (const [node] of pairs(".plot", "plot")) node.parentNode.key = "plot";
   for (const [node, output] of pairs(".widget", "model"))
     if (globalThis.modules[node.dataset.module] === output.module) adoptWidget(node, output, kernel);
 }
@@ -57,6 +58,7 @@ function adoptWidget(node, output, kernel) {
     output.node = node;
     node.parentNode.key = id;
     kernel.models[id] = node.model;
+    delete node.model.startKernel;
     node.send = changes => kernel.send(id, changes);
     node.unsent.forEach(node.send);
     return;

@@ -33,10 +33,11 @@ function loadScript(src) {
 
 // plotly.js is large, so a stored plot is drawn only when the reader comes near it.
 function drawPlotWhenNear(node, json) {
+  node.json = json;
   const watch = new IntersectionObserver(entries => {
     if (!entries.at(-1).isIntersecting) return;
     watch.disconnect();
-    drawPlot(node, json);
+    drawPlot(node);
   }, { rootMargin: "300px" });
   watch.observe(node);
 }

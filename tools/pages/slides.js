@@ -219,19 +219,15 @@ class Tasks extends Chapter {
   constructor() {
     super();
     const tasks = this.cells.filter(cell => cell.root.closest("[data-layout=task]"));
-    this.first = this.cells.filter(cell => !cell.storedOutputs);
-    this.cells = [...tasks, ...this.first];
+    this.definitions = this.cells.filter(cell => !cell.storedOutputs);
+    this.cells = [...tasks, ...this.definitions];
     this.button.textContent = this.startLabel = WORDS.start_python;
-    for (const cell of tasks) this.makeEditable(cell);
   }
 
   restored(cell) { cell.showStored(); }
 
   // The definitions run again before each task, because an earlier attempt may have reused their names.
-  enqueue(cell) {
-    if (!this.first.includes(cell)) for (const each of this.first) super.enqueue(each);
-    super.enqueue(cell);
-  }
+  cellsBefore(cell) { return this.definitions.filter(each => each !== cell); }
 
   stop(state, detail) {
     super.stop(state, detail);

@@ -26,7 +26,7 @@ const KERNEL_ENDED =
 const KERNEL_SILENT =
   "The kernel has not responded yet. It may be busy. If it has restarted, run the cells up to this one again.";
 
-// The course's website starts Python when a control first needs it, and delivers the request afterwards.
+// The course's website starts Python when a control first needs it, and then delivers the last request.
 export const canStartKernel = model => Boolean(model.startKernel);
 
 // Call this with each request. The result is a timer. The website needs no `warn`, because it shows its own progress.

@@ -356,7 +356,7 @@ class GroupView extends Player {
   // -- the kernel -------------------------------------------------------------------------------------
 
   act(what) {
-    if (!this.hasKernel || this.pending) return;
+    if (!this.hasKernel || (this.pending && !canStartKernel(this.model))) return;
     this.pause();
     const needsMember = what !== "join" && what !== "undo";
     this.error =
@@ -370,6 +370,7 @@ class GroupView extends Player {
   }
 
   send(what, member = "") {
+    clearTimeout(this.pending);
     this.pending = waitForKernel(this.model, error => this.onResponse({ error }, this.hasKernel));
     this.model.set("request", { id: `${Math.random()}`, what, member, at_ms: whole(this.place) });
     this.model.save_changes();

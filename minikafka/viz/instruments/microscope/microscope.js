@@ -95,6 +95,8 @@ class Microscope extends Player {
     };
     for (const name in this.listeners) model.on(`change:${name}`, this.listeners[name]);
     this.begin();
+    const knobs = model.get("knobs"); // the view in front may have changed them
+    if (model.get("stored").names?.some(name => knobs.a[name] !== this.story.knobs.a[name])) this.takeStored(knobs);
     model.set("asked", `${Math.random()}`);
     model.save_changes();
   }
@@ -440,7 +442,9 @@ class Microscope extends Player {
       }
       story[side] = run;
     }
-    this.model.set("story", story);
+    this.take(story);
+    this.model.set("knobs", knobs); // for the view in front, and for a kernel that starts later
+    this.model.save_changes();
   }
 
   // ---- keys and pointer -----------------------------------------------------------------------------

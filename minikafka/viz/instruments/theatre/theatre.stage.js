@@ -644,7 +644,7 @@ export class Stage extends Player {
   // -- acts ---------------------------------------------------------------------------------------
 
   act(act) {
-    if (!this.isLive || this.pending) return;
+    if (!this.isLive || (this.pending && !canStartKernel(this.model))) return;
     const { selected } = this;
     if (!selected) this.resumes = this.playing;
     const at = selected?.message ? this.whileInFlight(selected.message) : this.wholeMs;
