@@ -17,8 +17,8 @@
 # service reads them when it has time. Kafka stands between the shop and these services, so that
 # nobody has to wait for anybody else.
 #
-# Click the cell below, and press `Shift`+`Enter`. (The website needs no such step.) Then use the
-# buttons: send some orders, and let only billing read them.
+# Use the buttons below: send some orders, and let only billing read them. (In JupyterLab, first
+# click the cell, and press `Shift`+`Enter`.)
 
 # %%
 from minikafka.viz import Offsets

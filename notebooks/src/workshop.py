@@ -123,8 +123,8 @@ Offsets(sim, title="One broker stores the topic “orders”")
 # %% [markdown]
 # ## Task 1: send
 #
-# `mk` is minikafka, a Kafka that runs in a simulator. The tea is in the log, but the cake, the soup
-# and the pie are missing. **Send these three orders, and press Run.**
+# `mk` is minikafka, a Kafka that runs in a simulator. At first, only the tea is in the log. **Send
+# the cake, the soup and the pie, and press Run.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -132,7 +132,7 @@ sim.broker()  # starts a Kafka server in the simulator
 
 shop = sim.producer(client_id="shop")
 shop.send("orders", b"tea")  # the topic, and the record's value
-# Send three more orders here.
+# TODO: Send three more orders here.
 shop.flush()  # waits until each is stored, or has failed
 
 check("workshop.send", sim)
@@ -175,8 +175,8 @@ check("workshop.send", sim)
 # %% [markdown]
 # ## Task 2: read
 #
-# Billing has read nothing, because it must ask for records. `billing.poll(timeout_ms=10_000)`
-# returns a list of them. **Poll, and print each record's `offset` and `value`.**
+# At first, billing gets nothing, because a consumer must ask for its list of records. **Call
+# `billing.poll(timeout_ms=10_000)`, and add each record's `value` to `billed`.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -190,8 +190,9 @@ reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
 # ** passes the dict's items
 billing = sim.consumer(client_id="billing", **reading)
 billing.subscribe("orders")
-# Poll and print here.
-
+billed = []
+# TODO: Poll here.
+print("billing got:", billed)
 check("workshop.read", sim)
 
 # %% [markdown]
@@ -205,7 +206,7 @@ check("workshop.read", sim)
 #
 # ```python
 # for record in billing.poll(timeout_ms=10_000):
-#     print(record.offset, record.value)
+#     billed.append(record.value)
 # ```
 # </details>
 # <details><summary>Finished early?</summary>
@@ -219,9 +220,9 @@ check("workshop.read", sim)
 # `group_id` names the service, and task 4 says more about it. If somebody asks about `earliest`,
 # ask them to wait for the next slide. Give them 7 minutes.
 #
-# With the answer, the program prints "3 b'pie'" last, and the check says "Billing has read 4
-# orders". A real consumer polls in an endless loop, but here that only gives a warning, because
-# nothing else would ever run. The stop button ends it.
+# With the answer, the program prints a list that ends with "b'pie'", and the check says "Billing
+# has read 4 orders". A real consumer polls in an endless loop, but here that only gives a warning,
+# because nothing else would ever run. The stop button ends it.
 #
 # *The extra:* with `max_poll_records`, the picture says "lag 1". A second poll gets the pie.
 # </details>
@@ -272,10 +273,10 @@ sim = mk.Simulator(seed=7)
 sim.broker()
 sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
 shop = sim.producer(client_id="shop")
-shop.send("orders", b"tea", partition=0).result()
-shop.send("orders", b"cancel", partition=1).result()
+shop.send("orders", b"tea", partition=1).result()
+shop.send("orders", b"cancel", partition=0).result()
 reader = sim.consumer(client_id="B", auto_offset_reset="earliest")
-reader.assign([("orders", 1)])
+reader.assign([("orders", 0)])
 reader.poll(timeout_ms=1_000)
 Offsets(sim, title="Two partitions")
 
@@ -292,8 +293,8 @@ Offsets(sim, title="Two partitions")
 # %% [markdown]
 # ## Task 3: add a key
 #
-# Billing gets Ann's cancellation before her tea. Records with the same *key* go to the same
-# partition. **Pass `key=` to `send`, so that each customer's orders stay in sequence.**
+# At first, Ann's cancellation overtakes her tea. Records with the same *key* share a partition.
+# **Pass `key=` to `send`, so that each customer's orders stay in sequence.**
 
 # %%
 sim = mk.Simulator(seed=1)
@@ -302,7 +303,7 @@ sim.admin().create_topics([mk.NewTopic("orders", partitions=2)])
 shop = sim.producer(client_id="shop", batch_size=1)
 orders = [(b"ann", b"tea"), (b"ann", b"cancel"), (b"kim", b"cake")]
 for customer, order in orders:
-    shop.send("orders", order)
+    shop.send("orders", order)  # TODO
 shop.flush()
 
 reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
@@ -350,8 +351,8 @@ check("workshop.key", sim)
 # %% [markdown]
 # ## Task 4: share
 #
-# A has time for only two orders, so the cake waits. Consumers with the same `group_id` are
-# *members* of a *consumer group*, and share the work. **Add a second member, B.**
+# Consumers with the same `group_id` are *members* of a *consumer group*, and share the work. **A
+# has time for only two orders, so add a second member, B.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -366,7 +367,7 @@ reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
 reading["max_poll_records"] = 1  # one order at a time
 a = sim.consumer(client_id="A", **reading)
 a.subscribe("orders")
-members = [a]
+members = [a]  # TODO
 print("billing got:", work(members))  # they poll in turns
 check("workshop.group", sim)
 
@@ -440,8 +441,8 @@ ask("workshop.idle", Groups(sim, title="Who reads?"))
 # %% [markdown]
 # ## A member dies
 #
-# B is killed, and nobody reads its partition until Kafka notices. A continues at the last offset
-# that B has stored, its *commit*. **So after a crash, a record can come twice.**
+# B reads the cake, and is killed before it stores its position with a *commit*. A takes over, and
+# reads the cake again. **So after a crash, a record can come twice.**
 
 
 # %% jupyter={"source_hidden": true}
@@ -557,8 +558,8 @@ Replication(sim, title="Three copies")
 # %% [markdown]
 # ## Task 5: survive a crash
 #
-# The leader is killed between two orders, and billing gets nothing. **Change one number, so that
-# billing gets both.** Then step through the picture: who chooses the new leader?
+# The leader dies before the cake is sent, and at first billing gets nothing. **Change one number to
+# get both orders. Then find out who chooses the new leader.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -664,16 +665,16 @@ ask("workshop.billed", Failover(sim))
 # %% [markdown]
 # ## Task 6: lose nothing
 #
-# The leader is cut off for 50 s, and dies. It has acknowledged both orders, but billing gets
-# nothing. **Change the two settings until billing gets both orders.**
+# The leader is cut off for 50 s, and dies. At first, billing gets none of the acknowledged orders.
+# **Change the two settings until billing gets both orders.**
 
 # %%
 sim = mk.Simulator(seed=7)
 sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
-configs = {"min.insync.replicas": 1}  # the first setting
+configs = {"min.insync.replicas": 1}  # TODO
 topic = mk.NewTopic("orders", replication_factor=3, configs=configs)
 sim.admin().create_topics([topic])
-shop = sim.producer(client_id="shop", acks=1)  # the second one
+shop = sim.producer(client_id="shop", acks=1)  # TODO
 shop.send("orders", b"tea", key=b"ann").result()
 leader = leader_of(sim, "orders")
 cut_off(sim, leader)  # the followers cannot reach it any more
@@ -801,7 +802,7 @@ check("workshop.safe", sim)
 # ## Open task
 #
 # Each value has an order's number and its price, and the shop has sent one order twice. **Compute
-# each customer's total in your own way.** Ann owes 7, and Kim owes 5.
+# each customer's total in your own way. Ann owes 7, and Kim owes 5.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -812,7 +813,7 @@ with sim.producer(client_id="shop") as shop:
     shop.send("orders", b"#3 $4", key=b"ann")
     shop.send("orders", b"#2 $5", key=b"kim")
 totals = {}
-# Read the orders, and fill in the totals.
+# TODO: Read the orders, and fill in the totals.
 print("totals:", totals)
 Offsets(sim)
 

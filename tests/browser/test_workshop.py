@@ -96,7 +96,7 @@ def test_a_laptop_shows_the_solved_code_a_hint_and_the_picture(
     answers = [*map(solved, TASKS), OPEN_TASK]
     for slide in page.locator(".slide").all():
         look(page)
-        if slide.locator("textarea").count():
+        if slide.get_attribute("data-layout") == "task":
             slide.locator("textarea").fill(answers.pop(0))
             slide.locator("> header > button").first.click()
             look(page)
@@ -195,7 +195,7 @@ PLAY = {
         ("solve", "send", {"shop.flush()": ""}, ["has not reached the log"]),
     ],
     "Task 2: read": [
-        ("solve", "read", ["3 b'pie'", "Billing has read 4 orders"]),
+        ("solve", "read", ["b'pie'", "Billing has read 4 orders"]),
         ("solve", "read", {'"earliest"': '"earliest", "max_poll_records": 3'}, ["lag 1"]),
     ],
     "A second reader": [("press", "4", ["The answer: 0"])],

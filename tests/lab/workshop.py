@@ -25,13 +25,13 @@ TASKS = {
 """Each task's code, and the lines of its answer."""
 
 OPEN_TASK = CELLS[-3][1].replace(
-    "# Read the orders, and fill in the totals.", python_in(CELLS[-2][1])[0]
+    "# TODO: Read the orders, and fill in the totals.", python_in(CELLS[-2][1])[0]
 )
 """The last slide's code, with its answer."""
 
 REPLACED = {
-    "send": ["# Send three more orders here."],
-    "read": ["# Poll and print here."],
+    "send": ["# TODO: Send three more orders here."],
+    "read": ["# TODO: Poll here."],
     "key": ['    shop.send("orders", order)'],
     "group": ["members = [a]"],
     "kill": ['topic = mk.NewTopic("orders", replication_factor=1)'],

@@ -3,6 +3,7 @@
 
 // These class names match Pygments, which highlights the code in the static page.
 const TOKENS = new RegExp(Object.entries({
+  cs: /# TODO.*/,
   c1: /#.*/,
   s: /(?:\b[rbf]{1,2})?(?:"""[^]*?(?:"""|$)|'''[^]*?(?:'''|$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?)/,
   k: new RegExp(`\\b(?:${`False None True and as assert async await break class continue def del elif else except

@@ -173,6 +173,7 @@ class Cell {
     outputs.style.minHeight = `${outputs.offsetHeight}px`;
     release(create("div", {}, ...[...outputs.children].filter(node => !kept.includes(node))));
     await draw();
+    markTables(outputs);
     requestAnimationFrame(() => requestAnimationFrame(() => { outputs.style.minHeight = ""; }));
   }
 }

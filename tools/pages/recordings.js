@@ -9,6 +9,7 @@ const dataOf = node => JSON.parse(node.nextElementSibling.textContent);
 // Draw the outputs that were stored in the page. Each is followed by a script element with its data.
 function drawStored(root) {
   const { startKernel } = root; // a Cell sets it, if Python can run that cell
+  markTables(root);
   for (const node of root.querySelectorAll(".plot")) drawPlotWhenNear(node, node.nextElementSibling.textContent);
   for (const part of root.querySelectorAll("[data-control]")) {
     drawControl(part, { ...JSON.parse(part.dataset.control), disabled: !startKernel }, value => {

@@ -42,6 +42,11 @@ function drawPlotWhenNear(node, json) {
   watch.observe(node);
 }
 
+// On a phone, printed lines wrap, unless they have columns.
+function markTables(root) {
+  for (const node of root.querySelectorAll("pre.output")) node.classList.toggle("table", /\S {2,}\S.* {2,}\S/.test(node.textContent));
+}
+
 // Figures use the light theme's colours. DARK maps them to dark ones.
 async function drawPlot(node, json = node.json) {
   node.json = json;
@@ -81,6 +86,8 @@ menu.onclick = ({ target }) => {
 };
 menu.ontoggle = showCurrentChapter;
 showCurrentChapter();
+
+document.body.style.setProperty("--scroll", JSON.stringify(WORDS.scroll)); // site.css shows it
 
 const isDeck = Boolean(document.querySelector(".notes"));
 if (isDeck) new Deck();

@@ -160,6 +160,8 @@ function showResult(slide, outputs) {
   const error = outputs.querySelector(".error");
   if (error) error.textContent = error.textContent.replace(LIBRARY_FRAMES, "");
   else if (outputs.matches(".exercise > :not(:has(.mk-verdict))")) outputs.append(create("pre", { className: "output error" }, WORDS.check_last));
+  const verdict = outputs.querySelector(".mk-verdict");
+  verdict?.classList.toggle("passed", verdict.textContent.startsWith("✓"));
   showPicture(slide, Boolean(outputs.querySelector(".widget")));
 }
 
