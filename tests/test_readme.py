@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import size
 from drawings import readme
-from pages.front import PICTURES, PREVIEW
+from pages.front import PREVIEW
 from pages.sources import CHAPTERS_OF
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
@@ -73,9 +73,7 @@ def test_each_figure_is_shown_on_a_page() -> None:
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *PACKAGE.rglob("*.md")]
     text = "".join(page.read_text(encoding="utf-8") for page in pages)
     shown = re.findall(r'(?:src|srcset)="[./]*figures/([^"]+)"', text)
-    assert {*shown, *PICTURES.values(), PREVIEW} == {
-        path.name for path in ROOT.glob("figures/[!.]*")
-    }
+    assert {*shown, PREVIEW} == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
 def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:

@@ -215,10 +215,9 @@ def readme_figures() -> dict[str, str]:
     losing = readme.failover("1", "With acks=1, kill the leader.")
     surviving = readme.failover('"all"', 'Run it again with acks="all".')
     crashed = readme.power_failure(WIDTH - 2 * MARGIN)
-    found = {}
+    found = {"failover-still.svg": svg(losing[-1], LIGHT)}
     for suffix, tokens in ("", LIGHT), ("-dark", DARK):
         found[f"failover{suffix}.svg"] = moving_svg(losing + surviving, hold_ms=500, tokens=tokens)
-        found[f"failover-still{suffix}.svg"] = svg(losing[-1], tokens)
         found[f"power-failure{suffix}.svg"] = svg(crashed, tokens)
     return found
 

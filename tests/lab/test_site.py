@@ -170,8 +170,8 @@ def test_a_card_keeps_its_parts_in_the_box_that_hides_them(tmp_path: Path) -> No
     cell = ran(shown(**{"application__vnd.jupyter.widget-view+json": {"model_id": "card"}}))
     widgets = {"application/vnd.jupyter.widget-state+json": {"state": models}}
     text = page(tmp_path, cell, widgets=widgets)
-    assert '<div class="box mk-card"><div><div class="widget"' in text
-    assert '</script></div><div><div class="output">three</div></div></div>' in text
+    assert '<div class="box mk-card"><div class="part"><div class="widget"' in text
+    assert '</script></div><div class="part"><div class="output">three</div></div></div>' in text
 
 
 def test_outputs_in_their_richest_form(tmp_path: Path) -> None:

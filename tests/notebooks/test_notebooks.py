@@ -132,7 +132,7 @@ def test_a_stored_card_is_text_with_a_folded_answer_that_its_run_proves(path: Pa
         for name in ASK.findall(source(cell)):
             (card,) = cell["outputs"]
             assert card["data"].keys() == {"text/html", "text/plain"}
-            assert not cell["metadata"] or path.stem == "workshop", "only a slide hides its code"
+            assert not collapsed or path.stem == "workshop", "only a slide hides its code"
             seen, _, folded = "".join(card["data"]["text/html"]).partition("<details>")
             assert "Predict" in seen and "<img" not in seen and "The answer: " in folded
             assert DIFFERS not in folded, (
