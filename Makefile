@@ -61,8 +61,8 @@ newest: setup
 	$(BIN)/python tools/newest.py $(ARGS)
 
 # What uses the lab extra's packages. Many other tests need newer clients than the course does.
-COURSE_TESTS := notebooks tests/viz/test_life.py tests/lab/test_live.py tests/lab/test_copies.py \
-	tests/simulator/scripts/test_versions.py
+COURSE_TESTS := notebooks tests/viz/widgets/test_lifetime.py tests/lab/course/helpers/test_live_chart.py \
+	tests/lab/course/test_notebook_copies.py tests/simulator/programs/scripts/test_versions.py
 
 test-lowest: setup
 	$(MAKE) test-all VENV=build/lowest-lab VERSIONS=lowest-lab TESTS="$(COURSE_TESTS)"
@@ -78,7 +78,7 @@ lab:
 	@tools/setup.sh $(VENV) $(or $(VERSIONS),lab)
 	@$(BIN)/minikafka lab $(ARGS)
 
-# Linter and type checker are tests too (tests/test_project.py), so one summary says it all.
+# Linter and type checker are tests too (tests/project/test_conventions.py), so one summary says it all.
 # Cells of one notebook share a kernel, so a file must stay with one worker. The files run in
 # their order, so that the servers of a folder end with it.
 PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder

@@ -19,8 +19,9 @@ QUICK = "not slow and not soak"
 """The `-m` of `make test`."""
 
 SLOW_FILES = (
-    *(f"tests/{name}/*" for name in ("bench", "browser", "cli", "interop", "platforms", "real")),
-    "tests/tools/*",
+    *(f"tests/{name}/*" for name in ("bench", "browser", "cli", "interop", "platforms")),
+    "tests/engine/watch/*",
+    "tests/lab/experiments/test_rehearsal.py",
     "tests/*_against_*.py",  # comparisons with Apache Kafka
     *(
         f"tests/connect/test_{name}.py"

@@ -19,7 +19,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any
 
-from minikafka import moved
+from minikafka.compat import moved
 from minikafka.version import __version__ as __version__
 
 if TYPE_CHECKING:
@@ -41,9 +41,9 @@ if TYPE_CHECKING:
     from minikafka.node import Channel, Node
     from minikafka.ruleset import RuleError
     from minikafka.simulator.hardware import Hardware, Link
-    from minikafka.simulator.scripts.script import script
+    from minikafka.simulator.programs.scripts.script import script
+    from minikafka.simulator.programs.supervisor import supervise
     from minikafka.simulator.simulator import Simulator
-    from minikafka.simulator.supervisor import supervise
     from minikafka.trace import Trace
     from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 
@@ -81,8 +81,8 @@ _MODULES = {
     "local_broker": "engine.launch.serve",
     "run": "engine.launch.running",
     "run_async": "engine.launch.running",
-    "supervise": "simulator.supervisor",
-    "script": "simulator.scripts.script",
+    "supervise": "simulator.programs.supervisor",
+    "script": "simulator.programs.scripts.script",
 }
 
 __all__ = [

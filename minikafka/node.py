@@ -26,9 +26,9 @@ from contextlib import AbstractContextManager
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol, final
 
-from minikafka.dates import SAME_AS_CLOCK
-from minikafka.loggers import Loggers
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.support.dates import SAME_AS_CLOCK
+from minikafka.support.loggers import Loggers
 
 if TYPE_CHECKING:
     from minikafka.files import Files

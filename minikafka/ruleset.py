@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Mapping
 from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar
 
-from minikafka.numeric import plain
 from minikafka.rules import (
     access,
     batching,
@@ -25,6 +24,7 @@ from minikafka.rules import (
     segments,
     transactions,
 )
+from minikafka.support.numeric import plain
 
 P = ParamSpec("P")
 R = TypeVar("R")

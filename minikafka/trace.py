@@ -28,8 +28,8 @@ import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any, NamedTuple
 
-from minikafka.loggers import EVENTS
 from minikafka.node import Closed, Message, Request, Response
+from minikafka.support.loggers import EVENTS
 from minikafka.wire.schema import Struct, shown_value
 from minikafka.wire.types import UuidKind, uuid_text
 

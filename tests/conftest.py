@@ -26,7 +26,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from minikafka.bench.servers import ApacheKafka, Server, Unavailable, keep_classes
-from minikafka.viz.chromium import chromium, executable
+from minikafka.viz.render.chromium import chromium, executable
 
 # How long an example takes depends on what else the machine does.
 settings.register_profile("busy", deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -30,7 +30,7 @@ from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.streams.config import StreamsConfig
 
-PAGE = Path(__file__).parent.parent / "CONFIGS.md"
+PAGE = Path(__file__).parent.parent / "docs/CONFIGS.md"
 INTRODUCTION = """\
 # Configs
 
@@ -82,10 +82,10 @@ NOTES = {
     "`auto.offset.reset=earliest`, `linger.ms=100`, `max.poll.records=1000` and "
     "`transaction.timeout.ms=10000`.",
     "Broker": "Without `listeners`, `minikafka broker` listens only on 127.0.0.1:9092. The broker "
-    "of the pytest fixture has [a few other defaults](docs/testing.md#limits).",
+    "of the pytest fixture has [a few other defaults](testing.md#limits).",
     "Worker": "The internal topics are `connect-configs`, `connect-offsets` and `connect-status`, "
     "unless you name others. Apache Kafka has no default names. `minikafka connect` makes "
-    "`group.instance.id` from the host's name and `--listen`. [Workers](docs/connect.md#workers) "
+    "`group.instance.id` from the host's name and `--listen`. [Workers](connect.md#workers) "
     "explains the configs of its clients.",
     **dict.fromkeys(
         ("MirrorSourceConnector", "MirrorCheckpointConnector"),
@@ -159,7 +159,7 @@ THEIR_DEFAULTS: dict[str, Mapping[str, str | None]] = {
 }
 """Apache Kafka's or Debezium's default where ours differs. None means that they have no default.
 
-tests/test_defaults_against_apache_kafka.py compares the page with their own config classes.
+tests/project/test_defaults_against_apache_kafka.py compares the page with their own config classes.
 """
 DEBEZIUM = ("PostgresConnector", "ExtractNewRecordState")
 WITHOUT_EFFECT = r"(log\.)?(preallocate|local\.retention\.)|share\.|streams\.|remote\.log\."

@@ -20,7 +20,7 @@ from minikafka.engine.broker.api_table import APIS
 
 ROOT = Path(__file__).parent.parent
 MESSAGES = ROOT / "minikafka/wire/messages"
-PAGE = ROOT / "FIDELITY.md"
+PAGE = ROOT / "docs/FIDELITY.md"
 PARTS = {
     "Clients": "producer consumer client admin",
     "Records and protocol": "record wire",
@@ -33,7 +33,7 @@ PARTS = {
     "Streams": "streams",
     "Connect": "connect",
     "HTTP servers": "web",
-    "Running a node": "runtime launch .",
+    "Running a node": "runtime launch support .",
     "The tiny Kafka": "tiny",
 }
 """The folders of each section; "." stands for the top-level modules."""
@@ -57,7 +57,7 @@ BY_SUBJECT = {
     "engine/runtime/logins.py": "security",
 }
 """The files that are listed with another folder, because their subject belongs there."""
-NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli"}
+NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli", "compat"}
 JUDGES = (
     "tests/interop/test_*.py",
     "tests/**/test_*against_apache_kafka.py",
@@ -79,7 +79,7 @@ The largest differences:
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
   delegation tokens.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
-- [Failover is faster](ARCHITECTURE.md#8-failover-rulesfailoverpy) by default.
+- [Failover is faster](../ARCHITECTURE.md#8-failover-rulesfailoverpy) by default.
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.
 
 Below, *Not done* marks what minikafka lacks or does in a simpler way, and *Differs* marks other

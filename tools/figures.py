@@ -22,20 +22,20 @@ from minikafka.bench.charts import stored
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
 from minikafka.engine.group.classic_states import TRANSITIONS
-from minikafka.simulator.acts import Act
 from minikafka.simulator.hardware import Link
+from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import play
-from minikafka.viz.chromium import chromium, executable, png_of_svg
-from minikafka.viz.engine import run, still
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
-from minikafka.viz.instruments.space_time.journeys import Journeys, journeys
+from minikafka.viz.instruments.space_time.messages import Journeys, journeys
 from minikafka.viz.instruments.theatre.scene import Row, Scene
+from minikafka.viz.render.chromium import chromium, executable, png_of_svg
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.shapes import Picture, Shape
+from minikafka.viz.render.static import MARGIN, log_strip_svg, space_time_svg, svg
+from minikafka.viz.render.theme import DARK, LIGHT
 from minikafka.viz.replay import scene_of
-from minikafka.viz.shapes import Picture, Shape
-from minikafka.viz.static import MARGIN, log_strip_svg, space_time_svg, svg
-from minikafka.viz.theme import DARK, LIGHT
 
 MINUTE_MS = 60_000
 WIDTH = 860

@@ -25,13 +25,13 @@ from typing import Any, NamedTuple
 import jupytext
 
 from minikafka import viz
+from minikafka.lab.course.build_kafka import IDS, OPTIONAL, REQUIRED
+from minikafka.lab.course.build_kafka.judging import stages_of
+from minikafka.lab.course.build_kafka.lessons import show_tiny
 from minikafka.lab.course.chapters import IN_READING_ORDER, LESSONS, MINUTES, Chapter
 from minikafka.lab.course.exercises import RULES
+from minikafka.lab.course.helpers.show_rule import show_rule
 from minikafka.lab.course.predictions import question_of
-from minikafka.lab.course.scratch import IDS, OPTIONAL, REQUIRED
-from minikafka.lab.course.scratch.judging import stages_of
-from minikafka.lab.course.scratch.lessons import show_tiny
-from minikafka.lab.course.source import show_rule
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "notebooks/src"

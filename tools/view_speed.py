@@ -13,7 +13,7 @@ from statistics import median
 
 from minikafka import viz
 from minikafka.bench.lab import in_jupyterlab
-from minikafka.viz.chromium import chromium
+from minikafka.viz.render.chromium import chromium
 from minikafka.viz.views.view import FirstView
 
 ROUNDS = 5

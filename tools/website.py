@@ -34,7 +34,7 @@ from pages.page import Site, start
 from pages.sources import add_sources, sources_of
 
 from minikafka.lab.course.chapters import IN_READING_ORDER
-from minikafka.lab.course.copies import CONTENTS
+from minikafka.lab.course.notebook_copies import CONTENTS
 from notebooks import NOTEBOOKS, ROOT, run
 
 

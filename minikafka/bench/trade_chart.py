@@ -26,7 +26,7 @@ from minikafka.bench.broker import APACHE, OURS
 from minikafka.bench.charts import LogScale, store
 from minikafka.bench.servers import KAFKA_VERSION
 from minikafka.bench.trade import BATCH_SIZES, LINGER_MS, MEASURES, thousands
-from minikafka.viz.shapes import Picture
+from minikafka.viz.render.shapes import Picture
 
 NAME = "trade"
 NAMES = {OURS: "minikafka", APACHE: f"Apache Kafka {KAFKA_VERSION}"}

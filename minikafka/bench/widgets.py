@@ -31,8 +31,8 @@ from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import LogStrip, Microscope, SegmentBrowser, SpaceTime
-from minikafka.viz.chromium import chromium
-from minikafka.viz.page import page
+from minikafka.viz.render.chromium import chromium
+from minikafka.viz.render.page import page
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, CDPSession, Page

@@ -92,7 +92,7 @@ def broker(
     from minikafka.engine.properties import read_properties
     from minikafka.engine.runtime.accepting import CannotListen
     from minikafka.engine.runtime.journal import FORMS, log_event, show_on_stderr
-    from minikafka.loggers import Level, Loggers
+    from minikafka.support.loggers import Level, Loggers
 
     gc.freeze()
     gc.enable()

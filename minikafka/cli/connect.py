@@ -25,7 +25,7 @@ from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.config import ConfigError
 from minikafka.engine.launch.credentials import Credentials, is_loopback
-from minikafka.extras import needs
+from minikafka.support.extras import needs
 
 
 @click.command()

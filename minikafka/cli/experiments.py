@@ -13,7 +13,7 @@ import click
 from minikafka.cli.common import Address, Group, Server, as_json, in_words, progress
 from minikafka.cli.reach import reach
 from minikafka.engine.runtime.system import IS_LINUX
-from minikafka.extras import needs
+from minikafka.support.extras import needs
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -83,7 +83,7 @@ def show_moment(token: str, trace: IO[str] | None, story: str | None = None) -> 
     from minikafka.simulator.simulator import Deadlock
     from minikafka.viz import picture
     from minikafka.viz.replay import Take, replay
-    from minikafka.viz.trust import load
+    from minikafka.viz.token_imports import load
 
     try:
         sides, trusted = Take.parse(token).sides, load(story) if story else None

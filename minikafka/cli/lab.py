@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from minikafka.lab.course.copies import CONTENTS, copy_chapters
+from minikafka.lab.course.notebook_copies import CONTENTS, copy_chapters
 
 PACKAGE = Path(__file__).parent.parent
 REQUIRED_MODULES = ("jupyterlab", "anywidget", "plotly")

@@ -131,8 +131,8 @@ def exit_code(error: Exception) -> int | None:
     """2 for a usage error, 1 for a failed command, None for a bug in minikafka."""
     if is_broken_pipe(error):  # the reader (`| head`) has all that it wants
         return 0
-    from minikafka.extras import MissingExtra
     from minikafka.record.errors import RecordError
+    from minikafka.support.extras import MissingExtra
     from minikafka.wire.errors import KafkaError
 
     # The library raises ValueError for an invalid config or argument, such as a negative partition.

@@ -46,7 +46,7 @@ from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
 from minikafka.engine.launch.node_config import DEFAULT_REPLICAS, HOST, properties
 from minikafka.engine.runtime.system import command_line, error_text, on_stop_signals
-from minikafka.extras import needs
+from minikafka.support.extras import needs
 
 PAUSE_S = 0.05
 READY_WITHIN_S = 60.0

@@ -23,7 +23,7 @@ from minikafka.cli.common import (
 from minikafka.cli.position import BEGINNING, Position, PositionType
 from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders
 from minikafka.engine.runtime.system import has_lost_reader
-from minikafka.escaping import escaped
+from minikafka.support.escaping import escaped
 
 if TYPE_CHECKING:
     from minikafka.engine.client.arguments import TopicPartition

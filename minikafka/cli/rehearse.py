@@ -83,7 +83,7 @@ def rehearse(
 def _open(theatre: object) -> None:
     from tempfile import NamedTemporaryFile
 
-    from minikafka.viz.page import page
+    from minikafka.viz.render.page import page
 
     theatre.more = True  # type: ignore[attr-defined]
     with NamedTemporaryFile(

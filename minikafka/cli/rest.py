@@ -8,7 +8,7 @@ from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.launch.credentials import Credentials
-from minikafka.extras import needs
+from minikafka.support.extras import needs
 
 
 @click.command()

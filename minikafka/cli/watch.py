@@ -8,7 +8,7 @@ from minikafka.cli.common import Server, bootstrap
 from minikafka.cli.reach import reach
 from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.launch.credentials import Credentials
-from minikafka.extras import needs
+from minikafka.support.extras import needs
 
 
 @click.command()
@@ -25,8 +25,8 @@ def watch(server: Server, listen: str, hosts: tuple[str, ...], credentials: Cred
         from minikafka.cli.web.server import serve
         from minikafka.cli.web.watch import routes
     from minikafka.engine.watch.watcher import Watcher
-    from minikafka.viz.engine import module, style_sheet
-    from minikafka.viz.page import page_of
+    from minikafka.viz.render.javascript import module, style_sheet
+    from minikafka.viz.render.page import page_of
 
     def on_ready(url: str) -> None:
         click.echo(f"minikafka watch ready at {url}")

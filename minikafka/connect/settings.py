@@ -48,7 +48,7 @@ from minikafka.engine.group.regex import Regex
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.program import as_override
 from minikafka.engine.security.config import SecurityConfig
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 from minikafka.wire.errors import KafkaError
 
 CLIENTS: dict[str, type[Config]] = {

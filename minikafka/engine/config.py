@@ -31,7 +31,7 @@ from enum import IntEnum
 from math import isfinite
 from typing import Any, ClassVar, NamedTuple, Protocol, Self, TypeVar, dataclass_transform
 
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 T = TypeVar("T")
 

@@ -5,7 +5,7 @@
           await producer.send("greetings", b"hello")
           await producer.flush()
 
-      sim.process(greet)                    # simulator/process.py
+      sim.process(greet)                    # simulator/programs/process.py
       mk.run(greet, "127.0.0.1:9092")       # launch/running.py
 
 A blocking call runs the simulator inside itself, so two blocking loops cannot take turns. A program
@@ -33,8 +33,8 @@ from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.producer.producer import INTERRUPTED_CLOSE_MS, Producer
 from minikafka.node import Host, Node, World
-from minikafka.numeric import plain
 from minikafka.ruleset import RuleError
+from minikafka.support.numeric import plain
 
 T = TypeVar("T")
 C = TypeVar("C", bound="_Client")

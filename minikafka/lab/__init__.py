@@ -25,34 +25,34 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from minikafka import moved
+from minikafka.compat import moved
 
 if TYPE_CHECKING:
     from minikafka.engine.producer.partitioner import murmur2
-    from minikafka.lab.course.at_work import real_brokers
-    from minikafka.lab.course.billing import run_service
+    from minikafka.lab.course.build_kafka.export import export_kafka
+    from minikafka.lab.course.build_kafka.lessons import my_kafka, show_tiny
+    from minikafka.lab.course.build_kafka.record_path import show_map
     from minikafka.lab.course.chapters import Progress, contents
-    from minikafka.lab.course.child_process import real_process
-    from minikafka.lab.course.databases import Database
     from minikafka.lab.course.exercises import check
     from minikafka.lab.course.exercises.chapter_20 import shop_layout
+    from minikafka.lab.course.helpers.billing import run_service
+    from minikafka.lab.course.helpers.database import Database
+    from minikafka.lab.course.helpers.diagrams import show_case, show_logs
+    from minikafka.lab.course.helpers.live_chart import LiveChart, goal
+    from minikafka.lab.course.helpers.optional_packages import has_package
+    from minikafka.lab.course.helpers.real_brokers import real_brokers
+    from minikafka.lab.course.helpers.real_cluster import RealCluster, still_of
+    from minikafka.lab.course.helpers.real_process import real_process
+    from minikafka.lab.course.helpers.show_rule import show_rule
+    from minikafka.lab.course.helpers.tables import show_tables
     from minikafka.lab.course.incidents import Incident
-    from minikafka.lab.course.librdkafka import has_package
-    from minikafka.lab.course.live import LiveChart, goal
     from minikafka.lab.course.predictions import ask, predict, reveal
-    from minikafka.lab.course.processes import RealCluster, still_of
-    from minikafka.lab.course.scratch.diagrams import show_case, show_logs
-    from minikafka.lab.course.scratch.folder import export_kafka
-    from minikafka.lab.course.scratch.lessons import my_kafka, show_tiny
-    from minikafka.lab.course.scratch.way import show_map
-    from minikafka.lab.course.source import show_rule
-    from minikafka.lab.course.tables import show_tables
     from minikafka.lab.experiments import museum as museum
-    from minikafka.lab.experiments.feeding import feed
+    from minikafka.lab.experiments.findings.count_work import count_work
     from minikafka.lab.experiments.rehearsal import rehearse
-    from minikafka.lab.experiments.searching import search, verify
-    from minikafka.lab.experiments.sweeping import sweep
-    from minikafka.lab.experiments.work import count_work
+    from minikafka.lab.experiments.search.feed import feed
+    from minikafka.lab.experiments.search.search import search, verify
+    from minikafka.lab.experiments.sweep.sweep import sweep
 
 __all__ = [
     "Database",
@@ -89,49 +89,47 @@ __all__ = [
     "verify",
 ]
 
-_WHERE = {
-    "check": "course.exercises",
-    "murmur2": "course.exercises.chapter_01",
-    "real_brokers": "course.at_work",
-    "real_process": "course.child_process",
-    "LiveChart": "course.live",
-    "goal": "course.live",
-    "ask": "course.predictions",
-    "predict": "course.predictions",
-    "reveal": "course.predictions",
-    "show_rule": "course.source",
-    "show_tables": "course.tables",
-    "show_tiny": "course.scratch.lessons",
-    "show_case": "course.scratch.diagrams",
-    "show_logs": "course.scratch.diagrams",
-    "show_map": "course.scratch.way",
-    "my_kafka": "course.scratch.lessons",
-    "export_kafka": "course.scratch.folder",
-    "contents": "course.chapters",
-    "Progress": "course.chapters",
-    "search": "experiments.searching",
-    "verify": "experiments.searching",
-    "feed": "experiments.feeding",
-    "count_work": "experiments.work",
-    "sweep": "experiments.sweeping",
-    "rehearse": "experiments.rehearsal",
-    "Incident": "course.incidents",
-    "Database": "course.databases",
-    "run_service": "course.billing",
-    "RealCluster": "course.processes",
-    "still_of": "course.processes",
-    "shop_layout": "course.exercises.chapter_20",
-    "has_package": "course.librdkafka",
+_MODULES = {
+    "Database": "lab.course.helpers.database",
+    "Incident": "lab.course.incidents",
+    "LiveChart": "lab.course.helpers.live_chart",
+    "Progress": "lab.course.chapters",
+    "RealCluster": "lab.course.helpers.real_cluster",
+    "ask": "lab.course.predictions",
+    "check": "lab.course.exercises",
+    "contents": "lab.course.chapters",
+    "count_work": "lab.experiments.findings.count_work",
+    "export_kafka": "lab.course.build_kafka.export",
+    "feed": "lab.experiments.search.feed",
+    "goal": "lab.course.helpers.live_chart",
+    "has_package": "lab.course.helpers.optional_packages",
+    "murmur2": "engine.producer.partitioner",
+    "my_kafka": "lab.course.build_kafka.lessons",
+    "predict": "lab.course.predictions",
+    "real_brokers": "lab.course.helpers.real_brokers",
+    "real_process": "lab.course.helpers.real_process",
+    "rehearse": "lab.experiments.rehearsal",
+    "reveal": "lab.course.predictions",
+    "run_service": "lab.course.helpers.billing",
+    "search": "lab.experiments.search.search",
+    "shop_layout": "lab.course.exercises.chapter_20",
+    "show_case": "lab.course.helpers.diagrams",
+    "show_logs": "lab.course.helpers.diagrams",
+    "show_map": "lab.course.build_kafka.record_path",
+    "show_rule": "lab.course.helpers.show_rule",
+    "show_tables": "lab.course.helpers.tables",
+    "show_tiny": "lab.course.build_kafka.lessons",
+    "still_of": "lab.course.helpers.real_cluster",
+    "sweep": "lab.experiments.sweep.sweep",
+    "verify": "lab.experiments.search.search",
 }
 
 
 def __getattr__(name: str) -> Any:
     """Import on first use, because widgets are slow to import and scenarios do not need them."""
-    if name in _WHERE:
-        return getattr(import_module(f"minikafka.lab.{_WHERE[name]}"), name)
-    if (module := moved.new_name(f"{__name__}.{name}")) != f"{__name__}.{name}":
-        return import_module(module)  # such as `museum`
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if name in _MODULES:
+        return getattr(import_module(f"minikafka.{_MODULES[name]}"), name)
+    return moved.attribute(__name__, name)  # such as `museum`
 
 
 def __dir__() -> list[str]:

@@ -17,12 +17,12 @@ B8  follow_record   print the calls on one record's way
     shop            a story for `search`
 """
 
-from minikafka.lab.course.scratch.judging import Run, batch
-from minikafka.lab.course.scratch.stories.coordinator import start_pair
-from minikafka.lab.course.scratch.stories.failover import shop
-from minikafka.lab.course.scratch.stories.partitions import lone_replica
-from minikafka.lab.course.scratch.stories.raft import Voter, elect, lead, stand, start, vote
-from minikafka.lab.course.scratch.way import follow_record, whose_functions
+from minikafka.lab.course.build_kafka.judging import Run, batch
+from minikafka.lab.course.build_kafka.record_path import follow_record, whose_functions
+from minikafka.lab.course.build_kafka.stories.coordinator import start_pair
+from minikafka.lab.course.build_kafka.stories.failover import shop
+from minikafka.lab.course.build_kafka.stories.partitions import lone_replica
+from minikafka.lab.course.build_kafka.stories.raft import Voter, elect, lead, stand, start, vote
 
 __all__ = [
     "Run",

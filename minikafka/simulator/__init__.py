@@ -1,1 +1,15 @@
-"""Runs nodes in virtual time, with a simulated network, simulated disks and faults."""
+"""Runs nodes in virtual time, with a simulated network, simulated disks and faults.
+
+Begin with simulator.py. The files beside it are the simulated world, and the folders build on it:
+
+account/    what has happened in a run: each record's fate, the logs, the groups
+programs/   a user's code as a simulated process
+listening/  real clients that join a simulated cluster
+replay/     playing a run again with faults
+"""
+
+from functools import partial
+
+from minikafka.compat import moved
+
+__getattr__ = partial(moved.attribute, __name__)

@@ -25,8 +25,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
-from minikafka.numeric import plain
 from minikafka.simulator.hardware import Hardware
+from minikafka.support.numeric import plain
 
 
 class Killed(BaseException):

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from minikafka.numeric import convert_fields
+from minikafka.support.numeric import convert_fields
 
 COMPRESS_BYTES_PER_US = {"gzip": 100.0, "snappy": 600.0, "lz4": 300.0, "zstd": 250.0}
 """For one core and 16 KB batches of JSON. Smaller batches cost more per byte."""

@@ -14,18 +14,18 @@ from typing import TYPE_CHECKING, Any
 from minikafka.engine.runtime.loop import Loop
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.ruleset import OUR_RULES
-from minikafka.simulator.budget import spend
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
-from minikafka.simulator.endless import LoopGuard, longest_timeout_ms
+from minikafka.simulator.event_limit import spend
 from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
-from minikafka.simulator.recording import recorded
+from minikafka.simulator.programs.loop_guard import LoopGuard, longest_timeout_ms
+from minikafka.simulator.replay.recording import recorded
 from minikafka.trace import NO_CAUSE, warn_caller
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
     from minikafka.simulator.arrivals import Arrivals
-    from minikafka.simulator.asking import Answer
+    from minikafka.simulator.dry_run import Answer
     from minikafka.simulator.simulator import Simulator
 
 STARVED_US = 3_000_000
@@ -444,7 +444,7 @@ class SimulatedBroker(SimulatedHost):
         The broker is not affected: the bytes go to a new broker on a copy of its disk.
         """
         from minikafka.engine.broker.broker import Broker
-        from minikafka.simulator.asking import ask
+        from minikafka.simulator.dry_run import ask
 
         broker = Broker(self.node.static, self._sim.rules)
         return ask(broker, self.files.copy(), self._sim.now, frame)

@@ -22,7 +22,7 @@ from typing import Any
 
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
-from minikafka.simulator.recording import Recording, recorded
+from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.trace import warn_unknown
 from minikafka.wire.connection import (
     SIZE_BYTES,

@@ -35,7 +35,6 @@ from importlib import import_module
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from minikafka.dates import Calendar
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
@@ -51,20 +50,21 @@ from minikafka.node import (
     NEVER,
     Node,
 )
-from minikafka.numeric import int_if_whole, plain
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.arrivals import Arrivals
-from minikafka.simulator.budget import counted, events_left
 from minikafka.simulator.disk import MemoryFiles
-from minikafka.simulator.endless import Deadlock as Deadlock
-from minikafka.simulator.endless import Idleness
+from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
 from minikafka.simulator.listening.lock import exclusive, is_beside
 from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
-from minikafka.simulator.recording import Recording, recorded
+from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
+from minikafka.simulator.programs.loop_guard import Idleness
+from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.transport import Transport
+from minikafka.support.dates import Calendar
+from minikafka.support.numeric import int_if_whole, plain
 from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ if TYPE_CHECKING:
     from minikafka.engine.program import Program, Servers
     from minikafka.simulator.clusters import NodeLayout
     from minikafka.simulator.listening.listener import Listener
-    from minikafka.simulator.process import Process
+    from minikafka.simulator.programs.process import Process
     from minikafka.simulator.snapshot import Snapshot
 
 
@@ -192,7 +192,7 @@ class Simulator(Transport):
         self.warns_of_nesting = self.warns_of_loops = True
         self.is_advancing = False  # whether `run_until` is in progress
         self.sends = 0  # the calls of `Producer.send`, which may cause no event yet
-        self.longest_timeout_ms = 0.0  # that the user has set for any node (endless.py)
+        self.longest_timeout_ms = 0.0  # that the user has set for any node (programs/loop_guard.py)
         self.idleness = Idleness()
         self.is_interrupted = False
         """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
@@ -513,7 +513,7 @@ class Simulator(Transport):
         The default name is the function's name with a number. See program.py.
         """
         from minikafka.engine.program import name_of
-        from minikafka.simulator.process import Process
+        from minikafka.simulator.programs.process import Process
 
         kind = name_of(program)
         name = self._name(kind) if name is None else name

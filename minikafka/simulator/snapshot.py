@@ -22,8 +22,8 @@ from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.admin.answers import ConfigEntry, ConfigSource, TopicDescription
 from minikafka.engine.config import BLANKS, most_similar
 from minikafka.engine.log.config import LogConfig
-from minikafka.numeric import plain
 from minikafka.simulator.clusters import NodeLayout
+from minikafka.support.numeric import plain
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.topics import check_topic_name
 

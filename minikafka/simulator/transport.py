@@ -21,9 +21,9 @@ from minikafka.node import (
     Response,
     Unmuted,
 )
-from minikafka.numeric import plain
 from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network, message_bytes
-from minikafka.simulator.recording import recorded
+from minikafka.simulator.replay.recording import recorded
+from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_response
 

@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import INT64_MAX, whole_number
 from minikafka.engine.consumer.records import ConsumerRecord
-from minikafka.numeric import plain
 from minikafka.record.records import Header
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.dsl import StreamsBuilder
@@ -26,6 +25,7 @@ from minikafka.streams.serdes import SERDES
 from minikafka.streams.stores import Checkpoint, MemoryRows, SqliteRows, Store
 from minikafka.streams.task import Task
 from minikafka.streams.topology import Topic
+from minikafka.support.numeric import plain
 
 
 class Result(NamedTuple):

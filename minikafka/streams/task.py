@@ -20,12 +20,12 @@ from functools import partial
 from typing import Any
 
 from minikafka.engine.consumer.records import ConsumerRecord
-from minikafka.numeric import plain
 from minikafka.streams.config import StreamsConfig
 from minikafka.streams.placement import Placement, PlacementError, partition_of
 from minikafka.streams.serdes import SERDES
 from minikafka.streams.stores import LAST, Store, bytes_of, text_of
 from minikafka.streams.topology import Forward, Node, StreamsError, Topic, Topology
+from minikafka.support.numeric import plain
 
 Output = tuple[str, int | None, bytes | None, bytes | None, int | None, Any]
 """A record's topic, partition, key, value, timestamp and headers."""

@@ -18,12 +18,12 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import INT64_MAX, whole_number
-from minikafka.numeric import convert_fields
 from minikafka.streams.operators import UNKNOWN, Aggregator, Table
 from minikafka.streams.serdes import Windowed
 from minikafka.streams.stores import LAST, Id
 from minikafka.streams.task import Task
 from minikafka.streams.topology import Forward
+from minikafka.support.numeric import convert_fields
 
 MAX_WINDOWS_PER_RECORD = 10_000
 

@@ -39,7 +39,7 @@ from typing import TYPE_CHECKING, Any
 
 import minikafka
 from minikafka.engine.launch.child import start_child
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 from minikafka.testing.security import Security
 
 STOP = "stop"

@@ -47,7 +47,7 @@ class Security:
         self.ca_file: str | None = None
         self._directory = directory
         if tls:
-            from minikafka.extras import needs
+            from minikafka.support.extras import needs
 
             with needs("tls=True", "tls"):
                 import trustme

@@ -4,21 +4,13 @@
     instruments/  the detailed widgets, which a view opens with **more**; a folder for each
     course/       the cards for predictions and progress
     widgets/      what all widgets share: base classes, shapes, symbols and the play bar
+    shared/       what several pictures must agree on, such as labels, and who has which colour
+    render/       how a picture becomes SVG, HTML or a chart; the theme
 
-    theme.py      the colours and what they mean
-    colours.py    which key, member or transaction has which colour
-    banners.py    a verdict as HTML, with a colour and a sign
-    index.py      what several pictures look up about a trace's messages
-    microscope.py the timeline of every record in a run, for the timing microscope
-    replay.py     the short strings that restore a run with faults, and the built-in stories
-    timeouts.py   the words for the timeouts that a built-in story shortens
-    twins.py      two settings under the same faults, over many seeds
-    tiny_runs.py  a tiny Kafka's consumer and group, as the pictures expect them
-    engine.py     the widgets' drawing code, run without a browser
-    linker.py     joins a widget's ES modules into one text
-    static.py     converts shapes to an SVG that survives any sanitizer
     picture.py    pictures as text: `picture(trace)`, `picture(statistics)`
-    page.py       a widget as one HTML file that needs no kernel and no network
+    replay.py     the tokens that restore a run with faults, and the built-in stories
+    token_imports.py  which code a token may run
+    twins.py      two settings under the same faults, over many seeds
 
 The pictures take logs, leaders and the fates of records from simulator/account/, so they agree. A
 picture reads the trace itself for the details that only it draws.
@@ -32,7 +24,8 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from minikafka.extras import MissingExtra
+from minikafka.compat import moved
+from minikafka.support.extras import MissingExtra
 from minikafka.viz.picture import picture
 
 if TYPE_CHECKING:
@@ -48,7 +41,7 @@ if TYPE_CHECKING:
     from minikafka.viz.instruments.theatre.widget import Theatre
     from minikafka.viz.instruments.two_theatres.widget import TwoTheatres
     from minikafka.viz.instruments.wire_explorer.widget import WireExplorer
-    from minikafka.viz.plots import Chart
+    from minikafka.viz.render.plots import Chart
     from minikafka.viz.views.batching.widget import Batching
     from minikafka.viz.views.election.widget import Election
     from minikafka.viz.views.failover.widget import Failover
@@ -85,39 +78,39 @@ __all__ = [
     "picture",
 ]
 
-_WIDGETS = {
-    "Batching": "views.batching",
-    "ClusterWatch": "instruments.cluster_watch",
-    "Compaction": "instruments.compaction",
-    "Election": "views.election",
-    "EventTime": "instruments.event_time",
-    "Failover": "views.failover",
-    "Fetching": "views.fetching",
-    "GroupView": "instruments.group_view",
-    "Groups": "views.groups",
-    "LogStrip": "instruments.log_strip",
-    "Microscope": "instruments.microscope",
-    "Offsets": "views.offsets",
-    "Overview": "views.overview",
-    "Pipelines": "instruments.pipelines",
-    "Replication": "views.replication",
-    "SegmentBrowser": "instruments.segment_browser",
-    "Segments": "views.segments",
-    "SpaceTime": "instruments.space_time",
-    "Theatre": "instruments.theatre",
-    "TwoTheatres": "instruments.two_theatres",
-    "WireExplorer": "instruments.wire_explorer",
+_MODULES = {
+    "Batching": "views.batching.widget",
+    "Chart": "render.plots",
+    "ClusterWatch": "instruments.cluster_watch.widget",
+    "Compaction": "instruments.compaction.widget",
+    "Election": "views.election.widget",
+    "EventTime": "instruments.event_time.widget",
+    "Failover": "views.failover.widget",
+    "Fetching": "views.fetching.widget",
+    "GroupView": "instruments.group_view.widget",
+    "Groups": "views.groups.widget",
+    "LogStrip": "instruments.log_strip.widget",
+    "Microscope": "instruments.microscope.widget",
+    "Offsets": "views.offsets.widget",
+    "Overview": "views.overview.widget",
+    "Pipelines": "instruments.pipelines.widget",
+    "Replication": "views.replication.widget",
+    "SegmentBrowser": "instruments.segment_browser.widget",
+    "Segments": "views.segments.widget",
+    "SpaceTime": "instruments.space_time.widget",
+    "Theatre": "instruments.theatre.widget",
+    "TwoTheatres": "instruments.two_theatres.widget",
+    "WireExplorer": "instruments.wire_explorer.widget",
 }
 
 
 def __getattr__(name: str) -> Any:
     """Import a widget on first use, because its dependencies are slow to load."""
-    if name == "Chart":
-        return import_module("minikafka.viz.plots").Chart
-    if name in _WIDGETS:
+    if name not in _MODULES:
+        return moved.attribute(__name__, name)
+    if _MODULES[name].endswith(".widget"):
         import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
-        return getattr(import_module(f"minikafka.viz.{_WIDGETS[name]}.widget"), name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"minikafka.viz.{_MODULES[name]}"), name)
 
 
 def __dir__() -> list[str]:

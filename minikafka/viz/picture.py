@@ -26,12 +26,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from minikafka.escaping import escaped
 from minikafka.simulator.listening.lock import exclusive
-from minikafka.viz.index import DOWN, PAUSED, UP
+from minikafka.support.escaping import escaped
 from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
-from minikafka.viz.transactions import states_at
+from minikafka.viz.shared.trace_index import DOWN, PAUSED, UP
+from minikafka.viz.shared.transactions import states_at
 
 if TYPE_CHECKING:
     from minikafka.trace import Trace

@@ -5,9 +5,9 @@
       story    seed   moment   11000 ms: kill broker 3   11800 ms: cut the link
                       (ms)                               between brokers 1 and 2
 
-A token names a story (simulator/stories.py) by its key in STORIES, by its name in the current
-notebook, or with its module: `shop.tests:rush_hour`. Its acts have their short form
-(simulator/acts.py). A network's name follows the seed: `shop.7-one-rack.5000`.
+A token names a story (simulator/replay/stories.py) by its key in STORIES, by its name in the
+current notebook, or with its module: `shop.tests:rush_hour`. Its acts have their short form
+(simulator/replay/acts.py). A network's name follows the seed: `shop.7-one-rack.5000`.
 
       from minikafka.viz.replay import replay
       sim = replay("failover.7.12352.11000k3")      the simulator, stopped at that moment
@@ -18,7 +18,8 @@ A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A TwoTheatres t
 of them: `shop~acks=1~acks=all.7.5000.4000i3`.
 
 People pass tokens around, so a token is only data. It opens built-in stories and the user's own
-(viz/trust.py), and its size is limited. Its times do not extend a run, which ends with its story.
+(viz/token_imports.py), and its size is limited. Its times do not extend a run, which ends with its
+story.
 """
 
 from __future__ import annotations
@@ -36,17 +37,17 @@ from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
 from minikafka.engine.admin import NewTopic
-from minikafka.numeric import plain
 from minikafka.ruleset import Rules
-from minikafka.simulator.acts import *  # noqa: F403 (earlier releases had these names here)
-from minikafka.simulator.acts import Act, parse_acts, quoted
 from minikafka.simulator.hardware import NETWORKS, Link
+from minikafka.simulator.replay.acts import *  # noqa: F403 (earlier releases had these names here)
+from minikafka.simulator.replay.acts import Act, parse_acts, quoted
+from minikafka.simulator.replay.stories import *  # noqa: F403 (and these)
+from minikafka.simulator.replay.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import *  # noqa: F403 (and these)
-from minikafka.simulator.stories import Story, check_acts, play, rack_of, with_settings
+from minikafka.support.numeric import plain
 from minikafka.viz.instruments.theatre.scene import Scene, scene
-from minikafka.viz.timeouts import shortens
-from minikafka.viz.trust import own_function
+from minikafka.viz.shared.shortened_timeouts import shortens
+from minikafka.viz.token_imports import own_function
 
 
 class Ending(NamedTuple):

@@ -28,16 +28,16 @@ from math import sqrt
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.extras import needs
-from minikafka.numeric import plain_argument
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.simulator.acts import Act, parse_acts
+from minikafka.simulator.account.losses import ACKS_0_NOTE
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.losses import ACKS_0_NOTE
-from minikafka.simulator.stories import check_acts, notes_on, play
+from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.stories import check_acts, notes_on, play
+from minikafka.support.extras import needs
+from minikafka.support.numeric import plain_argument
 from minikafka.viz.instruments.theatre.scene import Price
+from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.replay import scene_of
-from minikafka.viz.theme import LIGHT
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -105,7 +105,7 @@ class Twins:
         with needs("a chart", "lab"):
             from plotly.graph_objects import Scatter
 
-        from minikafka.viz.plots import Chart
+        from minikafka.viz.render.plots import Chart
 
         if of not in MEASURES:
             raise ValueError(f"of must be one of {', '.join(MEASURES)}, not {of!r}")

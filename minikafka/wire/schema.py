@@ -26,7 +26,7 @@ from __future__ import annotations
 import struct as struct_module
 from typing import Any, ClassVar, Generic, TypeVar, dataclass_transform
 
-from minikafka.loggers import hidden
+from minikafka.support.loggers import hidden
 from minikafka.wire.compiler import (
     Decode,
     Encode,

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.bench.lab import jupyterlab
-from minikafka.viz.chromium import executable
+from minikafka.viz.render.chromium import executable
 
 ROOT = Path(__file__).parent.parent.parent
 

@@ -1,6 +1,6 @@
 """The course in JupyterLab: interaction between widgets and notebooks, and saved state.
 
-tests/viz covers widgets in isolation, where a page opens in a second. tests/viz/test_measured.py
+tests/viz covers widgets in isolation, where a page opens in a second. tests/bench/test_widgets.py
 covers sliders that call the simulator in JupyterLab.
 """
 
@@ -18,8 +18,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.lab.course import copies
-from minikafka.lab.course.scratch.kafka import our_code
+from minikafka.lab.course import notebook_copies
+from minikafka.lab.course.build_kafka.kafka import our_code
 
 ROOT = Path(__file__).parent.parent.parent
 INSIDE = re.compile(r"((https?|wss?)://(127\.0\.0\.1|localhost)[:/]|data:|blob:|about:)")
@@ -325,9 +325,9 @@ def test_a_reader_reads_a_rule_and_writes_one(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In the reader's copy of chapter 10, after Run All."""
-    monkeypatch.setattr(copies, "_sign", lambda text: None)
-    monkeypatch.setattr(copies, "add_recording", lambda cells: None)
-    copies.copy_chapters(lab_folder / "mine")
+    monkeypatch.setattr(notebook_copies, "_sign", lambda text: None)
+    monkeypatch.setattr(notebook_copies, "add_recording", lambda cells: None)
+    notebook_copies.copy_chapters(lab_folder / "mine")
     session = opened_and_run(browser, lab, "mine/10_compaction.ipynb")
     page = session.page
     page.evaluate(SHOW, 'check("10.2"')
@@ -361,9 +361,9 @@ def test_a_learners_function_outlives_the_kernel(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In the reader's copies of Build Kafka."""
-    monkeypatch.setattr(copies, "_sign", lambda text: None)
-    monkeypatch.setattr(copies, "add_recording", lambda cells: None)
-    copies.copy_chapters(lab_folder / "builder")
+    monkeypatch.setattr(notebook_copies, "_sign", lambda text: None)
+    monkeypatch.setattr(notebook_copies, "add_recording", lambda cells: None)
+    notebook_copies.copy_chapters(lab_folder / "builder")
     session = opened_and_run(browser, lab, "builder/from_scratch/1_segments.ipynb")
     page, code = session.page, our_code("Segment.position_of")
     call = 'check("Segment.position_of", position_of)'

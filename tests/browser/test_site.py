@@ -120,7 +120,7 @@ class Visit:
 def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) -> None:
     """Each page is accessible, has no broken links, shows and plays everything, and fits a phone.
 
-    tests/viz/test_every_widget.py runs the axe engine on the widgets.
+    tests/viz/widgets/test_every_widget.py runs the axe engine on the widgets.
     """
     visit = Visit(browser, server, name, color_scheme="dark")
     page = visit.page
@@ -436,7 +436,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     assert run(right + 'check("06.1", rule=high_watermark)').startswith("✓ accepted")
     assert "def rolls(" in run('from minikafka.lab import show_rule\nshow_rule("rolls")')
     assert_linked(folder, PAGES[1], [cell.get_by_role("link").get_attribute("href")])
-    sliders = "from ipywidgets import IntSlider\nfrom minikafka.lab.course.live import LiveChart\n"
+    sliders = "from ipywidgets import IntSlider\nfrom minikafka.lab import LiveChart\n"
     draw = "lambda n: {'layout': {'title': {'text': f'{n} partitions'}}}"
     assert "3 partitions" in run(f"{sliders}LiveChart({draw}, n=IntSlider(3))")
     cell.get_by_role("slider").press("ArrowRight")
@@ -513,7 +513,7 @@ def test_a_plot_has_the_theme_of_the_page(browser: Any, tmp_path: Path) -> None:
     from pages.frame import Place
     from pages.page import start
 
-    from minikafka.viz.theme import DARK, LIGHT, plotly_template
+    from minikafka.viz.render.theme import DARK, LIGHT, plotly_template
 
     bars = go.Bar(x=["a", "b"], y=[1, 2], marker_color=LIGHT["commit"])
     figure = go.Figure(bars, layout={"template": plotly_template(), "title": "Bars"})

@@ -27,7 +27,7 @@ from minikafka.lab.course.exercises.verdict import not_yet
 from minikafka.viz import Theatre
 from minikafka.viz.course.card import Card
 from minikafka.viz.course.widget import Question
-from minikafka.viz.plots import Chart
+from minikafka.viz.render.plots import Chart
 def bars(count):
     return Chart().add_bar(y=[1] * count)
 """

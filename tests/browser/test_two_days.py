@@ -28,7 +28,7 @@ import weakref
 import minikafka as mk
 from minikafka.lab import predict
 from minikafka.viz import *
-from minikafka.viz.microscope import Arrivals
+from minikafka.viz.instruments.microscope.timeline import Arrivals
 
 def shop(sim):
     sim.broker()

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.lab.workshop import AUDIT, OPEN_TASK, RESTART, TASKS, edited, solved
+from tests.lab.course.workshop import AUDIT, OPEN_TASK, RESTART, TASKS, edited, solved
 
 from .test_site import TWO_FRAMES, Visit, built
 from .test_site import server as server

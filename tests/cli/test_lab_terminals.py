@@ -190,7 +190,7 @@ def test_the_tests_of_the_order_service(new_terminal):
 EXPORT = """
 from minikafka.lab import export_kafka
 from minikafka.lab.course import progress
-from minikafka.lab.course.scratch.kafka import our_code
+from minikafka.lab.course.build_kafka.kafka import our_code
 
 progress.keep("Log.append", our_code("Log.append"))
 export_kafka("my_kafka")

@@ -15,7 +15,7 @@ from itertools import count
 import pytest
 
 import minikafka as mk
-from tests.lab.chapter_15 import SCRIPT, SERVICE
+from tests.lab.course.exercises.chapter_15 import SCRIPT, SERVICE
 
 from .conftest import needs_process, ours_first, started
 from .test_order_service import bills

@@ -137,8 +137,8 @@ def test_the_segment_browser_finds_in_it_what_our_log_finds(
 ) -> None:
     """With Kafka both stopped and running. While it runs, its index files are padded with zeros."""
     pytest.importorskip("quickjs", reason="needs the lab extra")
-    from minikafka.viz.engine import run
     from minikafka.viz.instruments.segment_browser import directory
+    from minikafka.viz.render.javascript import run
 
     stopped = directory.read(str(partition))
     assert stopped.log_end_offset == len(expected()) and stopped.cut is None

@@ -9,8 +9,8 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import run_tool
-from minikafka.lab.course.incidents.views import VIEWS
-from tests.lab.chapter_15 import NOTEBOOKS
+from minikafka.lab.course.incidents.reports import VIEWS
+from tests.lab.course.exercises.chapter_15 import NOTEBOOKS
 
 from .conftest import needs_process, ours_first, started
 

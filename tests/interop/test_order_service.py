@@ -12,8 +12,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import ApacheKafka
-from minikafka.lab.course.billing import NAMES, run
-from tests.lab.chapter_15 import SCRIPT, SERVICE, definitions
+from minikafka.lab.course.helpers.billing import NAMES
+from minikafka.lab.course.helpers.billing import run_service as run
+from tests.lab.course.exercises.chapter_15 import SCRIPT, SERVICE, definitions
 
 from .conftest import needs_process, started
 

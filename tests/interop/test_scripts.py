@@ -8,7 +8,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import search
-from tests.simulator.scripts.services import ORDERS, billing, written
+from tests.simulator.programs.scripts.services import ORDERS, billing, written
 
 from .conftest import needs_process
 from .test_order_service import address, python, wait_for_commit  # noqa: F401

@@ -12,7 +12,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import ask, museum, show_tables
-from tests.lab.test_inside import script, variables
+from tests.lab.course.exercises.test_broker_chapters import script, variables
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
 

@@ -1,7 +1,7 @@
 """Checks on every notebook beyond its outputs, which `pytest --nbval` compares.
 
-tests/test_project.py compares stored notebooks with their scripts. This module covers the rules
-that keep nbval meaningful, the exercises, and reproducible builds.
+tests/project/test_conventions.py compares stored notebooks with their scripts. This module covers
+the rules that keep nbval meaningful, the exercises, and reproducible builds.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ import pytest
 
 from minikafka import viz
 from minikafka.lab.course.chapters import CHAPTERS, IN_READING_ORDER, LESSONS, Chapter
-from minikafka.lab.course.copies import CONTENTS
 from minikafka.lab.course.exercises import EXERCISES, RULES
+from minikafka.lab.course.notebook_copies import CONTENTS
 from minikafka.lab.course.predictions import DIFFERS, QUESTIONS, question_of
 from minikafka.viz import Failover
 from minikafka.viz.course.widget import ProgressView

@@ -5,15 +5,13 @@ import doctest
 import inspect
 import pickle
 import re
-import subprocess
-import sys
 from importlib import import_module
 from pathlib import Path
 
 import pytest
 
 import minikafka as mk
-from minikafka import moved, rules
+from minikafka import rules
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.viz.replay import failover
 
@@ -94,39 +92,3 @@ def test_our_own_rules_are_always_possible_and_give_the_same_run():
         failover(sim)
         traces.append([repr(event) for event in sim.trace])
     assert traces[0] == traces[1]
-
-
-@pytest.mark.parametrize("old", moved.MODULES)
-def test_a_module_that_has_moved_keeps_its_old_path(old):
-    assert import_module(old) is import_module(moved.MODULES[old])
-
-
-@pytest.mark.parametrize(
-    ("old", "name", "new"),
-    [
-        ("lab", "museum", "lab.experiments"),
-        ("lab.chaos", "Chaos", "lab.chaos.chaos"),
-        ("lab.chaos", "invent", "lab.chaos.schedules"),
-        ("lab.course", "CHAPTERS", "lab.course.chapters"),
-        ("lab.searching", "Finding", "lab.experiments.searching"),
-        ("lab.scratch.stories.failover", "shop", "lab.course.scratch.stories.failover"),
-        ("viz.replay", "ACTS", "simulator.acts"),
-        ("viz.replay", "begin", "simulator.stories"),
-    ],
-)
-def test_a_pickle_finds_a_name_that_has_moved(old, name, new):
-    found = pickle.loads(f"cminikafka.{old}\n{name}\n.".encode())
-    assert found is getattr(import_module(f"minikafka.{new}"), name)
-
-
-@pytest.mark.parametrize("old", moved.NAMES)
-def test_a_renamed_class_keeps_its_name_under_the_old_path(old):
-    for name, today in moved.NAMES[old].items():
-        assert getattr(import_module(old), name) is getattr(import_module(old), today)
-
-
-def test_a_program_that_has_moved_runs_under_its_old_path(tmp_path):
-    command = [sys.executable, "-m", "minikafka.viz.trade", str(tmp_path / "missing.json")]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert "trade_chart.py" in done.stderr
-    assert "missing.json" in done.stderr

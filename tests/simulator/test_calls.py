@@ -4,7 +4,7 @@ import pytest
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.simulator.checkpoint import Checkpoint
+from minikafka.simulator.replay.checkpoint import Checkpoint
 
 
 def calls(sim, kind, *names):

@@ -3,7 +3,7 @@
 Screenshots of the projector, and the text of each terminal, are in the test's temporary directory.
 """
 
-from tests.real.classroom import do_the_activity, needs_linux
+from tests.cli.classroom import do_the_activity, needs_linux
 
 
 @needs_linux

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import minikafka as mk
-from tests.engine.clients import signals
+from tests.engine.client import signals
 
 
 @pytest.fixture

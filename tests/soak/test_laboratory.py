@@ -13,7 +13,7 @@ from searches import batches
 
 from minikafka.lab import museum, search, sweep
 from minikafka.viz.replay import failover
-from tests.lab.test_second_count import compare
+from tests.lab.experiments.sweep.test_second_count import compare
 
 SEARCHABLE = [exhibit for exhibit in museum.EXHIBITS.values() if exhibit.acts]
 CELL = """

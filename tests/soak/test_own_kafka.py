@@ -12,7 +12,7 @@ from minikafka.lab.course import progress
 from tests.interop.calls import needs
 from tests.interop.clients import Kcat
 from tests.interop.test_tiny import free_row
-from tests.lab.scratch.test_stories import answers_in
+from tests.lab.course.build_kafka.test_stories import answers_in
 
 
 def test_it_passes_and_survives_its_leader(tmp_path, monkeypatch):

@@ -18,7 +18,7 @@ from minikafka.bench.watch import Watch
 from minikafka.cli.nodes import format_only_controller
 from minikafka.engine import alarms
 from minikafka.engine.watch.watcher import Watcher
-from tests.real.watching import (
+from tests.cli.watching import (
     eventually,
     kill_the_controller_under_a_page,
     scrape,

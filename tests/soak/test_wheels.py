@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.test_package import PYTHONS
+from tests.project.test_package import PYTHONS
 
 ROOT = Path(__file__).parent.parent.parent
 

@@ -5,7 +5,7 @@ import pytest
 import minikafka as mk
 from minikafka import tiny
 from minikafka.lab import museum, search, sweep
-from minikafka.simulator.stories import play
+from minikafka.simulator.replay.stories import play
 
 from . import stories
 

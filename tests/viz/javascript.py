@@ -5,7 +5,7 @@ from typing import Any
 
 import quickjs
 
-from minikafka.viz.linker import linked, modules_of
+from minikafka.viz.render.linker import linked, modules_of
 
 
 def evaluated(widget: str, function: str, **arguments: Any) -> Any:

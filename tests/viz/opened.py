@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from minikafka.viz.page import page
+from minikafka.viz.render.page import page
 
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
 MORE = "document.querySelectorAll('.mk-brief:not(.mk-first) .mk-more').forEach(n => n.click())"

@@ -17,8 +17,8 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 from minikafka import viz
 from minikafka.cli.records import dump_log
 from minikafka.engine.admin import NewTopic
-from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 
 ODD = "\x1b\nZ\x00\x9b\uffff"
 LOG = "00000000000000000000.log"

@@ -9,12 +9,12 @@ import pytest
 
 pytest.importorskip("quickjs", reason="needs the lab extra")
 
-from minikafka.viz import theme
-from minikafka.viz.engine import WIDGETS, still
+from minikafka.viz.render import theme
+from minikafka.viz.render.javascript import WIDGETS, still
 
 from .widths import text_width
 
-PAGE = Path(theme.__file__).with_name("LANGUAGE.md").read_text(encoding="utf-8")
+PAGE = Path(theme.__file__).parent.with_name("LANGUAGE.md").read_text(encoding="utf-8")
 
 
 def test_its_tokens_are_those_of_the_theme() -> None:

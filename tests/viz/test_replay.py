@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.simulator.acts import ACTS, FOR_LINKS, Act
+from minikafka.simulator.replay.acts import ACTS, FOR_LINKS, Act
+from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import play
 from minikafka.viz.replay import Take, failover, name_of, replay
 
 

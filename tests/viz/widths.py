@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from minikafka.viz.shapes import Shape
+from minikafka.viz.render.shapes import Shape
 
 NARROW, WIDE = frozenset("iljtfrI.,:;'|!()[]· "), frozenset("mwMW@—%…")
 

@@ -30,7 +30,7 @@ from minikafka.bench.charts import LogScale, store
 from minikafka.bench.clients import BROKERS, WAYS, in_words, size
 from minikafka.bench.drivers import LIBRARIES
 from minikafka.bench.servers import KAFKA_VERSION
-from minikafka.viz.shapes import Picture
+from minikafka.viz.render.shapes import Picture
 
 NAME = "clients"
 COLOURS = {"produce": "write", "consume": "read"}

@@ -19,9 +19,9 @@ from collections.abc import Sequence
 from difflib import SequenceMatcher
 from itertools import groupby
 
-from minikafka.viz.shapes import Picture
-from minikafka.viz.static import document, element
-from minikafka.viz.theme import LIGHT
+from minikafka.viz.render.shapes import Picture
+from minikafka.viz.render.static import document, element
+from minikafka.viz.render.theme import LIGHT
 
 FRAME_MS = 100
 # Overrides the animation. The picture still plays if a host removes this style.

@@ -17,9 +17,9 @@ from typing import Any
 from pygments.lexers import PythonLexer
 from pygments.token import Comment, Keyword, Number, String
 
-from minikafka.viz.engine import run, still
-from minikafka.viz.shapes import Picture, Shape
-from minikafka.viz.theme import MONO
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.shapes import Picture, Shape
+from minikafka.viz.render.theme import MONO
 from minikafka.viz.views.view import FirstView
 
 README = Path(__file__).parents[2] / "README.md"

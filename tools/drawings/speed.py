@@ -23,7 +23,7 @@ from typing import Any
 from minikafka.bench.broker import APACHE, MEASURES, OURS, short
 from minikafka.bench.charts import LogScale, store
 from minikafka.bench.servers import KAFKA_VERSION
-from minikafka.viz.shapes import Picture
+from minikafka.viz.render.shapes import Picture
 
 NAME = "speed"
 NOISE_RANGE = 0.88, 1.12

@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import TypeVar
 
-from minikafka.viz.shapes import Picture
+from minikafka.viz.render.shapes import Picture
 
 S = TypeVar("S", bound=Enum)
 

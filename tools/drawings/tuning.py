@@ -21,7 +21,7 @@ from typing import Any
 from minikafka.bench.charts import LogScale, store
 from minikafka.bench.trade_chart import NAMES, measured_mark, predicted_mark
 from minikafka.bench.tuning import DEFAULTS, GOALS, MEASURES
-from minikafka.viz.shapes import Picture
+from minikafka.viz.render.shapes import Picture
 
 NAME = "tuning"
 TOP, ROW, HEAD, FOOT = 74, 276, 62, 48

@@ -30,8 +30,8 @@ from kernel.standins import NeedsSockets
 from minikafka import Simulator, viz
 from minikafka.lab.course import progress
 from minikafka.lab.course.exercises.verdict import Verdict
-from minikafka.lab.course.source import link_to_pages
-from minikafka.viz.page import own_state
+from minikafka.lab.course.helpers.show_rule import link_to_pages
+from minikafka.viz.render.page import own_state
 from minikafka.viz.views.overview.output import is_drawn
 
 MAX_CHARACTERS = 100_000

@@ -7,7 +7,7 @@ from typing import Any
 
 import ipywidgets
 
-from minikafka.lab.course.live_stage import Stage
+from minikafka.lab.course.helpers.live_chart_widgets import Stage
 
 
 def control_of(state: dict[str, Any]) -> dict[str, Any] | None:

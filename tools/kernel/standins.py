@@ -85,7 +85,7 @@ class _Finder:
 
 
 class _Context:
-    """A quickjs.Context for viz/engine.py: later code can use earlier declarations."""
+    """A quickjs.Context for viz/render/javascript.py: later code can use earlier declarations."""
 
     def __init__(self, run_js: Callable[[str], Any]) -> None:
         self._run_js, self._earlier = run_js, ""

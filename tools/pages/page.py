@@ -31,10 +31,10 @@ from kernel.controls import control_of
 from kernel.markup import code, jupyter_anchor, markdown, numbered, plain
 from plotly.offline import get_plotlyjs
 
-from minikafka.lab.course.opening import is_opening, without_animation
-from minikafka.lab.course.source import PACKAGE, SOURCES, link_to_pages, linked_files
-from minikafka.viz import theme
-from minikafka.viz.page import MOUNT, in_script, own_state
+from minikafka.lab.course.helpers.show_rule import PACKAGE, SOURCES, link_to_pages, linked_files
+from minikafka.lab.course.opening_widget import is_opening, without_animation
+from minikafka.viz.render import theme
+from minikafka.viz.render.page import MOUNT, in_script, own_state
 from pages.frame import WORDS, Content, Frame, Place
 from pages.outline import Section, outline
 
@@ -179,7 +179,7 @@ class _Page:
     """The address on the published site for each link in the text."""
 
     def cell(self, cell: Cell) -> str:
-        """A cell as HTML. An opening's widget (lab/course/opening.py) comes before its code."""
+        """A cell as HTML. An opening's widget (opening_widget.py) comes before its code."""
         if cell.cell_type == "markdown":
             html = markdown(without_animation(cell), self.link, self.anchor)
             return f'<div class="prose">{self.site.link_manual(html)}</div>'

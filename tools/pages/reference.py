@@ -23,13 +23,13 @@ from minikafka.connect.connector import Context
 from minikafka.engine.config import CONFIGS_HEADING
 from minikafka.lab.experiments import scenarios
 from minikafka.lab.experiments.museum import Exhibit
-from minikafka.lab.experiments.searching import Finding
-from minikafka.lab.experiments.sweeping import Rows
-from minikafka.loggers import EVENTS
+from minikafka.lab.experiments.search.search import Finding
+from minikafka.lab.experiments.sweep.sweep import Rows
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.simulator.listening.listener import Listener
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
+from minikafka.support.loggers import EVENTS
 from minikafka.viz.replay import replay
 
 PACKAGE = Path(minikafka.__file__).parent

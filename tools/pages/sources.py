@@ -8,7 +8,7 @@ from pathlib import Path
 from kernel.markup import markdown
 from size import code_line_count
 
-from minikafka.lab.course.source import COPIES, FILES, PACKAGE, SOURCES
+from minikafka.lab.course.helpers.show_rule import COPIES, FILES, PACKAGE, SOURCES
 from pages.frame import Link, Place
 from pages.page import Site
 
@@ -27,7 +27,7 @@ CHAPTERS_OF = {
 }
 """The chapters that explain the files with each name. The names are in reading order."""
 OTHER_FILES = {
-    "11": PACKAGE / "lab/experiments/searching.py",
+    "11": PACKAGE / "lab/experiments/search/search.py",
     "13": PACKAGE / "connect/worker.py",
     "14": PACKAGE / "streams/dsl.py",
 }

@@ -19,7 +19,7 @@ from minikafka.engine.client.arguments import (
     utf8,
     whole_number,
 )
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 from minikafka.wire.messages.add_raft_voter import Listener
 from minikafka.wire.messages.create_topics import (
     CreatableReplicaAssignment,

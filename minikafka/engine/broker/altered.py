@@ -38,8 +38,8 @@ from minikafka.engine.metadata.image import (
     LOGGER_RESOURCE,
     TOPIC_RESOURCE,
 )
-from minikafka.loggers import Level
 from minikafka.node import Request
+from minikafka.support.loggers import Level
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.topics import check_topic_name
 

@@ -71,11 +71,11 @@ from minikafka.engine.replica.partition import Partition, PartitionStatistics
 from minikafka.engine.timers import Timers
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.engine.transaction.coordinator import TransactionCoordinator
-from minikafka.loggers import Loggers
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.record.records import Record
 from minikafka.rules.failover import kafka_max_silence_ms
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.support.loggers import Loggers
 from minikafka.trace import NO_CAUSE
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersionsRequest

@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 
 from minikafka.engine.controller.configs import Change, check_changes
 from minikafka.engine.metadata.image import LOGGER_RESOURCE
-from minikafka.loggers import LOGGERS, ROOT, Level, Loggers
+from minikafka.support.loggers import LOGGERS, ROOT, Level, Loggers
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,

@@ -17,8 +17,8 @@ from minikafka.engine.metadata.image import (
     TopicImage,
     is_unclean_election,
 )
-from minikafka.loggers import hidden
 from minikafka.record.records import Record
+from minikafka.support.loggers import hidden
 from minikafka.wire.messages.metadata_records import (
     ClientQuotaRecord,
     ConfigRecord,

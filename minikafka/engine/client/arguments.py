@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 K = TypeVar("K")
 V = TypeVar("V")

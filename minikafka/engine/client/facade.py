@@ -45,7 +45,9 @@ class Facade:
     """
 
     _is_real = False  # whether the client has started on real sockets
-    _guard: Any = None  # in the simulator, it notices endless loops (simulator/endless.py)
+    _guard: Any = (
+        None  # in the simulator, it notices endless loops (simulator/programs/loop_guard.py)
+    )
     _app: Any = None  # the App of the program that owns this client and awaits its calls
 
     def __new__(cls, *arguments: object, **configs: object) -> Self:

@@ -37,8 +37,8 @@ from typing import TYPE_CHECKING, Any
 from minikafka.engine import alarms
 from minikafka.engine.launch.credentials import CHALLENGE, Credentials
 from minikafka.engine.runtime.accepting import server_socket
-from minikafka.extras import needs
 from minikafka.node import WorldStopped
+from minikafka.support.extras import needs
 from minikafka.wire.messages import REQUESTS
 
 with needs("--metrics", "metrics"):

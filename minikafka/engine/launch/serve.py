@@ -24,8 +24,8 @@ from minikafka.engine.runtime.driver_log import log_event
 from minikafka.engine.runtime.logins import Gate
 from minikafka.engine.runtime.system import YOUNG_OBJECTS, on_stop_signals, raise_descriptor_limit
 from minikafka.engine.runtime.tcp import Driver
-from minikafka.loggers import Level, Loggers
 from minikafka.ruleset import RuleError, Rules, RuleSet
+from minikafka.support.loggers import Level, Loggers
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:

@@ -29,7 +29,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from typing import NamedTuple
 
-from minikafka.dates import SAME_AS_CLOCK
 from minikafka.engine.disk.files import METADATA_TOPIC as METADATA_TOPIC
 from minikafka.engine.disk.files import flush_together, remove_later, rename_all
 from minikafka.engine.log import checkpoint, names
@@ -43,6 +42,7 @@ from minikafka.engine.log.retention import apply_retention
 from minikafka.files import Files
 from minikafka.node import MS, NEVER
 from minikafka.ruleset import OUR_RULES, RuleSet
+from minikafka.support.dates import SAME_AS_CLOCK
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 LOGS_PER_TURN = 100

@@ -41,11 +41,11 @@ from minikafka.engine.log import transactions
 from minikafka.engine.log.index import OffsetIndex, TimeIndex
 from minikafka.engine.log.producers import DamagedSnapshot, ProducerState, decode_snapshot
 from minikafka.engine.log.rewrite import delete_horizon
-from minikafka.escaping import escaped
 from minikafka.record.batch import BatchHeader, Buffer, batches, check_crc, read_header
 from minikafka.record.control import ControlType, decode_control_key, decode_end_txn_marker
 from minikafka.record.errors import BadLength, RecordError
 from minikafka.record.records import Record, decode
+from minikafka.support.escaping import escaped
 
 TIMESTAMP_TYPES = ("CreateTime", "LogAppendTime")
 LAST_SEQUENCE = 0x7FFFFFFF

@@ -27,7 +27,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from minikafka.dates import SAME_AS_CLOCK
 from minikafka.engine.disk.files import Bytes, flush_later, rename_together
 from minikafka.engine.log.checkpoint import PARTITION_METADATA, Emit, write_topic_id
 from minikafka.engine.log.config import LogConfig
@@ -63,6 +62,7 @@ from minikafka.record.control import decode_control_key
 from minikafka.record.errors import RecordError
 from minikafka.record.records import decode
 from minikafka.ruleset import OUR_RULES, RuleSet
+from minikafka.support.dates import SAME_AS_CLOCK
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.types import Sendable
 

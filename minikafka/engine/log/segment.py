@@ -24,7 +24,6 @@ from collections.abc import Callable, Iterable, Iterator
 from struct import Struct
 from typing import NamedTuple
 
-from minikafka.dates import SAME_AS_CLOCK, Calendar
 from minikafka.engine.disk.files import Bytes
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.index import NO_TIMESTAMP, OffsetIndex, TimeIndex
@@ -42,6 +41,7 @@ from minikafka.record.crc import crc32c
 from minikafka.record.errors import BadDelta, BadLength, CorruptBatch
 from minikafka.record.records import Record, decode
 from minikafka.ruleset import RuleSet
+from minikafka.support.dates import SAME_AS_CLOCK, Calendar
 from minikafka.wire.types import Sendable
 
 MAX_POSITION = (1 << 31) - 1

@@ -38,7 +38,7 @@ from minikafka.engine.config import (
     one_of,
     string,
 )
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 MAX_IN_FLIGHT_WITH_IDEMPOTENCE = 5
 

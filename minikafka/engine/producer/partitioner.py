@@ -49,9 +49,9 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from minikafka.node import MS
-from minikafka.numeric import plain
 from minikafka.rules.batching import murmur2 as murmur2
 from minikafka.rules.batching import partition_of_key as partition_of_key
+from minikafka.support.numeric import plain
 
 if TYPE_CHECKING:
     from random import Random

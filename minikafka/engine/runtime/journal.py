@@ -3,10 +3,10 @@
     2026-11-25 09:30:12,402 WARN  log recovered topic=orders partition=0 end_offset=4711 …
     {"time": "2026-11-25T09:30:12.402Z", "level": "WARN", "logger": "log", "event": "recovered", …}
 
-The node's `loggers` select the events (minikafka/loggers.py). The program decides where they go, by
-configuring the loggers `minikafka.broker`, `minikafka.network` and so on. The command line prints
-one event per line on standard error, with any traceback below it. A program that has not configured
-`logging` sees warnings.
+The node's `loggers` select the events (minikafka/support/loggers.py). The program decides where
+they go, by configuring the loggers `minikafka.broker`, `minikafka.network` and so on. The command
+line prints one event per line on standard error, with any traceback below it. A program that has
+not configured `logging` sees warnings.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
-from minikafka.loggers import EVENTS, OTHERS, Level
+from minikafka.support.loggers import EVENTS, OTHERS, Level
 
 TRACE = "trace"
 """The field that holds a traceback. The text format prints it below the other fields."""

@@ -18,7 +18,7 @@ from collections.abc import Set
 from typing import Any
 
 from minikafka.engine.config import Config, ConfigError, list_, password, string
-from minikafka.loggers import is_secret as is_secret
+from minikafka.support.loggers import is_secret as is_secret
 
 PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL = PROTOCOLS = (
     "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL",

@@ -2,14 +2,14 @@
 
 chaos.py       `Chaos` plays one schedule, and looks for harm
 schedules.py   invents schedules, writes them down and shrinks them
-faults.py, operations.py, secured.py   what a schedule does to the cluster
-workload.py, clerks.py                 its clients
-invariants.py, history.py              its judges
+faults.py, operations.py, secured.py    what a schedule does to the cluster
+workload.py, transactional_workload.py  its clients
+invariants.py, history.py, unclean.py   its judges
 fuzz.py        malformed frames
 """
 
 from functools import partial
 
-from minikafka import moved
+from minikafka.compat import moved
 
-__getattr__ = partial(moved.attribute, __name__, "chaos")
+__getattr__ = partial(moved.attribute, __name__, was="chaos")

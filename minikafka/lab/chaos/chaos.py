@@ -49,7 +49,6 @@ from typing import Any
 
 from minikafka.engine.group.coordinator import TOPIC as GROUP_TOPIC
 from minikafka.engine.producer.producer import DeliveryFuture
-from minikafka.lab.chaos.clerks import Clerks
 from minikafka.lab.chaos.faults import CHECK_MS, MIN_ISR, Machines
 from minikafka.lab.chaos.invariants import Violation, read_batches
 from minikafka.lab.chaos.operations import Operator
@@ -74,6 +73,7 @@ from minikafka.lab.chaos.schedules import (
     shrink,
 )
 from minikafka.lab.chaos.secured import SecuredSimulator
+from minikafka.lab.chaos.transactional_workload import Clerks
 from minikafka.lab.chaos.unclean import UncleanStops
 from minikafka.lab.chaos.workload import GROUP, WRITES_PER_MS, Workload
 from minikafka.record.records import decode

@@ -19,7 +19,7 @@ compaction remove records at different times on different replicas.
 Producers must be idempotent and use acks=all. Each key belongs to one producer, which never sends
 the same value with it twice. All consumers are in one group.
 
-clerks.py checks transactions.
+transactional_workload.py checks transactions.
 """
 
 from __future__ import annotations

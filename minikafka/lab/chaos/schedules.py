@@ -32,7 +32,7 @@ T = TypeVar("T")
 TOPIC, COMPACTED, SCRATCH = "orders", "prices", "scratch"
 """The topics. Only `scratch` is created again, grown, or given an unclean election."""
 REQUESTS, LEDGER = "requests", "ledger"
-"""The topics of the transactional programs (clerks.py)."""
+"""The topics of the transactional programs (transactional_workload.py)."""
 PARTITIONS = 3
 FAULT_PERIOD_MS = 30_000
 """The maximum length of a schedule, after which all faults end."""

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from minikafka.lab.course import progress
+from minikafka.lab.course.build_kafka import READING_ORDER
 from minikafka.lab.course.exercises import EXERCISES
-from minikafka.lab.course.scratch import READING_ORDER
 
 MINUTES = Path(__file__).with_name("minutes.json")
 """How long each chapter takes. tools/timings.py writes this file."""
@@ -221,7 +221,7 @@ LESSONS = [
         "Does your own Kafka lose an order?",
     ),
 ]
-"""The notebooks in which a reader builds the tiny Kafka (scratch/)."""
+"""The notebooks in which a reader builds the tiny Kafka (build_kafka/)."""
 
 IN_READING_ORDER = CHAPTERS + LESSONS
 HEADINGS = {"00": "The course", "10": "Going further", "B1": "Build Kafka"}

@@ -35,7 +35,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from minikafka.lab.course import progress
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 if TYPE_CHECKING:
     from minikafka.viz.course.card import Card

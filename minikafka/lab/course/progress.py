@@ -37,7 +37,7 @@ class Done:
     predictions: dict[str, dict[str, Any]] = field(default_factory=dict)
     others: dict[str, Any] = field(default_factory=dict)  # keys that this version does not know
     functions: dict[str, str] = field(default_factory=dict)
-    """The code that the reader has written for the tiny Kafka (scratch/)."""
+    """The code that the reader has written for the tiny Kafka (build_kafka/)."""
     checked: dict[str, Any] = field(default_factory=dict)
     """For each function, a checksum of the stories that it has passed."""
 

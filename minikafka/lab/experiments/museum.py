@@ -2,7 +2,7 @@
 
     exhibit = museum.EXHIBITS["no pre-vote"]
     exhibit                          what went wrong, the source, and the rule's code
-    exhibit.play()                   its schedule with the wrong rule: the harm (searching.py)
+    exhibit.play()                   its schedule with the wrong rule: the harm (search/search.py)
     exhibit.draw()                   the same, as a picture
     exhibit.play(rules={})           the same schedule with our rules: no harm
     exhibit.search()                 let the search find a schedule of its own
@@ -27,15 +27,15 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.extras import needs
-from minikafka.lab.experiments.searching import Finding, Trial, judge, search
+from minikafka.lab.experiments.search.search import Finding, Trial, judge, search
 from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
-from minikafka.simulator.acts import parse_acts
+from minikafka.simulator.replay.acts import parse_acts
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.extras import needs
 from minikafka.trace import Event
-from minikafka.viz import banners
-from minikafka.viz.timeouts import shortens
+from minikafka.viz.render import banners
+from minikafka.viz.shared.shortened_timeouts import shortens
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest
 

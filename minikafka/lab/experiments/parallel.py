@@ -6,7 +6,7 @@
 A spawned worker cannot import a function that was defined in a cell, so cloudpickle sends its code.
 The executor sees only bytes, and can therefore be of any kind. Ours is loky's, which does not run
 the reader's script again in each worker. Without these packages, as in a browser, the runs are
-serial. So are they if a worker might run other code than this process does (sameness.py).
+serial. So are they if a worker might run other code than this process does (worker_check.py).
 
 Each run raises the garbage collector's first threshold, and restores it afterwards.
 """
@@ -30,8 +30,8 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any, TypeVar
 from uuid import uuid4
 
-from minikafka.lab.experiments.sameness import Differs, fingerprints, guarded
-from minikafka.numeric import plain as plain
+from minikafka.lab.experiments.worker_check import Differs, fingerprints, guarded
+from minikafka.support.numeric import plain as plain
 
 T = TypeVar("T")
 R = TypeVar("R")

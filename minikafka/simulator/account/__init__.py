@@ -15,10 +15,10 @@ from functools import cached_property
 
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import Groups
+from minikafka.simulator.account.history import History
 from minikafka.simulator.account.reads import Reads
 from minikafka.simulator.account.waits import Waits
 from minikafka.simulator.account.writes import Writes
-from minikafka.simulator.history import History
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.trace import Trace
 

@@ -13,8 +13,8 @@ from typing import Any
 from minikafka.node import Channel, Request, Response
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import leaving_ids
+from minikafka.simulator.account.history import Key, in_order
 from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
-from minikafka.simulator.history import Key, in_order
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.list_offsets import LATEST
 from minikafka.wire.topics import partitions_of

@@ -6,7 +6,7 @@ from collections import defaultdict
 from functools import cached_property
 
 from minikafka.node import NEVER, Channel
-from minikafka.simulator.history import History
+from minikafka.simulator.account.history import History
 from minikafka.trace import Trace
 
 HANG_UPS = {"closed": "disconnected", "the listener has closed": "unplugged"}

@@ -25,8 +25,8 @@ from typing import NamedTuple
 
 from minikafka.node import Channel
 from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.history import NOT_YET, Batch, Log, Partition, cluster_of
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import NOT_YET, Batch, Log, Partition, cluster_of
 from minikafka.trace import Event
 
 RESULTS = {"commit": "committed", "abort": "aborted", "": "open"}

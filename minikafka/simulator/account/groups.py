@@ -19,8 +19,8 @@ from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.simulator.account.entries import Entries
+from minikafka.simulator.account.history import Timeline, in_order
 from minikafka.simulator.account.members import Change, Group, Member, Owner
-from minikafka.simulator.history import Timeline, in_order
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
 from minikafka.wire.topics import partitions_of

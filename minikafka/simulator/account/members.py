@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from minikafka.simulator.history import NOT_YET, Timeline
+from minikafka.simulator.account.history import NOT_YET, Timeline
 
 SILENCES = ("killed", "disconnected", "silent", "cut", "paused", "unplugged")
 """The group learns of these only when it misses a member.

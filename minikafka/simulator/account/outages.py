@@ -8,7 +8,7 @@ a broker that does not run.
 
 from __future__ import annotations
 
-from minikafka.simulator.history import History, Partition, cluster_of
+from minikafka.simulator.account.history import History, Partition, cluster_of
 from minikafka.trace import Event
 
 STATES = ("started", "paused", "killed", "crashed", "stopped")

@@ -14,8 +14,8 @@ from operator import itemgetter
 from typing import Any
 
 from minikafka.record.errors import CorruptBatch
+from minikafka.simulator.account.history import History, Partition, records_of
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import History, Partition, records_of
 from minikafka.trace import Call, Event
 
 

@@ -22,7 +22,7 @@ from minikafka.node import Channel, Request
 from minikafka.record.batch import batches
 from minikafka.record.errors import RecordError
 from minikafka.simulator.account.entries import Entries
-from minikafka.simulator.history import Batch, History, Key, Partition, in_order
+from minikafka.simulator.account.history import Batch, History, Key, Partition, in_order
 from minikafka.trace import Call, Event
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse

@@ -25,8 +25,8 @@ from typing import NamedTuple
 from minikafka.node import MS, NEVER, Channel, Request
 from minikafka.record.batch import read_header
 from minikafka.record.records import Record
+from minikafka.simulator.account.history import History
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import History
 from minikafka.trace import Call, Event
 from minikafka.wire.messages.metadata import MetadataResponse
 

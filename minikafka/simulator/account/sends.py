@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from minikafka.simulator.history import Batch, Partition
+from minikafka.simulator.account.history import Batch, Partition
 
 
 @dataclass(slots=True, eq=False)

@@ -12,14 +12,14 @@ from textwrap import fill
 from typing import Any
 from unicodedata import east_asian_width
 
-from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of, offsets_of
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Send, Write
 from minikafka.simulator.account.texts import shortened, text_of, without_json_escapes
-from minikafka.simulator.history import Partition
+from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
 
 Row = dict[str, Any]

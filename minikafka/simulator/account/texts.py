@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from decimal import Decimal
 from unicodedata import category, normalize
 
-from minikafka.escaping import escaped
+from minikafka.support.escaping import escaped
 
 MOST_CHARACTERS = 20
 """A longer key or value is shortened in the middle, because its end often tells it from others."""

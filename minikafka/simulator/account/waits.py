@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.node import MS, NEVER
 from minikafka.simulator.account.clients import Client, Clients, is_library, short_names
 from minikafka.simulator.account.fates import fate_of
+from minikafka.simulator.account.history import Key, Log
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.history import Key, Log
 from minikafka.wire.errors import ErrorCode
 
 if TYPE_CHECKING:

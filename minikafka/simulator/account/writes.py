@@ -20,11 +20,11 @@ from minikafka.record.batch import HEADER_BYTES, read_header
 from minikafka.record.records import Record
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.fates import Fates
+from minikafka.simulator.account.history import Batch, Key, Partition, in_order
 from minikafka.simulator.account.producers import Producers, valid_records
 from minikafka.simulator.account.retries import HangUps, Retries, acknowledge_earlier
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.timestamps import Timestamps
-from minikafka.simulator.history import Batch, Key, Partition, in_order
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse

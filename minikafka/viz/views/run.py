@@ -11,14 +11,14 @@ from minikafka.engine.client.arguments import whole_number
 from minikafka.node import MS
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
+from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
-from minikafka.simulator.history import NOT_YET, Partition
 from minikafka.simulator.simulator import Simulator, without_collections
 from minikafka.trace import Event
-from minikafka.viz.colours import Colours
-from minikafka.viz.shapes import number
-from minikafka.viz.timeouts import KAFKA_MS, is_shortened
+from minikafka.viz.render.shapes import number
+from minikafka.viz.shared.colour_assignment import Colours
+from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 
 T = TypeVar("T")
 Texts = list[str | None]  # a key and a value

@@ -13,17 +13,17 @@ from typing import Any, ClassVar, TypedDict
 
 import traitlets
 
-from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.trace import Call
+from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
-from minikafka.viz.microscope import Arrivals
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
 from minikafka.viz.views.view import FirstView, of_instrument
 

@@ -37,7 +37,7 @@ const smallPrint = ({ settings, note }) => [settings, note].filter(Boolean).join
 
 export const lastSentence = (view, state) => momentOf(drawingOf(view, state).filmOf(state)).sentence;
 
-// The picture with its sentence, for viz/engine.py. `state` also has the `width`, and may have a `position`.
+// The picture with its sentence, for viz/render/javascript.py. `state` also has the `width`, and may have a `position`.
 export function stillOf(view, state) {
   const { filmOf, pictureOf } = drawingOf(view, state);
   const { width, position } = state;

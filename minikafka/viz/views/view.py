@@ -20,8 +20,8 @@ import traitlets
 
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.simulator import without_collections
-from minikafka.viz import engine
-from minikafka.viz.static import still_svg
+from minikafka.viz.render import javascript
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.widgets.base import Widget, unopened
 from minikafka.viz.widgets.sharing import share
@@ -74,7 +74,7 @@ class FirstView(Widget):
     def text(self) -> str:
         if self.missing:
             return self.missing
-        sentence = engine.run(self.files, "sentenceOf", **self._shown)
+        sentence = javascript.run(self.files, "sentenceOf", **self._shown)
         return paragraph(sentence, self.note)
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:

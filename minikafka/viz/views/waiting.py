@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Literal
 
-from minikafka.escaping import escaped
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.waits import Wait
+from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
 
 MOST_WAITS = 2

@@ -8,7 +8,7 @@ while another cell shows it, or while it is in a box of ipywidgets or is the las
 kernel for 8 s, and shows a later result when that arrives.
 """
 
-from minikafka.extras import needs, require_versions
+from minikafka.support.extras import needs, require_versions
 
 with needs("a widget", "lab"):
     import anywidget  # noqa: F401

@@ -2,7 +2,7 @@
 
     widget                  in a notebook: live; without a kernel: its picture; in a terminal: text
     widget.svg()            the picture, as static SVG
-    page(widget)            one HTML file without a kernel (viz/page.py)
+    page(widget)            one HTML file without a kernel (viz/render/page.py)
 
 The browser gets a widget's story once and plays it. The kernel only learns the playhead's position.
 
@@ -31,11 +31,11 @@ import IPython
 import traitlets
 from ipywidgets import DOMWidget, HBox, VBox
 
-from minikafka.numeric import plain_scalar, with_plain_arguments
 from minikafka.simulator.listening.lock import exclusive, exclusively
-from minikafka.viz.engine import NoQuickJS, module, style_sheet
-from minikafka.viz.linker import WIDGETS
-from minikafka.viz.static import themed, with_line_below
+from minikafka.support.numeric import plain_scalar, with_plain_arguments
+from minikafka.viz.render.javascript import NoQuickJS, module, style_sheet
+from minikafka.viz.render.linker import WIDGETS
+from minikafka.viz.render.static import themed, with_line_below
 from minikafka.viz.widgets import boxes, cells
 
 LookFor = tuple[str, str, str]

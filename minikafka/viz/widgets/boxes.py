@@ -7,9 +7,9 @@ from typing import Any
 
 from ipywidgets import Box, VBox
 
-from minikafka.viz.shapes import Picture
-from minikafka.viz.static import MARGIN, document, element
-from minikafka.viz.theme import LIGHT
+from minikafka.viz.render.shapes import Picture
+from minikafka.viz.render.static import MARGIN, document, element
+from minikafka.viz.render.theme import LIGHT
 
 NARROWEST = 420
 TITLE_PX = 20

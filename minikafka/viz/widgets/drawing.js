@@ -1,7 +1,7 @@
 // Drawing helpers for all widgets: shapes as data, and code that shows them in a live SVG.
 //
 //     Picture ─► shapes ─► patch ─► <svg>          in a browser
-//                       └► viz/static.py ─► .svg   without one: viz/engine.py runs the first half
+//                       └► viz/render/static.py ─► .svg   without one: viz/render/javascript.py runs the first half
 //
 // Text widths are estimated from a table, not measured, so that every machine draws the same picture. The
 // table allows for the widest font in the stack.

@@ -52,7 +52,7 @@ async function renderInJupyter(widget, { model, el }) {
   }
 }
 
-// A widget's default export, as viz/engine.py gives it to a host. Only Jupyter connects a layout to a kernel.
+// A widget's default export, as viz/render/javascript.py gives it to a host. Only Jupyter connects a layout to a kernel.
 export const whenConnected = widget => ({
   render: view => (view.model.get("layout")?.comm ? renderInJupyter(widget, view) : widget.render(view)),
 });

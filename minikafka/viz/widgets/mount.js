@@ -1,6 +1,6 @@
 // Show a widget on a page without Jupyter. An anywidget module needs only a small model.
 //
-// This is a plain script, not a module, because viz/page.py and the site write it into their own scripts.
+// This is a plain script, not a module, because viz/render/page.py and the site write it into their own scripts.
 
 /* exported mount, autoplay */
 

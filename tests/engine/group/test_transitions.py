@@ -7,7 +7,7 @@ from pathlib import Path
 
 from figures import consumer_group_figures, group_states
 from minikafka.engine.group.classic_states import ERROR_CODES, TRANSITIONS, State
-from minikafka.viz.static import svg
+from minikafka.viz.render.static import svg
 
 FIGURE = Path(__file__).parents[3] / "figures/group-states.svg"
 

@@ -15,7 +15,7 @@ from minikafka.engine.producer.sender import SenderNode
 from minikafka.node import MS, Request
 from minikafka.record.records import decode
 from minikafka.wire.messages.produce import ProduceRequest
-from tests.engine.clients.scripted import Bench, Cluster
+from tests.engine.client.scripted import Bench, Cluster
 
 from .test_producer import header_of, produced
 

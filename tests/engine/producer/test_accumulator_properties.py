@@ -36,7 +36,7 @@ from minikafka.wire.messages.produce import (
     ProduceResponse,
     TopicProduceResponse,
 )
-from tests.engine.clients.scripted import Cluster
+from tests.engine.client.scripted import Cluster
 
 from .test_producer import BATCH_BYTES, ProducerBench
 

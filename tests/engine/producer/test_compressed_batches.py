@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 from minikafka.wire.errors import ErrorCode, KafkaError
-from tests.engine.clients.scripted import Cluster
+from tests.engine.client.scripted import Cluster
 
 from .test_producer import RECORD, ProducerBench, produced
 

@@ -19,7 +19,7 @@ from minikafka.engine.producer.partitioner import (
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.produce import ProduceRequest
-from tests.engine.clients.scripted import Cluster
+from tests.engine.client.scripted import Cluster
 
 from .test_producer import ProducerBench, produced
 

@@ -26,7 +26,7 @@ from minikafka.wire.messages.produce import (
     ProduceResponse,
     TopicProduceResponse,
 )
-from tests.engine.clients.scripted import START, Bench, Cluster
+from tests.engine.client.scripted import START, Bench, Cluster
 
 BATCH_BYTES = 1_000
 RECORD = b"x" * 100

@@ -13,7 +13,7 @@ from minikafka.node import MS
 from minikafka.record.batch import read_header
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
-from tests.engine.clients.scripted import Cluster
+from tests.engine.client.scripted import Cluster
 
 from .test_producer import ProducerBench, header_of, produced
 

@@ -12,7 +12,7 @@ from minikafka.engine.producer.metrics import Meter, ProducerMetrics, TopicMetri
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
-from tests.engine.clients.scripted import Cluster
+from tests.engine.client.scripted import Cluster
 
 from .test_producer import ProducerBench, produced
 

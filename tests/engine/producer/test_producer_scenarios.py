@@ -12,8 +12,8 @@ from minikafka.record.batch import read_header
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.produce import ProduceRequest
-from tests.engine.clients.scripted import Cluster
-from tests.engine.clients.transcript import SCENARIOS, check
+from tests.engine.client.scripted import Cluster
+from tests.engine.client.transcript import SCENARIOS, check
 
 from .test_producer import ProducerBench, produced
 

@@ -399,7 +399,7 @@ def test_nested_blocking_loops_get_one_warning():
 
 
 def test_a_recording_runs_the_function_again():
-    from minikafka.simulator.playback import Playback
+    from minikafka.simulator.replay.playback import Playback
 
     sim = world(3, records=8)
     a = sim.process(shout, name="a")

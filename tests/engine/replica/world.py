@@ -23,11 +23,11 @@ from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.replica.partition import Partition
 from minikafka.engine.runtime.loop import Loop
-from minikafka.loggers import Level
 from minikafka.node import MS, Channel, Request, Response
 from minikafka.record.batch import batches
 from minikafka.record.records import decode
 from minikafka.simulator.disk import MemoryFiles
+from minikafka.support.loggers import Level
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_partition import (
     AlterPartitionResponse,

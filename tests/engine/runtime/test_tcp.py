@@ -27,9 +27,9 @@ from minikafka.engine.runtime.stream import (
     FrameReader,
 )
 from minikafka.engine.runtime.tcp import Driver, Sockets
-from minikafka.loggers import Level
 from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Response, WorldStopped
 from minikafka.record.builder import BatchBuilder
+from minikafka.support.loggers import Level
 from minikafka.wire.connection import ClientConnection
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse

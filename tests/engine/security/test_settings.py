@@ -23,7 +23,7 @@ from minikafka.engine.properties import properties_text
 from minikafka.engine.security import scram
 from minikafka.engine.security.certificates import mapping_rules, subject_text, user_of
 from minikafka.engine.security.config import jaas_options, jaas_text
-from minikafka.loggers import Level, Loggers
+from minikafka.support.loggers import Level, Loggers
 from tests.engine.security.conftest import addresses, client_configs, listener_configs
 
 RFC_7677 = [

@@ -117,7 +117,7 @@ def test_the_command_warns_about_an_open_listener(tmp_path, monkeypatch):
 
 
 def test_a_foreign_certificate_is_a_listed_difference():
-    text = (Path(__file__).parents[3] / "FIDELITY.md").read_text(encoding="utf-8")
+    text = (Path(__file__).parents[3] / "docs/FIDELITY.md").read_text(encoding="utf-8")
     assert "`ssl.client.auth=requested`" in text
 
 

@@ -1,4 +1,4 @@
-"""The examples of docs/listening.md that need kcat. tests/test_manual.py runs the first one."""
+"""The examples of docs/listening.md that need kcat. tests/project/ runs the first one."""
 
 import re
 import shutil

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.simulator.history import records_of
+from minikafka.simulator.account.history import records_of
 from minikafka.wire.messages.produce import ProduceRequest
 
 confluent_kafka = pytest.importorskip("confluent_kafka")

@@ -16,13 +16,13 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.record.batch import read_header
-from minikafka.simulator.history import records_of
+from minikafka.simulator.account.history import records_of
 from minikafka.viz import Batching
 from minikafka.wire.topics import partitions_of
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
 from ..javascript import evaluated
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .timed_runs import RandomStory, broker_down, lost_answer, messages, shop
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

@@ -12,14 +12,14 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Request, Response
 from minikafka.viz import Election
-from minikafka.viz.engine import run, still
-from minikafka.viz.index import exchange_of
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.shared.trace_index import exchange_of
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.vote import VoteResponse
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
 from ..opened import ADVANCE, STOP_CLOCK
+from .helpers import click, says, steps_of
+from .helpers import show as show
 
 either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 

@@ -11,15 +11,15 @@ from playwright.sync_api import expect
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.lab.course.scratch.kafka import Kafka, texts_with
+from minikafka.lab.course.build_kafka.kafka import Kafka, texts_with
+from minikafka.simulator.account.losses import Tally, total
 from minikafka.simulator.account.texts import text_of
-from minikafka.simulator.losses import Tally, total
 from minikafka.viz import Election, Failover, Offsets, Replication, Segments
-from minikafka.viz.views.three_logs import ORDERS
+from minikafka.viz.views.replica_logs.three_logs import ORDERS
 
-from ..first_views import FRAMES, click, evaluated, says, steps_of
-from ..first_views import show as show
 from . import replicated
+from .helpers import FRAMES, click, evaluated, says, steps_of
+from .helpers import show as show
 from .replicated import events, sell, stored
 
 UNKNOWN = "its disk may have lost records"

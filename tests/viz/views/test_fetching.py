@@ -12,13 +12,13 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.simulator.history import records_of
+from minikafka.simulator.account.history import records_of
 from minikafka.viz import Batching, Fetching
 from minikafka.viz.views.fetching.widget import STOPS
 from minikafka.wire.topics import partitions_of
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .timed_runs import RandomStory, billing, messages, shop
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

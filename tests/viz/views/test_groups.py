@@ -18,8 +18,8 @@ from minikafka.viz.views.run import duration
 from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .log_programs import ODD, PROTOCOLS, Cook, colours_of, kitchen, marked, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

@@ -15,17 +15,17 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.record.records import records_in
-from minikafka.simulator.losses import Tally, total
+from minikafka.simulator.account.losses import Tally, total
 from minikafka.viz import Offsets, Segments
-from minikafka.viz.theme import LIGHT
+from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.views.offsets.story import Story
 from minikafka.viz.views.run import Run
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
 from ..opened import ADVANCE, STOP_CLOCK
 from . import replicated
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .log_programs import ODD, billing, colours_of, kitchen, large, marked, reader, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

@@ -12,8 +12,8 @@ from IPython.core.formatters import DisplayFormatter
 import minikafka as mk
 from minikafka import viz
 from minikafka.viz.views.overview import output
-from tests.viz.first_views import show as show
-from tests.viz.first_views import steps_of
+from tests.viz.views.helpers import show as show
+from tests.viz.views.helpers import steps_of
 
 
 def start(partitions=3, brokers=1, topic="clicks"):

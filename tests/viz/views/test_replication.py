@@ -13,11 +13,11 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz import Replication, Theatre
-from minikafka.viz.views.three_logs import ORDERS
+from minikafka.viz.views.replica_logs.three_logs import ORDERS
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
 from . import replicated
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .replicated import events
 
 either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

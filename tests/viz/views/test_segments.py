@@ -9,12 +9,12 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.lab.course.scratch.kafka import Kafka, our_code, texts_with
+from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
 from minikafka.viz import Segments
 from minikafka.viz.instruments.segment_browser.directory import read
 
-from ..first_views import click, says, steps_of
-from ..first_views import show as show
+from .helpers import click, says, steps_of
+from .helpers import show as show
 from .log_programs import large, shop, state_of
 
 on_both = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])

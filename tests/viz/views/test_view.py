@@ -9,9 +9,9 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account.texts import text_of
-from tests.viz.first_views import show as show
-from tests.viz.first_views import steps_of
 from tests.viz.javascript import evaluated
+from tests.viz.views.helpers import show as show
+from tests.viz.views.helpers import steps_of
 
 VIEWS = [viz.Offsets, viz.Segments, viz.Batching, viz.Fetching]
 VIEWS += [viz.Groups, viz.Replication, viz.Election, viz.Failover]

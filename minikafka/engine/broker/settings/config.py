@@ -53,7 +53,7 @@ from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.metadata.controller_config import ControllerConfig
 from minikafka.engine.replica.config import ReplicaConfig
 from minikafka.engine.transaction.config import TransactionConfig
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 

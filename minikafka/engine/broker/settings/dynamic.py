@@ -29,7 +29,7 @@ from minikafka.engine.broker.settings.ignored import changeable_keys, update_mod
 from minikafka.engine.config import ConfigError, at_least
 from minikafka.engine.log.config import SYNONYMS, LogConfig
 from minikafka.engine.metadata.image import BROKER_RESOURCE, TOPIC_RESOURCE
-from minikafka.loggers import hidden
+from minikafka.support.loggers import hidden
 
 Configs = Mapping[tuple[int, str], Mapping[str, str]]
 """The stored configs by resource type and name: `MetadataImage.configs`."""

@@ -32,9 +32,9 @@ from minikafka.engine.broker.settings.security import PREFIXED, is_for_listener
 from minikafka.engine.config import ConfigError, most_similar, text_of
 from minikafka.engine.properties import read_properties
 from minikafka.engine.security.config import SASL_SSL, SSL
-from minikafka.loggers import hidden
 from minikafka.node import ANONYMOUS
-from minikafka.numeric import plain
+from minikafka.support.loggers import hidden
+from minikafka.support.numeric import plain
 
 OLDER_NAMES = {"broker.id": "node.id", "log.dir": "log.dirs"}
 CONTROLLER_NAMES, CLIENT_AUTH = "controller.listener.names", "ssl.client.auth"

@@ -9,11 +9,12 @@ A check tests what an answer does, not how it is written. It runs the learner's 
 separate simulator, so an attempt cannot break anything. For every exercise, a test checks that the
 unchanged cell is rejected and the folded solution is accepted.
 
-`check("06.1", rule=function)` runs the engine with a learner's rule (harm.py). Most of these
+`check("06.1", rule=function)` runs the engine with a learner's rule (rule_check.py). Most of these
 exercises have taken the place and the number of an earlier one. The earlier check still answers a
 call without `rule=`, so readers keep their copies of the chapters, and their progress.
 
-Each chapter has a file with its checks and hints. Those of *Build Kafka* are in scratch/.
+Each chapter has a file with its checks and hints. Those of *Build Kafka* are in
+course/build_kafka/.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from minikafka.extras import MissingExtra
 from minikafka.lab.course import progress
+from minikafka.lab.course.build_kafka import IDS, TASKS
 from minikafka.lab.course.exercises import (
     chapter_00,
     chapter_01,
@@ -47,16 +48,16 @@ from minikafka.lab.course.exercises import (
     chapter_21,
     workshop,
 )
-from minikafka.lab.course.exercises.loops import EndlessLoop, limited
+from minikafka.lab.course.exercises.loop_limit import EndlessLoop, limited
 from minikafka.lab.course.exercises.untouched import fingerprint_of
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
-from minikafka.lab.course.scratch import IDS, TASKS
-from minikafka.numeric import plain_argument
-from minikafka.simulator.budget import OverBudget, budget
+from minikafka.simulator.event_limit import OverBudget, budget
+from minikafka.support.extras import MissingExtra
+from minikafka.support.numeric import plain_argument
 
 
 def _check_function(name: str, function: Any) -> Verdict:
-    from minikafka.lab.course.scratch.lessons import check_function  # it imports this package
+    from minikafka.lab.course.build_kafka.lessons import check_function  # it imports this package
 
     return check_function(name, function)
 

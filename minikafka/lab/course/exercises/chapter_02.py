@@ -10,7 +10,7 @@ from typing import Any
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError
-from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge
+from minikafka.lab.course.exercises.rule_check import TITLE, BrokenPromise, Replaced, RuleJudge
 from minikafka.lab.course.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
@@ -103,7 +103,7 @@ EXERCISES: dict[str, Judge] = {
 }
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 ORDER_BYTES = 170  # with the header of its batch

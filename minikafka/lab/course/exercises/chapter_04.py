@@ -11,7 +11,7 @@ from minikafka import viz
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab.course.exercises.harm import Replaced, RuleJudge, Shop
+from minikafka.lab.course.exercises.rule_check import Replaced, RuleJudge, Shop
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -34,7 +34,7 @@ def how_much_memory(answer: Any) -> Verdict:
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """04.2: few requests and a low p99."""
-    from minikafka.viz.microscope import MACHINES, Arrivals, look, settings_of
+    from minikafka.viz.instruments.microscope.timeline import MACHINES, Arrivals, look, settings_of
 
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}. Which setting closes the batches?")
@@ -152,7 +152,7 @@ def _read(sim: Simulator) -> list[bytes | None]:
 EXERCISES: dict[str, Judge] = {"04.1": how_much_memory, "04.2": meet_goal, "04.3": back_pressure}
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 LARGE_ORDER = b"cake".ljust(80)
 

@@ -10,7 +10,7 @@ from minikafka import viz
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError
 from minikafka.engine.consumer.consumer import Consumer
-from minikafka.lab.course.exercises.harm import Replaced, RuleJudge, Shop
+from minikafka.lab.course.exercises.rule_check import Replaced, RuleJudge, Shop
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -74,7 +74,7 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """05.3: few fetches and a low p99."""
-    from minikafka.viz.microscope import Arrivals, look, settings_of
+    from minikafka.viz.instruments.microscope.timeline import Arrivals, look, settings_of
 
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}. Which setting ends the wait?")
@@ -99,7 +99,7 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
 EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal}
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 def _fetch(rules: Replaced, size_bytes: int, *, is_closed: bool = False, **configs: Any) -> Shop:

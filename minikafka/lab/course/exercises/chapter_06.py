@@ -8,7 +8,14 @@ from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError
-from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, draw, drawn, seconds
+from minikafka.lab.course.exercises.rule_check import (
+    Cafe,
+    Replaced,
+    RuleJudge,
+    draw,
+    drawn,
+    seconds,
+)
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
@@ -124,7 +131,7 @@ def _acks(trace: Trace) -> set[str]:
 EXERCISES: dict[str, Judge] = {"06.1": committed, "06.2": settings, "06.3": drawn(lose_one)}
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 _cafe = partial(Cafe, view="Replication")
 

@@ -9,9 +9,9 @@ from itertools import pairwise
 from typing import Any
 
 from minikafka.engine.admin import Admin, NewTopic
-from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, drawn, seconds
+from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, drawn, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.simulator.losses import Tally
+from minikafka.simulator.account.losses import Tally
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 
@@ -145,7 +145,7 @@ EXERCISES: dict[str, Judge] = {
 }
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 def _winners(cafe: Cafe) -> list[tuple[int, str]]:

@@ -6,9 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.course.exercises.harm import Cafe, Replaced, RuleJudge, draw, drawn
+from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, draw, drawn
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.simulator.losses import Tally, total
+from minikafka.simulator.account.losses import Tally, total
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.replay import Take, replay
@@ -106,7 +106,7 @@ EXERCISES: dict[str, Judge] = {
 }
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 UNCLEAN = {"unclean.leader.election.enable": True}

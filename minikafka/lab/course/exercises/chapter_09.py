@@ -8,7 +8,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from minikafka import viz
-from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.rule_check import (
+    TITLE,
+    BrokenPromise,
+    Replaced,
+    RuleJudge,
+    seconds,
+)
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -147,7 +153,7 @@ EXERCISES: dict[str, Judge] = {
 }
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 def _expel(rules: Replaced, acts: list[GroupAct], length_s: int, **configs: int) -> None:

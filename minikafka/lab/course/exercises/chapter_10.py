@@ -8,7 +8,13 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Replaced, RuleJudge, seconds
+from minikafka.lab.course.exercises.rule_check import (
+    TITLE,
+    BrokenPromise,
+    Replaced,
+    RuleJudge,
+    seconds,
+)
 from minikafka.lab.course.exercises.verdict import MINUTE_MS, Judge, Verdict, accepted, not_yet
 from minikafka.simulator.simulator import Simulator
 
@@ -111,7 +117,7 @@ def forget(answer: Mapping[str, Any]) -> Verdict:
 EXERCISES: dict[str, Judge] = {"10.1": table, "10.2": clean, "10.3": forget}
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 def _compact(rules: Replaced, changes: str, delete_retention_ms: int) -> None:

@@ -27,7 +27,7 @@ def bakery(sim: Simulator, acks: int | str, min_isr: int, idempotence: bool) -> 
 
 def safe_settings(settings: dict[str, Any]) -> Verdict:
     """11.1: acks=all, two in-sync replicas and idempotence are all needed."""
-    from minikafka.lab.experiments.searching import judge
+    from minikafka.lab.experiments.search.search import judge
 
     if str(settings.get("acks")) == "0":
         return not_yet("with acks=0 nothing is acknowledged, so the shop cannot notice a loss.")
@@ -40,7 +40,7 @@ def safe_settings(settings: dict[str, Any]) -> Verdict:
 def written_twice(acts: list[str]) -> Verdict:
     """11.2: a schedule makes the producer retry a batch that is already in the log."""
     from minikafka.lab.experiments import museum
-    from minikafka.lab.experiments.searching import judge
+    from minikafka.lab.experiments.search.search import judge
 
     if not acts or len(acts) > 2:
         return not_yet("write one or two acts, such as '2 s: pause broker-1'.")
@@ -52,7 +52,7 @@ def written_twice(acts: list[str]) -> Verdict:
 
 def own_promise(story: Any) -> Verdict:
     """11.3: the story's assertion fails if a follower never leaves the ISR, and only then."""
-    from minikafka.lab.experiments.searching import judge
+    from minikafka.lab.experiments.search.search import judge
 
     if found := judge(story):
         return not_yet(f"your story fails with our rules too. {found.harm}")

@@ -15,7 +15,13 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.lab.course.exercises.harm import TITLE, BrokenPromise, Cafe, Replaced, RuleJudge
+from minikafka.lab.course.exercises.rule_check import (
+    TITLE,
+    BrokenPromise,
+    Cafe,
+    Replaced,
+    RuleJudge,
+)
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
@@ -114,7 +120,7 @@ def once(program: Any, has_bank: bool = False) -> Verdict:
     return accepted(f"it was killed at {effects - 1} points, and each order was {verb} once.")
 
 
-# --- the stories for the learner's rule (harm.py) ---
+# --- the stories for the learner's rule (rule_check.py) ---
 
 
 def _write(rules: Replaced, names: str, deleted: int = 0) -> None:

@@ -12,8 +12,8 @@ from contextlib import closing, suppress
 from datetime import UTC, datetime
 from typing import Any
 
-from minikafka.lab.course.databases import Database
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
+from minikafka.lab.course.helpers.database import Database
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 

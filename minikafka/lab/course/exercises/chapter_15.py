@@ -17,12 +17,12 @@ from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import asyncio_program
-from minikafka.extras import needs
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.process import closing_programs
+from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.programs.supervisor import supervise
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.supervisor import supervise
+from minikafka.support.extras import needs
 
 ORDERS = [("ann-1", 300), ("ann-2", 300), ("ann-3", 50)]
 TABLES = """

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
-from minikafka.lab.course.exercises.loops import limited
+from minikafka.lab.course.exercises.loop_limit import limited
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, not_yet
 from minikafka.lab.course.incidents import Incident
 from minikafka.lab.course.incidents.faults import CAUSES, FAULTS

@@ -9,7 +9,7 @@ from textwrap import fill
 from typing import Any
 
 from minikafka.lab.course.exercises.untouched import is_untouched
-from minikafka.viz import banners
+from minikafka.viz.render import banners
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS

@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from minikafka.lab.course.exercises.harm import draw, seconds
+from minikafka.lab.course.exercises.rule_check import draw, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator

@@ -6,7 +6,7 @@
 
     services.py   the shop and the consumer group, and the ledger of their records
     faults.py     what goes wrong in each incident
-    views.py      what `look` prints
+    reports.py    what `look` prints
     graph.py      the picture of the lag and of the harm
     outcome.py    the alarm before a remedy, and the harm after it
 
@@ -21,9 +21,9 @@ from typing import Any
 from minikafka.lab.course.incidents.faults import ALARM_MS, FAULTS
 from minikafka.lab.course.incidents.graph import graph_of
 from minikafka.lab.course.incidents.outcome import alarm
+from minikafka.lab.course.incidents.reports import VIEWS
 from minikafka.lab.course.incidents.services import System
-from minikafka.lab.course.incidents.views import VIEWS
-from minikafka.numeric import plain
+from minikafka.support.numeric import plain
 
 
 class Incident:

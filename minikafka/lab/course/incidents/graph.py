@@ -11,11 +11,11 @@ from math import ceil
 from textwrap import wrap
 
 from minikafka.engine import alarms
+from minikafka.lab.course.helpers.diagrams import Diagram
 from minikafka.lab.course.incidents.services import System
-from minikafka.lab.course.scratch.diagrams import Diagram
 from minikafka.simulator.account import account_of
-from minikafka.simulator.history import ABSENT
-from minikafka.viz.shapes import Picture
+from minikafka.simulator.account.history import ABSENT
+from minikafka.viz.render.shapes import Picture
 
 LEFT, RIGHT, WIDTH, LINE = 36, 560, 700, 17  # in pixels
 STEP_MS = 400

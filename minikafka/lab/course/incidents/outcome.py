@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable
 
 from minikafka.engine import alarms
+from minikafka.lab.course.incidents.reports import progress
 from minikafka.lab.course.incidents.services import Entry, System
-from minikafka.lab.course.incidents.views import progress
 
 RECOVERY_MS = 60_000
 LATE_MS = 10_000

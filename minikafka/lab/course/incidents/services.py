@@ -30,7 +30,7 @@ from minikafka.wire.errors import KafkaError
 if TYPE_CHECKING:
     from minikafka.engine.consumer.records import ConsumerRecord
     from minikafka.engine.program import App
-    from minikafka.simulator.process import Process
+    from minikafka.simulator.programs.process import Process
 
 STEPS = ("placed", "paid")
 """The two records of an order, in the order in which they must be handled."""

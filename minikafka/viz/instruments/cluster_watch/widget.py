@@ -22,8 +22,8 @@ import traitlets
 
 from minikafka.engine.watch.watcher import ROWS, Watcher
 from minikafka.node import WorldStopped
-from minikafka.viz.engine import run
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.javascript import run
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.widgets.base import Widget
 
 PAUSE_S = 0.1

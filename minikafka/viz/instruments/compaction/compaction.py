@@ -13,7 +13,7 @@ from typing import Any
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
-from minikafka.simulator.history import Log, records_of
+from minikafka.simulator.account.history import Log, records_of
 from minikafka.trace import Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.types import uuid_text

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
-from minikafka.viz.engine import run
 from minikafka.viz.instruments.compaction.compaction import story_of
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.javascript import run
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.widgets.base import Played
 
 

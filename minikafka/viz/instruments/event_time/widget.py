@@ -15,8 +15,8 @@ import traitlets
 
 from minikafka.engine.client.arguments import whole_number
 from minikafka.streams import TimeWindows
-from minikafka.viz.engine import run
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.javascript import run
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.widgets.base import Widget
 
 MAX_RECORDS, MAX_WINDOWS = 26, 8

@@ -20,10 +20,10 @@ from typing import Any, NamedTuple
 
 from minikafka.node import MS
 from minikafka.simulator.account import account_of
+from minikafka.simulator.account.history import Partition, Timeline
 from minikafka.simulator.account.members import Change
-from minikafka.simulator.history import Partition, Timeline
 from minikafka.trace import Trace
-from minikafka.viz.colours import Colours
+from minikafka.viz.shared.colour_assignment import Colours
 
 LONG_POLL_GAP_MS = 500
 """Shorter gaps between polls are not shown."""

@@ -19,13 +19,13 @@ from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS, Node
-from minikafka.numeric import convert_fields
 from minikafka.rules.batching import partition_of_key
 from minikafka.ruleset import Rules
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.timeouts import shortened
-from minikafka.viz.tiny_runs import TinyConsumer, noting_expulsions
+from minikafka.support.numeric import convert_fields
+from minikafka.viz.instruments.tiny_adapters import TinyConsumer, noting_expulsions
+from minikafka.viz.shared.shortened_timeouts import shortened
 
 TOPIC, GROUP = "orders", "billing"
 ORDERS = b"tea pie bun jam egg ham fig nut yam cod".split()

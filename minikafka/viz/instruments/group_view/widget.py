@@ -18,10 +18,9 @@ from typing import Any
 
 import traitlets
 
-from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
-from minikafka.viz import engine
 from minikafka.viz.instruments.group_view.group_history import GroupHistory
 from minikafka.viz.instruments.group_view.group_run import (
     NAMES,
@@ -31,8 +30,9 @@ from minikafka.viz.instruments.group_view.group_run import (
     GroupAct,
     GroupRun,
 )
-from minikafka.viz.static import MARGIN, svg, with_small_print
-from minikafka.viz.timeouts import shortened_in
+from minikafka.viz.render import javascript
+from minikafka.viz.render.static import MARGIN, svg, with_small_print
+from minikafka.viz.shared.shortened_timeouts import shortened_in
 from minikafka.viz.widgets.base import Played
 
 TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_000, "slow", "A"))
@@ -150,12 +150,12 @@ class GroupView(Played, files="group_view"):
     def svg(self, width: int = 720) -> str:
         """The whole run with the playhead, as a static SVG."""
         width -= 2 * MARGIN
-        picture = engine.still("group_view", width=width, story=self.story, time=self.at_ms)
+        picture = javascript.still("group_view", width=width, story=self.story, time=self.at_ms)
         return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
         """The same picture in text form."""
-        return str(engine.run("group_view", "inWords", story=self.story, time=self.at_ms))
+        return str(javascript.run("group_view", "inWords", story=self.story, time=self.at_ms))
 
 
 def _trace_of(source: Simulator | Trace) -> Trace:

@@ -21,10 +21,9 @@ from minikafka.node import Channel, Request
 from minikafka.record.records import Record
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.clients import is_library
+from minikafka.simulator.account.history import Log, Partition
 from minikafka.simulator.account.sends import Attempt, Send
-from minikafka.simulator.history import Log, Partition
 from minikafka.trace import Event, Trace
-from minikafka.viz.index import LIFE, Index
 from minikafka.viz.instruments.log_strip.log_columns import (
     ABSENT,
     NEVER_ENDED,
@@ -35,7 +34,7 @@ from minikafka.viz.instruments.log_strip.log_columns import (
     Moments,
     Steps,
 )
-from minikafka.viz.labels import (
+from minikafka.viz.shared.labels import (
     broker_name,
     file_name,
     records_text,
@@ -43,6 +42,7 @@ from minikafka.viz.labels import (
     size_text,
     span,
 )
+from minikafka.viz.shared.trace_index import LIFE, Index
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
 

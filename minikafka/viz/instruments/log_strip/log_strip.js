@@ -5,7 +5,7 @@
 //     play · step · scrub · zoom · keys ── the playhead ◄───────────────────────────┘
 //
 // log_strip.moment.js computes the state at a moment, and log_strip.lane.js and log_strip.lens.js draw it.
-// Without a browser, viz/engine.py calls `still`. The code after `still` adds the interaction: the playhead,
+// Without a browser, viz/render/javascript.py calls `still`. The code after `still` adds the interaction: the playhead,
 // animation, zooming, and a lens that follows the pointer.
 //
 // Each partition has its own axis, because the offsets of two partitions are unrelated. All lanes have the

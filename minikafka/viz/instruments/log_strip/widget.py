@@ -18,9 +18,9 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
-from minikafka.viz.labels import span
 from minikafka.viz.picture import story_picture
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.static import still_svg
+from minikafka.viz.shared.labels import span
 from minikafka.viz.widgets.base import LookFor, Played
 
 MAX_LOOK_FOR = 5

@@ -1,4 +1,4 @@
-// Turns the microscope's data (viz/microscope.py) into objects and sentences.
+// Turns the microscope's data (viz/instruments/microscope/timeline.py) into objects and sentences.
 //
 //     story.a.batches [[1752, 0, 21752, "linger", …], …] ─► sides [{ batches: [{ opened: 1752, … }], … }]
 

@@ -2,7 +2,7 @@
 
     view = Microscope(a={"linger_ms": 0}, b={"linger_ms": 20}, latency_ms=2)
     view                        # as a cell's last line: play, zoom, point at a batch, move a slider
-    view.result.b.requests      # 8; all the numbers shown beside the picture (viz/microscope.py)
+    view.result.b.requests      # 8; all the numbers shown beside the picture (timeline.py)
     view.result.a.acknowledged.p99
 
 `a` and `b` hold the settings that differ, and `b` is optional. Other keyword arguments apply to
@@ -26,10 +26,17 @@ import traitlets
 
 from minikafka.engine.config import ConfigError
 from minikafka.ruleset import Rules
-from minikafka.viz.engine import run, still
-from minikafka.viz.microscope import Arrivals, Measured, Run, Settings, look, settings_of
-from minikafka.viz.shapes import Picture
-from minikafka.viz.static import MARGIN, svg
+from minikafka.viz.instruments.microscope.timeline import (
+    Arrivals,
+    Measured,
+    Run,
+    Settings,
+    look,
+    settings_of,
+)
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.shapes import Picture
+from minikafka.viz.render.static import MARGIN, svg
 from minikafka.viz.widgets.base import Played
 from minikafka.wire.errors import KafkaError
 

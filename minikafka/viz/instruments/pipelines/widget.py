@@ -18,9 +18,9 @@ from typing import Any
 
 import traitlets
 
-from minikafka.viz.engine import still
-from minikafka.viz.shapes import Picture
-from minikafka.viz.static import MARGIN, svg
+from minikafka.viz.render.javascript import still
+from minikafka.viz.render.shapes import Picture
+from minikafka.viz.render.static import MARGIN, svg
 from minikafka.viz.widgets.base import Widget
 
 Act = tuple[int, str, str]

@@ -19,10 +19,10 @@ from typing import Any
 
 import traitlets
 
-from minikafka.escaping import escaped
-from minikafka.viz.engine import NoQuickJS, run
+from minikafka.support.escaping import escaped
 from minikafka.viz.instruments.segment_browser.directory import Directory, ReadableFiles, read
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.javascript import NoQuickJS, run
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.widgets.base import LookFor, Played
 
 MAX_LINES = 12

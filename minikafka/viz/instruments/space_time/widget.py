@@ -15,12 +15,12 @@ from collections.abc import Collection, Sequence
 
 import traitlets
 
-from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.trace import Trace, trace_of
-from minikafka.viz.index import LOST
-from minikafka.viz.instruments.space_time.journeys import Message, journeys
-from minikafka.viz.static import space_time_svg
+from minikafka.viz.instruments.space_time.messages import Message, journeys
+from minikafka.viz.render.static import space_time_svg
+from minikafka.viz.shared.trace_index import LOST
 from minikafka.viz.widgets.base import Played
 
 MS = 1_000

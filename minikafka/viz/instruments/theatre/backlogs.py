@@ -9,8 +9,8 @@ from typing import Any
 
 from minikafka.simulator.account import Account
 from minikafka.simulator.account.fates import offsets_of
+from minikafka.simulator.account.history import NOT_YET, History
 from minikafka.simulator.account.sends import Write
-from minikafka.simulator.history import NOT_YET, History
 
 Row = list[Any]
 """A time, and the values that take effect then."""

@@ -26,14 +26,14 @@ from typing import Any
 
 from minikafka.node import MS, Request
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.simulator.acts import Act
-from minikafka.simulator.checkpoint import CannotCopy, Checkpoint
-from minikafka.simulator.deaths import is_kafka_error
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.playback import Playback, ms_of
-from minikafka.simulator.recording import Call
+from minikafka.simulator.programs.deaths import is_kafka_error
+from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.checkpoint import CannotCopy, Checkpoint
+from minikafka.simulator.replay.playback import Playback, ms_of
+from minikafka.simulator.replay.recording import Call
+from minikafka.simulator.replay.stories import LINK, Reached, Story, begin, stop
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import LINK, Reached, Story, begin, stop
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.theatre.decisions import Decision, Witness
 from minikafka.viz.replay import ENDINGS

@@ -25,12 +25,19 @@ from minikafka.node import Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
+from minikafka.simulator.account.history import Timeline
+from minikafka.simulator.account.losses import Tally, total
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.outages import Outages, seconds_in
-from minikafka.simulator.history import Timeline
-from minikafka.simulator.losses import Tally, total
 from minikafka.trace import Event, Trace
-from minikafka.viz.index import (
+from minikafka.viz.instruments.log_strip.log_columns import LogColumns
+from minikafka.viz.instruments.log_strip.log_events import library_groups, tell
+from minikafka.viz.instruments.space_time.messages import SETUP_APIS, idea_of, words_of
+from minikafka.viz.instruments.theatre.backlogs import Row as Row
+from minikafka.viz.instruments.theatre.backlogs import pending, unread
+from minikafka.viz.instruments.theatre.programs import Programs
+from minikafka.viz.shared.labels import records_text
+from minikafka.viz.shared.trace_index import (
     FOLLOWER_FETCH,
     IN_TRANSIT,
     LIFE,
@@ -40,13 +47,6 @@ from minikafka.viz.index import (
     UP,
     Index,
 )
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import library_groups, tell
-from minikafka.viz.instruments.space_time.journeys import SETUP_APIS, idea_of, words_of
-from minikafka.viz.instruments.theatre.backlogs import Row as Row
-from minikafka.viz.instruments.theatre.backlogs import pending, unread
-from minikafka.viz.instruments.theatre.programs import Programs
-from minikafka.viz.labels import records_text
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
 """The kinds of log strip moments that count as beats, with their colours."""

@@ -18,9 +18,9 @@ from typing import Any, NamedTuple
 
 import traitlets
 
-from minikafka.simulator.acts import FOR_MESSAGES, Act, parse_acts
+from minikafka.simulator.replay.acts import FOR_MESSAGES, Act, parse_acts
+from minikafka.simulator.replay.stories import check_acts
 from minikafka.simulator.simulator import Simulator, collecting_rarely
-from minikafka.simulator.stories import check_acts
 from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks

@@ -8,7 +8,7 @@ export const PAUSED = 2;
 export const DROPPED = -1; // as in scene.py
 export const DELAY_FACTOR = 5; // a message counts as delayed if it takes this many times the usual latency
 const OVERDUE_US = 700_000; // a healthy quorum fetches every 500 ms
-export const QUORUM_FETCH = "Fetch in the quorum"; // as in viz/index.py
+export const QUORUM_FETCH = "Fetch in the quorum"; // as in viz/shared/trace_index.py
 const BY_CLIENT = ["life", "programs", "waiting", "targets", "positions", "commits", "groups"];
 
 // The number of rows in a column up to a given time. Each row begins with its start time.

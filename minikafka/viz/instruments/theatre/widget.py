@@ -20,19 +20,19 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
-from minikafka.simulator.acts import Act, parse_acts
 from minikafka.simulator.hardware import Link, links_of
+from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
-from minikafka.simulator.stories import Story
 from minikafka.trace import Trace, trace_of
-from minikafka.viz.engine import run, still
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.scene import Price, scene
 from minikafka.viz.instruments.theatre.stage import Run, Stage, detailed_scene, scope_of
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, name_of
-from minikafka.viz.static import MARGIN, svg, with_small_print
-from minikafka.viz.timeouts import shortened, shortened_in, timeouts_of
+from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 
 HAS_LISTENED = (
     "This run cannot fork, because it has listened to real clients, and no seed repeats what they "

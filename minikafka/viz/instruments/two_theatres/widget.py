@@ -20,16 +20,16 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
-from minikafka.simulator.acts import Act, parse_acts
-from minikafka.simulator.stories import with_settings
-from minikafka.viz.engine import run, still
+from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Run, Stage, scope_of
-from minikafka.viz.linker import files_in
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.linker import files_in
+from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
-from minikafka.viz.static import MARGIN, svg, with_small_print
-from minikafka.viz.timeouts import shortened, shortened_in, timeouts_of
+from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 from minikafka.viz.twins import sides_of
 
 

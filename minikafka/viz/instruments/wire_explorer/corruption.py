@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from minikafka.simulator.asking import Answer
+from minikafka.simulator.dry_run import Answer
 from minikafka.wire.anatomy import Piece, dissect_response
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.api_versions import ApiVersionsRequest

@@ -21,9 +21,9 @@ from typing import Any
 import traitlets
 
 from minikafka.engine.runtime.capture import Captured
-from minikafka.escaping import escaped
 from minikafka.node import Request, Response
 from minikafka.simulator.network import message_bytes
+from minikafka.support.escaping import escaped
 from minikafka.viz.instruments.wire_explorer.corruption import (
     MASKS,
     Ask,
@@ -31,7 +31,7 @@ from minikafka.viz.instruments.wire_explorer.corruption import (
     corrupt_each_byte,
     kinds_of,
 )
-from minikafka.viz.static import still_svg
+from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import counted
 from minikafka.viz.widgets.base import Widget
 from minikafka.wire.anatomy import Piece, dissect_request, dissect_response

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from minikafka.simulator.account.history import NOT_YET
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import NOT_YET
 from minikafka.viz.views.run import Missing, Run
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text

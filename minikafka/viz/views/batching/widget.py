@@ -11,10 +11,10 @@ from typing import Any
 import traitlets
 
 from minikafka.engine.client.arguments import whole_number
-from minikafka.escaping import escaped
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.viz.views.batching.scene import (
     LONG_US,
     MOST_BATCHES,

@@ -11,12 +11,20 @@ from itertools import pairwise
 from typing import Any, NamedTuple, TypedDict
 
 from minikafka.node import MS, Request, Response
-from minikafka.simulator.history import cluster_of
+from minikafka.simulator.account.history import cluster_of
 from minikafka.trace import NO_CAUSE, Event, Trace
-from minikafka.viz.index import LIFE, METADATA_TOPIC, QUORUM_FETCH, UP, Index, api_of, exchange_of
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
-from minikafka.viz.views.replicas import DEATHS, FAST_FAILOVER, HARMS
+from minikafka.viz.shared.trace_index import (
+    LIFE,
+    METADATA_TOPIC,
+    QUORUM_FETCH,
+    UP,
+    Index,
+    api_of,
+    exchange_of,
+)
+from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, HARMS
 from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5

@@ -6,7 +6,7 @@
 // that led to it. A fault has its words in the `past`.
 
 import { duration } from "../view.shapes.js";
-import { capital, sentences } from "../three_logs.steps.js";
+import { capital, sentences } from "../replica_logs/three_logs.steps.js";
 import { DOWN, idOf, listOf, lookAt, PAUSED, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
 
 const MOST_STEPS = 10;

@@ -7,9 +7,9 @@ import { duration, shortNames } from "../view.shapes.js";
 import { ribbon, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
 import { rowsUpTo, valueAt } from "../../instruments/theatre/theatre.state.js";
-import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
-import { drawAxis, drawDeletion, THINNEST } from "../three_logs.bars.js";
-import { drawProducer } from "../three_logs.producer.js";
+import { ThreeLogs, ThreeLogsView } from "../replica_logs/three_logs.js";
+import { drawAxis, drawDeletion, THINNEST } from "../replica_logs/three_logs.bars.js";
+import { drawProducer } from "../replica_logs/three_logs.producer.js";
 import {
   capital,
   cellsAt,
@@ -44,7 +44,7 @@ import {
   who,
   whoOf,
   writeSteps,
-} from "../three_logs.steps.js";
+} from "../replica_logs/three_logs.steps.js";
 
 const RIBBON = 66; // the room for an epoch
 

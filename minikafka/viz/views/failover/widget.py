@@ -9,9 +9,9 @@ from typing import Any
 import traitlets
 
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.views.replicas import HARMS, Replicas
+from minikafka.viz.views.replica_logs.partition import HARMS, Replicas
+from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
 from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.three_logs import Choice, Plan, ThreeLogs, shop
 from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 ACKS = {"1": 1, "all": -1}

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, TypedDict
 from minikafka.node import MS, Channel, Request
 from minikafka.record.batch import batches
 from minikafka.simulator.account.entries import HANG_UPS
+from minikafka.simulator.account.history import Batch, Key, Log
 from minikafka.simulator.account.reads import (
     entries_of,
     is_consumer_fetch,
@@ -23,7 +24,6 @@ from minikafka.simulator.account.reads import (
     offsets_in,
     results_of,
 )
-from minikafka.simulator.history import Batch, Key, Log
 from minikafka.trace import Event
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.timing import DEATHS, starts_of

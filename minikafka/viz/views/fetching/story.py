@@ -14,10 +14,10 @@ from itertools import groupby
 from math import ceil
 from typing import NotRequired, TypedDict
 
-from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.account.entries import HANG_UPS
-from minikafka.simulator.history import Key, Timeline
+from minikafka.simulator.account.history import Key, Timeline
+from minikafka.support.escaping import escaped
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
 from minikafka.viz.views.run import Missing, Run, Texts, id_of, settings_text
 from minikafka.viz.views.timing import (

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import Any
 
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.timeouts import SHORTENED
+from minikafka.viz.shared.shortened_timeouts import SHORTENED
 from minikafka.viz.views.fetching.story import Story
 from minikafka.viz.views.run import Run, counted, paragraph
 from minikafka.viz.views.timing import ONLY_OWN_RUN, ChosenArrivals, TimedView

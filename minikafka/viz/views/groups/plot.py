@@ -8,9 +8,9 @@ from typing import NamedTuple, TypedDict
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
+from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition, Timeline
 from minikafka.simulator.account.members import ENDS, Change, Group, Owner
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import ABSENT, NOT_YET, Partition, Timeline
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading, polled
 from minikafka.viz.views.run import first_moment, moment_of

@@ -10,7 +10,7 @@ from minikafka.simulator.account.groups import AT_THE_LATEST
 from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.waits import Wait
-from minikafka.viz.labels import records_text
+from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
 from minikafka.viz.views.offsets.logs import stored_in
 from minikafka.viz.views.offsets.sentences import LARGE, MOST_READERS, skew_text, unfinished_text

@@ -10,13 +10,13 @@ from itertools import groupby
 from statistics import mean
 from typing import TypedDict
 
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import Change, Group
 from minikafka.simulator.account.waits import Wait
-from minikafka.simulator.history import Partition
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.times import Times, times_of
-from minikafka.viz.views.offsets.choice import Choice
+from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import (
     MOST_PARTITIONS,
     MOST_STEPS,
@@ -27,7 +27,7 @@ from minikafka.viz.views.offsets.logs import (
     chosen_steps,
     stored_in,
 )
-from minikafka.viz.views.offsets.looks import Look
+from minikafka.viz.views.offsets.stripes import Look
 from minikafka.viz.views.run import Missing, Run, first_few, left_out, moment_of, paragraph
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text

@@ -7,9 +7,9 @@ from typing import Any
 
 import traitlets
 
-from minikafka.escaping import escaped
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story

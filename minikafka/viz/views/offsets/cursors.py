@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from minikafka.simulator.history import ABSENT, Batch, Partition, Timeline
+from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
 from minikafka.viz.views.run import Run, moment_of
 
 KILLED = "was killed"

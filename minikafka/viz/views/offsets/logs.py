@@ -14,19 +14,19 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple, TypedDict
 
-from minikafka.escaping import escaped
 from minikafka.simulator.account.clients import short_names
+from minikafka.simulator.account.history import ABSENT, Batch, Log, Partition
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import ABSENT, Batch, Log, Partition
+from minikafka.support.escaping import escaped
 from minikafka.trace import Call
 from minikafka.viz.views.offsets.cursors import Cursors
-from minikafka.viz.views.offsets.looks import Look, Marks, Stripe, add_marks, stripes_of
+from minikafka.viz.views.offsets.stripes import Look, Marks, Stripe, add_marks, stripes_of
 from minikafka.viz.views.offsets.unfinished import unfinished_in
 from minikafka.viz.views.run import Run, Texts, first_few, listed, texts_of
 
 MOST_PARTITIONS = 24
 MOST_NAMED = 24  # the records of a longer log are too thin for their names
-MOST_EXACT = 120  # and those of a longer one for their order, so looks.py pools them
+MOST_EXACT = 120  # and those of a longer one for their order, so stripes.py pools them
 POOLS = 20  # in the longest log
 MOST_STEPS = 8
 

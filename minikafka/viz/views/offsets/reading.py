@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection
 
+from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, Partition, Timeline
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Partition, Timeline
 from minikafka.viz.views.offsets.cursors import Cursor
 from minikafka.viz.views.offsets.logs import Logs, Place, Stored
-from minikafka.viz.views.offsets.looks import Look, Marks
+from minikafka.viz.views.offsets.stripes import Look, Marks
 from minikafka.viz.views.run import moment_of
 
 

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from itertools import groupby
 
-from minikafka.simulator.history import ABSENT, Partition
-from minikafka.viz.labels import records_text
+from minikafka.simulator.account.history import ABSENT, Partition
+from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
 from minikafka.viz.views.offsets.skew import is_skewed, record_counts

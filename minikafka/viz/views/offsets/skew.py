@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
 
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.sends import Send, Write
-from minikafka.simulator.history import Partition
 from minikafka.viz.views.run import Run
 
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import NotRequired, TypedDict
 
-from minikafka.simulator.history import Partition
-from minikafka.viz.views.offsets.choice import Choice
+from minikafka.simulator.account.history import Partition
 from minikafka.viz.views.offsets.cursors import Deed
-from minikafka.viz.views.offsets.deeds import deeds_of
-from minikafka.viz.views.offsets.equals import equals_in
+from minikafka.viz.views.offsets.duplicates import equals_in
+from minikafka.viz.views.offsets.filters import Choice
+from minikafka.viz.views.offsets.log_changes import deeds_of
 from minikafka.viz.views.offsets.logs import (
     MOST_PARTITIONS,
     Lane,
@@ -20,7 +20,7 @@ from minikafka.viz.views.offsets.logs import (
     chosen_steps,
     record_of,
 )
-from minikafka.viz.views.offsets.paint import Paint
+from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.sentences import MOST_READERS, ROUTINE, Sentences
 from minikafka.viz.views.offsets.skew import keyless_text
 from minikafka.viz.views.offsets.track import ReadRow, Track

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from minikafka.simulator.history import Partition
-from minikafka.viz.views.offsets.choice import Choice
+from minikafka.simulator.account.history import Partition
 from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import Logs, Row, Stored, stored_in
-from minikafka.viz.views.offsets.looks import Look, Marks
-from minikafka.viz.views.offsets.paint import Paint
 from minikafka.viz.views.offsets.reading import Reading
+from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.sentences import MOST_READERS
+from minikafka.viz.views.offsets.stripes import Look, Marks
 from minikafka.viz.views.run import first_moment
 
 

@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from minikafka.simulator.account import Account
+from minikafka.simulator.account.history import in_order
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import in_order
 
 MOST_COMPARED = 500
 

@@ -15,10 +15,10 @@ from typing import NamedTuple
 
 from minikafka.node import MS
 from minikafka.simulator.account.fates import fate_of, offsets_of
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
-from minikafka.simulator.history import Partition
 from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.overview.faults import spoken

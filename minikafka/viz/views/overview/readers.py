@@ -16,8 +16,8 @@ from functools import cached_property
 from operator import itemgetter
 from typing import Any
 
+from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.simulator.account.reads import Read
-from minikafka.simulator.history import ABSENT, NOT_YET, Batch, Log, Partition, Timeline
 from minikafka.viz.views.offsets.cursors import STOPPED, Cursor
 from minikafka.viz.views.offsets.logs import Logs, Stored
 from minikafka.viz.views.offsets.reading import Reading, polled

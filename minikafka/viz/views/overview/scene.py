@@ -7,8 +7,8 @@ from itertools import chain, groupby
 from operator import attrgetter
 from typing import TypedDict
 
-from minikafka.simulator.history import ABSENT, Log, Partition
-from minikafka.viz.colours import Colours
+from minikafka.simulator.account.history import ABSENT, Log, Partition
+from minikafka.viz.shared.colour_assignment import Colours
 from minikafka.viz.views.overview.faults import Fault, faults_of, spoken
 from minikafka.viz.views.overview.findings import Findings, partitions_of
 from minikafka.viz.views.overview.readers import Reader, batches_with_records

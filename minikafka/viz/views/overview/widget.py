@@ -7,8 +7,8 @@ from typing import Any
 
 import traitlets
 
-from minikafka.escaping import escaped
 from minikafka.simulator.simulator import Simulator
+from minikafka.support.escaping import escaped
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.overview.findings import Findings
 from minikafka.viz.views.overview.readers import readers_of

@@ -7,9 +7,9 @@ import { between, CENTRED, straightArrow } from "../view.shapes.js";
 import { callOut } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
 import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
-import { ThreeLogs, ThreeLogsView } from "../three_logs.js";
-import { drawAxis, drawDeletion } from "../three_logs.bars.js";
-import { drawProducer } from "../three_logs.producer.js";
+import { ThreeLogs, ThreeLogsView } from "../replica_logs/three_logs.js";
+import { drawAxis, drawDeletion } from "../replica_logs/three_logs.bars.js";
+import { drawProducer } from "../replica_logs/three_logs.producer.js";
 import {
   cellsAt,
   elapsed,
@@ -37,7 +37,7 @@ import {
   who,
   whoOf,
   writeSteps,
-} from "../three_logs.steps.js";
+} from "../replica_logs/three_logs.steps.js";
 
 const SLOWER_US = 5000;
 const ANSWERS = { "": "acknowledged", NOT_ENOUGH_REPLICAS: "too few in sync" };

@@ -8,9 +8,9 @@ from typing import Any
 import traitlets
 
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.views.replicas import Replicas
+from minikafka.viz.views.replica_logs.partition import Replicas
+from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
 from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.three_logs import Choice, Plan, ThreeLogs, shop
 from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
 
 DELAYS_MS = (20, 50, 100, 200)

@@ -20,8 +20,8 @@ from typing import Any, NotRequired, TypedDict, TypeVar
 
 from minikafka.engine.log.config import LogConfig
 from minikafka.record.batch import read_header
-from minikafka.simulator.history import NOT_YET, Copy, Partition, Segment, cluster_of
-from minikafka.simulator.log_history import Timeline
+from minikafka.simulator.account.history import NOT_YET, Copy, Partition, Segment, cluster_of
+from minikafka.simulator.account.log_history import Timeline
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
 from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_text, texts_of
 

@@ -14,7 +14,7 @@ from typing import TypedDict
 
 from minikafka.node import MS
 from minikafka.record.batch import read_header
-from minikafka.simulator.history import Copy, Segment
+from minikafka.simulator.account.history import Copy, Segment
 from minikafka.viz.views.segments.files import MOST_FILES, RETENTIONS, Files
 
 MOST_BARS = 60

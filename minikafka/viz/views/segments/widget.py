@@ -11,8 +11,8 @@ import traitlets
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.record.batch import batches
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.disk import MemoryFiles
-from minikafka.simulator.history import Partition
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
 from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser

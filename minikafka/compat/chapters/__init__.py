@@ -1,0 +1,1 @@
+"""The helpers that only readers' copies of earlier chapters import."""

@@ -1,0 +1,174 @@
+"""The exercises of *Build Kafka*, and the Kafka that a learner has built so far.
+
+`check` takes a function's name, or its task's id in the progress file, such as "B1.1". An id does
+not give the task's place in its notebook; `TASKS` lists them.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from contextlib import redirect_stdout
+from dataclasses import replace
+from functools import lru_cache
+from importlib import import_module
+from io import StringIO
+from textwrap import fill
+from types import FunctionType
+from typing import Any
+from zlib import crc32
+
+from minikafka import tiny
+from minikafka.compat.stored_functions import uses_what_is_gone
+from minikafka.lab.course import progress
+from minikafka.lab.course.build_kafka import DECISIONS, LESSONS, REQUIRED, TASKS
+from minikafka.lab.course.build_kafka.diagnosis import wrong_unit
+from minikafka.lab.course.build_kafka.judging import STORIES, LessonStory, judge
+from minikafka.lab.course.build_kafka.kafka import Kafka, find, fits, our_code, texts_with
+from minikafka.lab.course.build_kafka.storable import STATE, code_for
+from minikafka.lab.course.exercises.verdict import Verdict, not_yet
+from minikafka.lab.course.helpers.show_rule import PASTABLE, Source
+
+for lesson in LESSONS:
+    import_module(f"minikafka.lab.course.build_kafka.stories.{lesson}")  # it registers its stories
+
+
+def my_kafka(*, quiet: bool = False) -> Kafka:
+    """The tiny Kafka, with each of your functions that `check` has accepted, and ours for the rest.
+
+        kafka, sim = my_kafka(), mk.Simulator(seed=7)
+        kafka.cluster(sim, brokers=1)
+
+    It has the names of `minikafka.tiny`. Call it again after another function is accepted.
+
+    A function is stored with the imports, functions, plain values, enums, named tuples and
+    exception classes that it uses. A class with methods, or a dataclass, must be defined inside the
+    function. A function cannot have a decorator.
+
+    A stored function is never deleted. If it fails a story of a later version, you get a warning,
+    and it is still used. If it needs something that a later `tiny/` lacks, ours is used. If your
+    `Log.append`, `Producer.seal` or `Raft.enter` emits a wrong event, that event is corrected, so
+    the pictures stay true. Pictures and searches show only the first 20 calls of `print` in your
+    functions. With `quiet`, that holds for all runs of this Kafka.
+    """
+    own, stored = own_functions(), progress.done().functions
+    others = len([name for name in REQUIRED.values() if name not in own])
+    about = "None of your functions has been accepted yet, so this Kafka uses ours."
+    if own:
+        about = f"This Kafka uses your {', '.join(own)}"
+        about += f", and ours for the other {others} exercises." if others else ". That is all!"
+    warning = ""
+    if unusable := [name for name in stored if name not in own]:
+        warning += f" Your {', '.join(unusable)} stays stored, but does not fit this version."
+    if outdated := [name for name, code in own.items() if not _passes_today(name, code)]:
+        warning += f" Your {', '.join(outdated)} keeps its tick and its text, but fails a newer"
+        warning += " story. Run its `check` again to see which."
+    kafka = Kafka(texts_with(own), fill(about + warning, 92), own=list(own), quiet=quiet)
+    kafka.warning = warning.strip()
+    return kafka
+
+
+def show_tiny(name: str, *others: str, folded: bool = False) -> Source:
+    """Show classes and functions of one file of the tiny Kafka, such as "Segment" or "Log.read".
+
+        show_tiny("Log.append", "Log.read")
+
+    Use it as the last line of a cell. Raises ValueError for an unknown name.
+    """
+    file, first = find(name)
+    code = "\n\n\n".join(map(our_code, (name, *others)))
+    if folded:  # a default is evaluated in the cell
+        code = PASTABLE + "NOBODY = -1\n\n" * ("int = NOBODY" in code) + code
+    return Source(name, f"{code}\n", f"{file}.py", first.lineno, folded, "tiny")
+
+
+def own_functions() -> dict[str, str]:
+    """The stored functions, except those that a person or another version has made unusable."""
+    stored, found = progress.done().functions, {}
+    for name in filter(stored.__contains__, TASKS.values()):
+        try:
+            compile(stored[name], name, "exec")
+        except (SyntaxError, ValueError):
+            continue
+        file, ours = find(name)
+        nodes = ast.parse(stored[name]).body
+        if [getattr(it, "name", "") for it in nodes] != [ours.name] or not fits(nodes[0], ours):
+            continue
+        owner = getattr(getattr(tiny, file), name.partition(".")[0])
+        if not uses_what_is_gone(nodes[0], owner):
+            found[name] = stored[name]
+    return found
+
+
+def check_function(name: str, function: Any) -> Verdict:
+    """Judge a function among ours, and store it if it passes.
+
+    The verdict is therefore the same whatever else the learner has stored.
+    """
+    if not isinstance(function, FunctionType) and not hasattr(function, "__wrapped__"):
+        return not_yet(f"pass the function itself, without calling it, not {function!r}.")
+    try:
+        code, with_own_lists, remade = code_for(name, function)
+    except ValueError as error:
+        return not_yet(f"{error}".removesuffix(".") + "." * (not str(error).endswith("?")))
+    if name in DECISIONS.values() and _calls_a_rule(code):
+        return not_yet("this decision is yours to write. Do not ask minikafka's `rules` for it.")
+    verdict = judge(Kafka(texts_with({name: with_own_lists})), name)
+    if not verdict.is_accepted:
+        stories = _failed_stage(name, verdict)
+        if why := wrong_unit(code, lambda changed: _quietly({name: changed}, name, *stories)):
+            return replace(verdict, why=verdict.why.replace("\n", f"\n{why}\n", 1))
+        return verdict
+    if remade:
+        anew = f"In your Kafka, each call gets {remade}."
+        if not (stored := _quietly({name: code}, name)).is_accepted:
+            problem = stored.why.partition("\n")[0]
+            return not_yet(f"it passes only in this notebook. {anew} Then {problem}\n{STATE}")
+        verdict = replace(verdict, why=f"{verdict.why}\n{anew}")
+    progress.keep(name, code, checked=_stamp(name, code))
+    own = own_functions()
+    count = len([each for each in REQUIRED.values() if each in own])
+    why = f"{verdict.why}\nIt is now part of your Kafka: {count} of {len(REQUIRED)}."
+    why += " An optional task does not count." * (name not in REQUIRED.values())
+    if len(own) > 1 and not (together := _quietly(own, name)).is_accepted:
+        pairs = ({other: own[other], name: code} for other in own if other != name)
+        faulty = next((next(iter(it)) for it in pairs if not _quietly(it, name).is_accepted), "")
+        why = re.sub(r"\n\(The picture shows .*", "", why)  # it now shows the story that fails
+        problem = together.why.partition("\n\n")[0]  # without a second list of the stages
+        why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {problem}"
+        return replace(together, is_accepted=True, why=why)
+    return replace(verdict, why=why)
+
+
+def _calls_a_rule(code: str) -> bool:
+    return bool(re.search(r"\.rules\b|\.choose_leader\b", ast.unparse(ast.parse(code))))
+
+
+def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:
+    """The story that has failed, and then the others up to the end of its stage."""
+    stories = STORIES[name]
+    failed = next(each for each in stories if each is verdict.failed_story)
+    last = max(place for place, each in enumerate(stories) if each.stage == failed.stage)
+    return [failed, *(each for each in stories[: last + 1] if each is not failed)]
+
+
+def _quietly(functions: dict[str, str], name: str, *only: LessonStory) -> Verdict:
+    others = [each for each in functions if each != name]  # their events are corrected
+    with redirect_stdout(StringIO()):
+        return judge(Kafka(texts_with(functions), own=others), name, only)
+
+
+def _stamp(name: str, code: str) -> int:
+    """Changes with a function's code, and with the stories for it."""
+    return crc32("".join([code, *(each.told for each in STORIES[name])]).encode(errors="replace"))
+
+
+@lru_cache(maxsize=64)
+def _passes_today(name: str, code: str) -> bool:
+    """Whether a stored function passes today's stories. They are played only if they are new."""
+    if not __debug__ or progress.done().checked.get(name) == _stamp(name, code):
+        return True
+    if not _quietly({name: code}, name).is_accepted:
+        return False
+    progress.keep(name, code, checked=_stamp(name, code))
+    return True

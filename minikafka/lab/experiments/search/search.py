@@ -1,0 +1,517 @@
+"""Searches for the faults that harm a reader's own story, under the reader's own rules.
+
+    def shop(sim, acks="all"): ...               a story (simulator/replay/stories.py)
+    found = search(shop, {"acks": 1}, seeds=200)
+    found                                        the harm in a sentence, and the acts that cause it
+    found.theatre()                              that moment in the theatre
+    print(found.pytest())                        a test that fails in the same way
+
+      a run without faults ─► for each seed, invent faults ─► judge the run ─► shrink the faults
+      (its nodes, its length)       (program_faults.py, plans.py)
+
+The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
+clients, and the judge needs none of them. It reads the trace for lost and duplicated records
+(simulator/account/), watches the brokers (chaos/invariants.py), notes what the story and its
+programs raise (findings/exceptions.py), and takes the count of their work (findings/count_work.py).
+chaos/ does the same with a built-in workload, about which it knows more.
+
+Clients cannot see a broken invariant or an exception in a node. After such a harm, the search tries
+20 more seeds for one that they can see.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Executor
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from inspect import iscoroutinefunction
+from typing import TYPE_CHECKING, Any
+
+from minikafka.engine.broker.member import Member
+from minikafka.engine.program import AsyncioProgram
+from minikafka.lab.chaos.invariants import Invariants, Violation
+from minikafka.lab.chaos.schedules import shrink
+from minikafka.lab.experiments.findings.count_work import LONG_PATIENCE_MS, counting
+from minikafka.lab.experiments.findings.exceptions import crashes, reporting_failures, unprovoked
+from minikafka.lab.experiments.findings.traffic import last_arrivals_ms
+from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_of_work
+from minikafka.lab.experiments.findings.verdicts import Harm as Harm
+from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
+from minikafka.lab.experiments.search.determinism_check import check_libraries, doubt
+from minikafka.lab.experiments.search.plans import Plan, period
+from minikafka.lab.experiments.search.program_faults import runs_of
+from minikafka.lab.experiments.search.source_export import Script
+from minikafka.lab.experiments.search.summary import Report, describe, warnings_of
+from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS, rehearse_wider
+from minikafka.node import MS
+from minikafka.ruleset import RuleError, Rules, RuleSet
+from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.hardware import Link, links_of
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.stories import (
+    SLOW_NETWORK_NOTE,
+    check_acts,
+    notes_on,
+    play,
+    with_settings,
+)
+from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.support.numeric import plain_scalar
+from minikafka.trace import Event
+from minikafka.wire.errors import KafkaError
+
+if TYPE_CHECKING:
+    from minikafka.viz import Theatre
+
+OVERTIME_MS = 150_000
+"""A story is stuck if faults make it this much longer. A send times out after 120 s."""
+PATIENCE = 20
+"""After a broken invariant, this many more seeds may show what it costs the clients."""
+VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
+"""The kinds of harm that a client can see. The other kinds name an invariant or an exception."""
+MEANINGS = {
+    "SingleLeader": "two nodes lead in the same epoch",
+    "MonotonicEpoch": "a node returns to an earlier epoch",
+    "MonotonicHighWatermark": "a node takes back records that it had committed",
+    "ConsistentCommittedData": "two replicas have committed different records at one offset",
+    "MajorityReachedHighWatermark": "the quorum commits a record that no majority has",
+    "LeaderInIsr": "a replica leads although it is not in sync",
+    "WeakIsr": "an in-sync replica lacks committed records",
+    "StrongIsr": "an in-sync replica lacks committed records",
+    "LossIsReported": "a broker hides that it has lost records",
+}
+
+
+class _Judge(Invariants):
+    """Notes the first broken invariant and lets the run continue, to see what comes of it."""
+
+    def __init__(self, sim: Simulator, hosts: list[SimulatedBroker], harms: list[Harm]) -> None:
+        super().__init__(hosts)
+        self._sim, self._harms = sim, harms
+        assert sim.trace is not None
+        sim.trace.listeners.append(self._on_event)
+
+    def _on_event(self, _: int, event: Event) -> None:
+        if event.kind == "crashed":
+            self.unflushed |= {each for each, host in self.hosts.items() if host.name == event.node}
+
+    def check(self, host: SimulatedBroker) -> None:
+        try:
+            if not self._harms:
+                super().check(host)
+        except Violation as violation:
+            name = str(violation).partition(":")[0]
+            self._harms.append(Harm(self._sim.now / MS, name, MEANINGS[name], str(violation)))
+
+
+class _Stuck(BaseException):
+    """Ends a story that waits for ever. Not an Exception, which a story might catch."""
+
+
+@dataclass(frozen=True)
+class Trial:
+    """One run of a story, with these settings, rules and acts."""
+
+    story: Callable[..., object]
+    settings: Mapping[str, Any]
+    rules: Mapping[str, Callable[..., Any]]
+    seed: int
+    acts: tuple[Act, ...] = ()
+    limit_ms: int | None = None
+    nodes: Mapping[int, str] = field(default_factory=dict)  # the names, by id
+    programs: tuple[str, ...] = ()
+    network: Link | str | None = None
+
+    @classmethod
+    def of(
+        cls,
+        story: Any,
+        settings: Mapping[str, Any] | None,
+        rules: Rules,
+        seed: int,
+        network: Link | str | None = None,
+    ) -> Trial:
+        """Check a reader's arguments. Raises TypeError, ValueError or RuleError."""
+        if isinstance(story, str):
+            from minikafka.viz.replay import find  # only a name needs the theatre's stories
+
+            story = find(story)
+        if not callable(story) or iscoroutinefunction(story):
+            raise TypeError(f"a story is a plain function that takes a simulator, not {story!r}")
+        if not isinstance(settings, Mapping | None):
+            raise TypeError(f"settings must be a dict, such as {{'acks': 1}}, not {settings!r}")
+        settings = {name: plain_scalar(value) for name, value in (settings or {}).items()}
+        with_settings(story, settings)
+        if network is not None:
+            links_of(network)
+        return cls(story, settings, RuleSet.of(rules).replaced, plain_scalar(seed), network=network)
+
+    @property
+    def functions(self) -> list[object]:
+        return [self.story, *self.rules.values()]
+
+    def perform(self, sim: Simulator) -> BaseException | None:
+        """Play the story until it ends, raises or is stuck. Returns what it has raised."""
+        if self.limit_ms is not None:
+            sim.call_later(self.limit_ms, partial(_give_up, sim))
+        try:
+            with reporting_failures(sim):
+                self.story(sim, **self.settings)
+        except RuleError:
+            raise
+        except BaseException as error:
+            if self._end_of_feed(sim) and not isinstance(error, KeyboardInterrupt):
+                return None
+            if isinstance(error, Exception | _Stuck):
+                return error
+            raise
+        return None
+
+    def _end_of_feed(self, sim: Simulator) -> float | None:
+        """With more partitions than its own, a story's later checks may expect another order."""
+        assert sim.trace is not None
+        is_wide = any(act.what == "widen" for act in self.acts)
+        counts = sim.trace.of("work_counted") if is_wide else []
+        return counts[0].time / MS if counts else None
+
+    def play(
+        self, *, has_faults: bool = True
+    ) -> tuple[Simulator, Harm | None, BaseException | None]:
+        """Returns the finished simulator, the most visible harm, and what the story has raised."""
+        harms: list[Harm] = []
+        raised = []
+
+        def watched(sim: Simulator) -> None:
+            sim.call_later(0, partial(_watch, sim, harms))
+            with _quiet_clients():
+                raised.append(self.perform(sim))
+
+        sim = play(watched, self.seed, self.acts, rules=self.rules, network=self.network)
+        assert sim.trace is not None
+        tally, error = Tally(sim.trace), raised[0]
+        harms += [*crashes(sim), *harms_of_work(sim)]
+        for time, count in tally.lost_despite_response[:1]:
+            harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
+        for time, _, count in tally.repeats[:1]:
+            harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
+        if error is not None and not (has_faults and isinstance(error, KafkaError)):
+            harms.append(Harm(sim.now / MS, *_describe(error)))
+        if not any(harm.kind in VISIBLE for harm in harms):  # or else it explains that harm
+            harms += unprovoked(sim, self.acts)
+        if end_ms := self._end_of_feed(sim):
+            harms = [harm for harm in harms if harm.at_ms <= end_ms]
+        first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
+        return sim, explained(sim, first) if first else None, error
+
+    def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
+        """Play without faults, to learn the nodes and the length. Raises the story's mistakes."""
+        sim, harm, error = self.play(has_faults=False)
+        if error is not None and not isinstance(error, AssertionError):
+            ours = replace(self, rules={}).play()[2] if self.rules else error
+            if ours is not None:
+                raise ours
+        nodes = {host.node_id: host.name for host in sim.cluster_hosts()}
+        limit_ms, programs = sim.now // MS + OVERTIME_MS, tuple(sim.processes)
+        return replace(self, limit_ms=limit_ms, nodes=nodes, programs=programs), sim, harm
+
+
+@contextmanager
+def _quiet_clients() -> Iterator[None]:
+    """Their log of each fault would bury the verdict. A user who wants it sets its level."""
+    loggers = [each for each in map(logging.getLogger, ("kafka", "aiokafka")) if not each.level]
+    for logger in loggers:
+        logger.setLevel(logging.CRITICAL + 1)
+    try:
+        yield
+    finally:
+        for logger in loggers:
+            logger.setLevel(logging.NOTSET)
+
+
+def _watch(sim: Simulator, harms: list[Harm]) -> None:
+    """Watch the story's cluster as soon as it exists. A stand-alone broker has no invariants."""
+    if hosts := [host for host in sim.cluster_hosts() if isinstance(host.node, Member)]:
+        _Judge(sim, hosts, harms)
+    elif not sim.cluster_hosts() and sim.now < OVERTIME_MS * MS:
+        sim.call_later(100, partial(_watch, sim, harms))
+
+
+def _give_up(sim: Simulator, extensions: int = 0) -> None:
+    """A story gets more time for each `count_work` that is still waiting, or has waited longer."""
+    assert sim.trace is not None
+    waits = len(sim.trace.of("work_overdue")) + (sim in counting)
+    if extensions >= waits:
+        raise _Stuck
+    sim.call_later(LONG_PATIENCE_MS, partial(_give_up, sim, extensions + 1))
+
+
+def _records(count: int, noun: str, fate: str) -> str:
+    return f"1 {noun} is {fate}" if count == 1 else f"{count} {noun}s are {fate}"
+
+
+def _describe(error: BaseException) -> tuple[str, str]:
+    text = str(error).partition("\n")[0].rstrip(".")
+    if isinstance(error, _Stuck):
+        return "stuck", "the story is still waiting, long after it should have ended"
+    if isinstance(error, AssertionError):
+        return "assertion", text or "an assertion of the story fails"
+    return type(error).__name__, f"the run ends with {type(error).__name__}: {text}"
+
+
+@dataclass(frozen=True, repr=False)
+class Finding:
+    """The result of a search. It is true if there is a `harm`.
+
+    Without a harm, `summary` describes the runs in a few lines, and `tried` is the full list.
+    `doubt` is a warning if a new process may not repeat the run. `notes` name our defaults that
+    the result may depend on.
+    """
+
+    trial: Trial
+    harm: Harm | None
+    tried: str = ""
+    doubt: str = ""
+    notes: tuple[str, ...] = ()
+    summary: str = ""
+
+    @property
+    def seed(self) -> int:
+        """The seed of the run that did harm. Pass it to `verify` to repeat the run."""
+        return self.trial.seed
+
+    @property
+    def acts(self) -> list[str]:
+        """The faults that cause the harm, as texts such as "5 s: kill broker-3"."""
+
+        def name(found: re.Match[str]) -> str:
+            return self.trial.nodes.get(int(found[1]), found[0])
+
+        return [
+            act.spelled if act.program else re.sub(r"broker-(\d+)", name, act.spelled)
+            for act in self.trial.acts
+        ]
+
+    def __bool__(self) -> bool:
+        return self.harm is not None
+
+    def __repr__(self) -> str:
+        notes = [note for note in self.notes if note != SLOW_NETWORK_NOTE]
+        end = "\n".join([*notes, self.doubt])
+        if self.harm is None:
+            return f"No harm found. {self.summary or self.tried}\n{end}".rstrip()
+        how = "these acts:" if self.acts else "no acts."
+        text = "\n  ".join([f"{self.harm}\nSeed {self.seed}, with {how}", *self.acts])
+        return f"{text}\n{end}".rstrip()
+
+    def theatre(self, **options: Any) -> Theatre:
+        """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
+        from minikafka.viz import Theatre
+        from minikafka.viz.replay import name_of, settings_text
+        from minikafka.viz.shared.shortened_timeouts import shortens, timeouts_of
+
+        trial = self.trial
+
+        @shortens(timeouts_of(trial.story))
+        def story(sim: Simulator) -> None:
+            trial.perform(sim)
+
+        name = name_of(trial.story) + (settings_text(trial.settings) if trial.settings else "")
+        story.__module__, story.__qualname__ = "__main__", name  # for the token
+        if self.harm is not None:
+            is_late = self.harm.kind in WORK and trial.acts  # work is counted long after its harm
+            at_ms = trial.acts[0].at_ms if is_late else self.harm.at_ms
+            options = {"at_ms": at_ms, "title": self.harm.brief} | options
+        options = {"network": trial.network} | options
+        return Theatre(story, seed=trial.seed, acts=trial.acts, rules=trial.rules, **options)
+
+    def pytest(self) -> str:
+        """A test file that fails with this harm. It includes the functions from your cells."""
+        if self.harm is None:
+            raise ValueError("no harm was found, so there is no failing test")
+        trial, source = self.trial, Script("from minikafka.lab import verify")
+        arguments = [
+            source.of(trial.story),
+            *([source.of(trial.settings)] if trial.settings else []),
+        ]
+        arguments += [f"rules={source.of(trial.rules)}"] if trial.rules else []
+        if trial.network:
+            as_code = source.of if isinstance(trial.network, Link) else json.dumps
+            arguments.append(f"network={as_code(trial.network)}")
+        call = f"verify({', '.join(arguments)}, seed={self.seed}, acts=acts)"
+        body = ["acts = [", *(f"    {json.dumps(act)}," for act in self.acts), "]", call]
+        body = [f"# {line}" for line in self.doubt.splitlines()] + body
+        return source.text("\n    ".join(["def test_no_harm():", *body]) + "\n")
+
+
+def verify(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seed: int = 7,
+    acts: Iterable[str | Act] = (),
+    network: Link | str | None = None,
+) -> None:
+    """Play a story once with the faults in `acts`, and raise AssertionError if they do harm.
+
+        def shop(sim):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks="all")
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        verify(shop, acts=["3 s: kill broker-1"])
+
+    Use it in a test, to repeat what `search` has found. A killed broker is replaced at once,
+    unless the story sets `fast.failover.enable` to false.
+    """
+    __tracebackhide__ = True  # pytest then points at the caller
+    if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
+        folded = [SLOW_NETWORK_NOTE] if network is None else []  # the caller gets no `notes`
+        raise AssertionError("\n".join([repr(found), *folded]))
+
+
+@closing_programs()
+def judge(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seed: int = 7,
+    acts: Iterable[str | Act] = (),
+    network: Link | str | None = None,
+) -> Finding:
+    """Play one schedule, and return its harm as `search` does."""
+    trial, rehearsal, harm = Trial.of(story, settings, rules, seed, network).rehearse()
+    trial = replace(trial, acts=parse_acts(acts))
+    sim, was_clear = rehearsal, harm is None
+    if trial.acts:
+        sim, harm, _ = trial.play()
+        check_acts(trial.acts, [rehearsal, sim])
+    if harm:
+        harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
+    tried = f"Tried seed {seed} with {len(trial.acts)} acts, and nothing else."
+    warnings = [] if harm else warnings_of(sim)
+    return Finding(trial, harm, tried, notes=(*warnings, *notes_on(sim, network)))
+
+
+def search(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Any] | None = None,
+    *,
+    rules: Rules = None,
+    seeds: int | Iterable[int] = 100,
+    workers: int | Executor | None = None,
+    network: Link | str | None = None,
+) -> Finding:
+    """Play `story(sim, **settings)` with other faults for each seed, until one does harm.
+
+        def shop(sim, acks):
+            sim.cluster(brokers=3, default_replication_factor=3)
+            till = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            sim.run(4_000)
+
+        print(search(shop, {"acks": 1}, seeds=20, workers=1))
+
+    `rules` replaces functions of `minikafka.rules`. `workers` is a number of processes, or any
+    `concurrent.futures.Executor`; the default is all cores. The result does not depend on it.
+    `network` is "one rack", "one region", "two regions" or a `Link`; the default is the theatre's.
+    """
+    chosen = seeds_of(seeds)
+    with closing_programs():
+        trial, sim, harm = Trial.of(story, settings, rules, chosen[0], network).rehearse()
+    found = _search(trial, sim, harm, chosen, workers)
+    has_kills = any(act.nodes and act.what in ("kill", "power") for act in found.trial.acts)
+    found = replace(found, notes=notes_on(sim, network, has_kills=has_kills or not found))
+    if any(isinstance(each.program, AsyncioProgram) for each in sim.processes.values()):
+        return replace(found, doubt=doubt(found.trial))
+    return found
+
+
+def _search(
+    trial: Trial, sim: Simulator, harm: Harm | None, chosen: Sequence[int], workers: Any
+) -> Finding:
+    """`sim` and `harm` are those of the run without faults."""
+    best = Finding(trial, harm)
+    if harm is not None and harm.kind in VISIBLE:
+        return Finding(trial, check_libraries(trial, sim, harm, was_clear=False))
+    stoppable = tuple(it.name for it in sim.processes.values() if it.script and it.had_handler)
+    narrow = rehearse_wider(trial, sim)
+    if isinstance(narrow, Harm):
+        wide = replace(trial, acts=(THREE_PARTITIONS,))
+        return Finding(wide, check_libraries(trial, sim, narrow, was_clear=harm is None))
+    plan = Plan(trial, *period(sim), last_arrivals_ms(sim), stoppable, can_widen=not narrow)
+    reports: list[Report] = []
+    end = PATIENCE if best else len(chosen)
+    with progress() as show:
+        with fan_out(partial(_try_seed, plan), chosen, workers, trial.functions) as results:
+            for done, runs in enumerate(results, 1):
+                show(bar(done, len(chosen), "seeds"))
+                reports += runs
+                last = runs[-1]
+                if last.harm is not None and (not best or last.harm.kind in VISIBLE):
+                    best = Finding(replace(trial, seed=last.seed, acts=last.acts), last.harm)
+                    end = done if last.harm.kind in VISIBLE else done + PATIENCE
+                if done >= end:
+                    break
+        show("removing the acts that are not needed")
+        if best.harm is not None:
+            check_libraries(trial, sim, best.harm, was_clear=harm is None)
+            return _shrunk(best.trial, best.harm)
+    summary, tried = describe(plan, sim, reports, len(chosen), narrow)
+    return Finding(trial, None, tried, summary=summary)
+
+
+@collecting_rarely()
+@closing_programs()
+def _try_seed(plan: Plan, seed: int) -> list[Report]:
+    """Play a seed's runs, up to the first with harm."""
+    reports = []
+    for strike, run in runs_of(replace(plan, trial=replace(plan.trial, seed=seed))):
+        reports.append(Report.of(seed, strike, run))
+        if run.harm:
+            break
+    return reports
+
+
+def _shrunk(trial: Trial, harm: Harm) -> Finding:
+    def unrepaired(acts: Sequence[Act]) -> set[object]:
+        needs_nodes = harm.kind in ("lost work", "unfinished work")
+        acts = [act for act in acts if act != THREE_PARTITIONS]
+        last = {act.program or act.nodes: act.what for act in acts if act.program or needs_nodes}
+        return {name for name, what in last.items() if what != "mend"}
+
+    @cache  # shrinking may try a schedule again
+    @collecting_rarely()
+    @closing_programs()
+    def harm_of(acts: tuple[Act, ...]) -> Harm | None:
+        return replace(trial, acts=acts).play()[1]
+
+    def still_harms(acts: Sequence[Act]) -> bool:
+        if unrepaired(acts) - unrepaired(before):  # even a correct program would miss its work
+            return False
+        found = harm_of(tuple(acts))
+        return found is not None and found.kind == harm.kind
+
+    before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
+    # Without its repairs, any story is stuck. And each run with a real wait takes many seconds.
+    if harm.kind != "stuck" and "wait inside the operating system" not in harm.words:
+        on_programs = [act for act in before if act.program or act == THREE_PARTITIONS]
+        if any(act.step for act in before) and still_harms(on_programs):
+            before = on_programs  # if there are two causes, the aimed kill names a line
+        before = shrink(before, still_harms)
+    trial = replace(trial, acts=tuple(before))
+    if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat
+        return found
+    raise ValueError(
+        f"seed {trial.seed} did harm only once ({harm.words}); a story and its rules must keep no "
+        "state between runs, take random numbers from sim.random_for, and loop over no set"
+    )

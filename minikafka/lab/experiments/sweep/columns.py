@@ -1,0 +1,310 @@
+"""Turns one run into a row of a sweep, and into the notes that say how to read it.
+
+Every record is counted once: sent = acknowledged + failed + waiting. The numbers summarize the
+run's account (simulator/account/), and consumer_columns.py adds the lag and the pauses of the
+consumers.
+
+      sends      │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │ │
+      producer   metadata, connection, id ─► the first acknowledgement
+                 └─────── its start ────────┘└──── these records count
+
+A producer's start can take 100 ms, which would be the 99th percentile of a short run, whatever the
+settings are. So its records are left out, with two exceptions. After a fault, a slow start is part
+of the fault's cost. And if a producer sends most of its records at once, there is no other time.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
+from math import ceil
+from statistics import mean
+from typing import Any
+
+from minikafka.engine.consumer.node import ConsumerNode
+from minikafka.lab.experiments.findings import exceptions
+from minikafka.lab.experiments.findings.late_work import AUDIT
+from minikafka.lab.experiments.findings.verdicts import failed_stops, harms_of_work
+from minikafka.lab.experiments.sweep.consumer_columns import Readers
+from minikafka.node import MS, NEVER, Node
+from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.losses import ACKS_0_NOTE, Tally, total
+from minikafka.simulator.account.outages import Outages, seconds_in
+from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.messages.fetch import FetchRequest
+
+Row = dict[str, Any]
+
+MEASURES = {
+    "sent": "records sent",
+    "acknowledged": "records acknowledged",
+    "records_per_s": "records acknowledged per second",
+    "p50_ms": "median latency, ms",
+    "p95_ms": "95th percentile of the latency, ms",
+    "p99_ms": "99th percentile of the latency, ms",
+    "lost": "acknowledged records lost",
+    "duplicated": "records written twice",
+    "unavailable_s": "seconds without a leader",
+}
+"""The columns after the settings and the seed, with the titles of their axes."""
+MORE = {
+    "unacknowledged": "records that have failed, or still wait at the end",
+    "requests": "produce requests",
+    "batch_records": "records in a batch, on average",
+    "batch_bytes": "bytes in a batch as it is sent, on average",
+    "work_lost": "work that was not done",
+    "work_repeated": "work that was done again",
+    "work_reordered": "work that was done out of order",
+}
+"""Further columns. A setting may take one's name. The last three need `count_work`."""
+TITLES = {
+    **MEASURES,
+    **MORE,
+    "failed": "records that have failed",
+    "waiting": "records without an outcome at the end",
+    "late_arrivals": "arrivals that waited for earlier ones",
+    "missed_arrivals": "arrivals whose call never began",
+    "poll_p50_ms": "median time from send to poll, ms",
+    "poll_p99_ms": "99th percentile from send to poll, ms",
+    "fetches": "fetch requests of the consumers",
+    "peak_lag": "highest lag of a group, in offsets",
+    "no_reader_s": "longest time without a reader, s",
+    "unpolled": "acknowledged records not polled",
+}
+"""All columns. A setting or a story's own column may take one of the names that are added here."""
+FAILURE = "program_failure"
+"""The first column of all rows if a program has failed in any run. It holds a sentence, or ""."""
+
+FAULTS = "killed", "crashed", "paused", "cut", "slowed", "dropped", "process_killed"
+
+WITHOUT_START = (
+    "The percentiles cover the acknowledged records, except for a producer's start: those that it "
+    "sent before its first acknowledgement."
+)
+WITH_START = (
+    "The percentiles include the start of a producer that began after a fault, or that sent most "
+    "of its records before its first acknowledgement."
+)
+RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
+UNFINISHED_NOTE = (
+    "In some runs, work_lost counts work that was still not done, and may be only late."
+)
+LATE_NOTE = (
+    "Arrivals are served one at a time, so a call that blocked has made others wait "
+    "(late_arrivals). The latencies include that wait."
+)
+MISSED_NOTE = (
+    "Some arrivals were still waiting for their call at the end (missed_arrivals). No other column "
+    "counts them."
+)
+LOOP_NOTE = (
+    "A record that is not sent inside a call of sim.arrivals is timed from its send. The latencies "
+    "leave out any earlier wait, such as in your own queue or behind a blocked send."
+)
+NESTED_NOTE = (
+    "Blocking calls have overlapped, and held each other up, because a story has one thread. Times "
+    "and lags can be too high, and failed too low. Write such clients as programs (sim.process)."
+)
+NESTED_MS = 200
+"""Below this, the overlap is usually only a first send that waits for metadata."""
+MANY = 0.05
+"""A note names a share of records or arrivals above this. Most runs have a few."""
+OTHER_PRODUCERS_NOTE = (
+    "A record of aiokafka or kafka-python counts only once its request has left. The latency "
+    "of kafka-python begins only then."
+)
+OTHER_CONSUMERS_NOTE = (
+    "Except for fetches, the consumers' columns cover only mk.Producer and mk.Consumer, and two "
+    "groups must not share a client_id."
+)
+WITHOUT_JOIN = (
+    "Where a group has joined early and before any fault, the poll times leave out the records "
+    "that were sent until then."
+)
+WITH_JOIN = (
+    "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
+    "times include the records that were sent until then."
+)
+
+
+class Meter:
+    """Create it before a story, and call `read` after it. It does not change the run."""
+
+    def __init__(self, sim: Simulator) -> None:
+        assert sim.trace is not None
+        self.notes: set[str] = set()
+        self._sim, self._trace = sim, sim.trace
+        self._readers = Readers(sim)
+        self._records: list[Send] = []
+        self._starts: set[Send] = set()  # the records that all percentiles leave out
+        self._auditors: set[str] = set()
+        for name in ("host", "host_in_process"):
+            setattr(sim, name, partial(self._host, getattr(sim, name)))
+
+    def _host(self, start: Callable[..., Any], node: Node, *arguments: Any, **named: Any) -> Any:
+        host = start(node, *arguments, **named)
+        if isinstance(node, ConsumerNode):
+            if all(getattr(node.config, name) == value for name, value in AUDIT.items()):
+                self._auditors.add(node.name)
+            else:
+                self._readers.add(host)
+        return host
+
+    def read(self, acts: Sequence[Act] = ()) -> Row:
+        account = account_of(self._trace)
+        self._records = account.writes.sends
+        first_fault = min((each.time for each in self._trace.of(*FAULTS)), default=NEVER)
+        row = self._producing(account, first_fault) | self._arriving()
+        row |= self._consuming(account, first_fault) | self._working()
+        for name in "failed", "waiting", "unpolled":
+            note = f"Over {MANY:.0%} of a run's records count as {name}. Percentiles omit them."
+            self._note(note, (row.get(name) or 0) > MANY * row["sent"])
+        self.notes.update(failed_stops(self._sim))
+        if failure := self._failure(acts):
+            return row | {FAILURE: failure}
+        self._note(RESTART_NOTE, self._trace.of("process_failed"))
+        return row
+
+    def _failure(self, acts: Sequence[Act]) -> str:
+        """How a program has failed, or has missed work without any fault. Empty if none has."""
+        if harm := exceptions.first_failure(self._sim, acts):
+            return f"{harm.brief} {harm.details}".rstrip()
+        for harm in harms_of_work(self._sim):
+            is_missing = harm.kind in ("lost work", "unfinished work")
+            if is_missing and harm.at_ms * MS < exceptions.first_fault(self._sim, acts):
+                return f"Without any fault, {harm.brief}"
+        return ""
+
+    def _producing(self, account: Account, first_fault: int) -> Row:
+        tally = Tally(self._trace)
+        writes = account.writes.all
+        acknowledged = total(tally.acknowledged)
+        unacknowledged = tally.sent - acknowledged
+        row: Row = {"sent": tally.sent, "acknowledged": acknowledged}
+        row["unacknowledged"] = unacknowledged
+        seconds = (self._sim.now - min(map(self._began, self._records), default=0)) / 1e6
+        row["records_per_s"] = round(acknowledged / seconds, 1) if seconds else 0.0
+        times = self._latencies(account, first_fault)
+        row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
+        row["lost"] = total(tally.lost)
+        row["duplicated"] = total(tally.duplicates)
+        row["unavailable_s"] = seconds_in(Outages(account.history).intervals)
+        row |= _batching(writes)
+        failed = sum(write.count for write in writes if write.outcome == "failed")
+        failed += sum(bool(send.error) for send in self._records)
+        has_others = any(write.is_foreign for write in writes)
+        row["failed"] = None if has_others else failed
+        row["waiting"] = None if has_others else unacknowledged - failed
+        self._note(ACKS_0_NOTE, tally.has_acks_0)
+        self._note(OTHER_PRODUCERS_NOTE, has_others)
+        return row
+
+    def _began(self, send: Send) -> int:
+        if send.sent_us is None and send.write:
+            return self._trace.events[send.write.opened].time
+        return send.began_us
+
+    def _start_of(self, sends: Collection[Send], started: int, fault: int) -> set[Send] | None:
+        """The records that were sent before a client had started. None if they have to stay in."""
+        early = {send for send in sends if self._began(send) < started}
+        if early and (fault < started or 2 * len(early) > len(sends)):
+            return None
+        return early
+
+    def _latencies(self, account: Account, first_fault: int) -> list[int]:
+        by_producer: dict[object, dict[Send, int]] = defaultdict(dict)
+        for write in account.writes.all:
+            if write.ended and write.outcome == "acknowledged":
+                ends = by_producer[write.producer, id(write.sends[0].settings)]
+                ends |= dict.fromkeys(write.sends, account.history.time_of(write.ended))
+        times = []
+        for ends in by_producer.values():
+            start = self._start_of(ends, min(ends.values()), first_fault)
+            self.notes.add(WITH_START if start is None else WITHOUT_START)
+            self._starts.update(start or ())
+            times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
+        return times
+
+    def _arriving(self) -> Row:
+        arrivals = self._sim.all_arrivals
+        without_user = [send for send in self._records if send.queued_us is None]
+        has_own_queue = arrivals and without_user and without_user == self._records
+        has_blocked = any(send.write and send.blocked_by == "memory" for send in without_user)
+        self._note(LOOP_NOTE, has_own_queue or has_blocked)
+        self._note(NESTED_NOTE, self._sim.nested_us > NESTED_MS * MS)
+        late = sum(each.late_calls for each in arrivals)
+        missed = sum(each.count_missed() for each in arrivals)
+        self._note(LATE_NOTE, any(each.late_calls > MANY * each.calls for each in arrivals))
+        self._note(MISSED_NOTE, missed)
+        return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
+
+    def _consuming(self, account: Account, first_fault: int) -> Row:
+        ignored = {host.name for host in self._sim.servers.values()} | self._auditors
+        fetchers = [each.node for each in self._requests(FetchRequest) if each.node not in ignored]
+        groups = self._readers.read(account)
+        if not (groups or fetchers):
+            return {}
+        members = {host.name for group in groups for host in group.hosts}
+        has_others = OTHER_PRODUCERS_NOTE in self.notes
+        self._note(OTHER_CONSUMERS_NOTE, has_others or {*fetchers} - members)
+        first_send = min(map(self._began, self._records), default=0)
+        times, gaps, peaks = [], [], []
+        for group in groups:
+            lags = group.lags(account.history)
+            peaks.append(max(lags))
+            if group.started is not None:
+                start = self._start_of(group.polled, group.started, first_fault)
+                if group.had_backlog:
+                    start = None
+                self._note(WITH_JOIN, start is None)
+                self._note(WITHOUT_JOIN, start)
+                counted = group.polled.keys() - self._starts - (start or set())
+                times += [group.polled[each] - self._began(each) for each in counted]
+                gaps.append(group.longest_gap(first_send, self._sim.now, lags[-1]) / 1e6)
+        row: Row = {f"poll_p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 99)}
+        row["fetches"] = len(fetchers)
+        row["peak_lag"] = max(peaks, default=None)
+        row["no_reader_s"] = max(gaps, default=None)
+        unpolled = [group.count_unpolled(self._records) for group in groups]
+        return row | {"unpolled": None if has_others else max(unpolled, default=None)}
+
+    def _working(self) -> Row:
+        for harm in harms_of_work(self._sim):
+            if harm.kind == "unfinished work":
+                self.notes.add(UNFINISHED_NOTE)
+                self._note(harm.details, harm.details)
+        counts = [each.what for each in self._trace.of("work_counted")]
+        self._note(UNFINISHED_NOTE, any(each.get("unread") for each in counts))
+        row: Row = {}
+        for name in ("lost", "repeated", "reordered") if counts else ():
+            is_counted = name != "reordered" or all(name in each["checked"] for each in counts)
+            row[f"work_{name}"] = sum(each[name] for each in counts) if is_counted else None
+        return row
+
+    def _requests(self, kind: type) -> list[Any]:
+        sent = self._trace.of("sent")
+        return [each for each in sent if isinstance(getattr(each.what, "body", None), kind)]
+
+    def _note(self, note: str, applies: object) -> None:
+        if applies:
+            self.notes.add(note)
+
+
+def _batching(writes: list[Write]) -> Row:
+    """Each retry counts. The halves of a split batch share their first attempt."""
+    counts = Counter[Attempt]()
+    for write in writes:
+        counts.update(dict.fromkeys(write.attempts, write.count))
+    sizes = [attempt.size_bytes for attempt in counts]
+    return {
+        "requests": len({attempt.left for attempt in counts}),
+        "batch_records": round(mean(counts.values()), 1) if counts else None,
+        "batch_bytes": round(mean(sizes), 1) if counts else None,
+    }
+
+
+def _percentile_ms(times_us: list[int], percent: int) -> float | None:
+    return sorted(times_us)[ceil(percent * len(times_us) / 100) - 1] / MS if times_us else None

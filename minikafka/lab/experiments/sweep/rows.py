@@ -1,0 +1,214 @@
+"""The result of a sweep: its rows, as a table and as figures."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from html import escape
+from numbers import Real
+from statistics import median
+from textwrap import fill, wrap
+from typing import TYPE_CHECKING, Any
+
+from minikafka.lab.experiments.sweep.columns import FAILURE, TITLES, Row
+from minikafka.simulator.account.tables import WIDTH, lines_of
+from minikafka.support.extras import needs
+from minikafka.viz.render.theme import LIGHT
+
+if TYPE_CHECKING:
+    from plotly.graph_objects import Figure
+
+MAX_FAILURES = 5
+"""A table names the failure of this many combinations."""
+HARMS = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_reordered")
+IDEAS = ("write", "commit", "read", "rule", "lost")
+
+
+class Rows(list[Row]):
+    """A list with one dict for each run. `notes` say how to read them."""
+
+    notes: tuple[str, ...] = ()
+    titles = TITLES
+
+    def _groups(self, names: Sequence[str]) -> dict[tuple[str, ...], list[Row]]:
+        groups: dict[tuple[str, ...], list[Row]] = {}
+        for row in self:
+            groups.setdefault(tuple(str(row[name]) for name in names), []).append(row)
+        return groups
+
+    @property
+    def _settings(self) -> list[str]:
+        names = [*self[0]][: [*self[0]].index("seed")] if self else []
+        return [name for name in names if name != FAILURE]
+
+    @property
+    def _failed(self) -> Rows:
+        return Rows(row for row in self if row.get(FAILURE))
+
+    @property
+    def _results(self) -> list[str]:
+        """The columns after the seed, if they hold numbers."""
+        names = [*self[0]][[*self[0]].index("seed") + 1 :] if self else []
+        return [it for it in names if all(isinstance(row.get(it), Real | None) for row in self)]
+
+    def __repr__(self) -> str:
+        groups = self._groups(self._settings)
+        columns, same = [], []
+        if self._failed:
+            counts = (f"{len(Rows(rows)._failed)} of {len(rows)}" for rows in groups.values())
+            columns.append([FAILURE, *counts])
+        for name in self._results:
+            medians = [_median(rows, name) for rows in groups.values()]
+            texts = ["-" if each is None else f"{each:.10g}" for each in medians]
+            if len(groups) == 1 or len({*texts}) > 1:
+                columns.append([name, *texts])
+            else:
+                same.append(f"{name}={texts[0]}")
+        lines = [*self._failures(), f"{len(self)} runs; the medians over the seeds:"]
+        lines += lines_of([*zip(self._settings, *groups, strict=True)], columns)
+        if same:
+            lines.append(fill(f"The same in every row: {', '.join(same)}.", WIDTH))
+        return "\n".join([*lines, *self._hidden_harms(), *self.notes])
+
+    @property
+    def _alarm(self) -> str:
+        return f"A program has failed in {len(self._failed)} of {len(self)} runs"
+
+    def _failures(self) -> Iterator[str]:
+        """The lines above the table: the first failure of each combination."""
+        if not (groups := [*self._failed._groups(self._settings).values()]):
+            return
+        yield f"{self._alarm}, so the numbers of those runs can mislead."
+        for row, *_ in groups[:MAX_FAILURES]:
+            run = ", ".join(f"{name}={row[name]}" for name in [*self._settings, "seed"])
+            yield f"  {run}: {row[FAILURE]}"
+        if len(groups) > MAX_FAILURES:
+            yield f"  The others are in the column {FAILURE} of each row."
+        yield ""
+
+    def _hidden_harms(self) -> Iterator[str]:
+        groups = self._groups(self._settings).values()
+        for name in (each for each in HARMS if each in self._results):
+            runs = [row for rows in groups if _median(rows, name) == 0 for row in rows]
+            if count := sum(bool(row[name]) for row in runs):
+                yield f"Where its median is 0, {name} is above 0 in {count} of {len(runs)} runs."
+
+    def figure(self, of: str = "p99_ms", *, against: str = "", title: str = "") -> Figure:
+        """A box with all runs for each combination. The first setting is on the x axis.
+
+        With `against`, it is a curve through the medians, and each bar spans the runs of all seeds.
+        `against` is on the x axis: a setting, or a column with a point for each first setting.
+        If a program has failed, the title says so, and a cross marks each of those runs.
+        """
+        with needs("a chart", "lab"):
+            from minikafka.viz.render.plots import Chart
+
+        titles = {name: self.titles.get(name, name) for name in self._results}
+        if of not in titles:
+            raise self._error(f"of must be one of {', '.join(titles)}, not {of!r}")
+        if against not in ("", *titles, *self._settings):
+            names = ", ".join([*titles, *self._settings])
+            raise self._error(f"against must be one of {names}, not {against!r}")
+        first = against if against in self._settings else self._settings[0]
+        others = [name for name in self._settings if name != first]
+        layout: Row = {"showlegend": bool(others), "height": 360, "title": f"{of} by {first}"}
+        layout["xaxis"] = {"title": first, "type": "category"}
+        layout["yaxis"] = {"title": titles[of], "rangemode": "tozero"}
+        if against in titles:
+            layout["title"] = f"{of} against {against}, for each {first}"
+            layout["xaxis"] = {"title": titles[against], "rangemode": "tozero"}
+        elif against:
+            layout["xaxis"] |= _axis([row[against] for row in self])
+        traces, crosses = [], []
+        for number, (values, rows) in enumerate(self._groups(others).items()):
+            trace = Rows(rows)._curve(first, of, against) if against else Rows(rows)._box(first, of)
+            trace.name = ", ".join(map("{} = {}".format, others, values))
+            trace.marker = {"color": LIGHT[IDEAS[number % len(IDEAS)]], "symbol": number % 20}
+            traces.append(trace)
+            if self._failed:
+                trace.offsetgroup = str(number)  # puts the crosses on their own box
+                failed = Rows(rows)._failed
+                crosses.append(failed._crosses(against or first, of, layout["xaxis"], str(number)))
+        layout |= {"title": title or layout["title"], "boxmode": "group"}
+        if crosses:
+            layout |= self._alarming_title(layout["title"])
+            layout["scattermode"] = "overlay" if against else "group"
+            layout["scattergap"] = 0.3  # as between boxes
+        return Chart(traces + crosses, layout=layout)
+
+    def _error(self, text: str) -> ValueError:
+        """A column may be missing because its program has failed."""
+        return ValueError("\n".join([*self._failures(), text]))
+
+    def _alarming_title(self, title: str) -> Row:
+        """The layout for a title that begins with the first failure."""
+        first = self._failed[0][FAILURE].partition(" It fails at ")[0]
+        cause = [escape(it, quote=False) for it in wrap(first, 85, max_lines=3)]
+        lines = [f"<b>{self._alarm} (✖)</b>"]
+        lines += [f'<span style="font-size:12px">{line}</span>' for line in cause]
+        place = {"y": 1, "yanchor": "top", "pad": {"t": 28}}
+        extra = 23 * len(lines)
+        return {
+            "title": {"text": "<br>".join([*lines, title]), **place},
+            "margin": {"t": 48 + extra},
+            "height": 360 + extra,
+        }
+
+    def _crosses(self, along: str, of: str, axis: Row, group: str) -> Any:
+        from plotly.graph_objects import Scatter
+
+        is_category = axis.get("type") == "category"
+        return Scatter(
+            x=[str(row[along]) if is_category else row[along] for row in self],
+            y=[row[of] for row in self],
+            text=[f"seed {row['seed']}" for row in self],
+            name="a program has failed",
+            mode="markers",
+            marker={"symbol": "x", "size": 12, "color": LIGHT["lost"]},
+            offsetgroup=group,
+            showlegend=False,
+        )
+
+    def _box(self, setting: str, of: str) -> Any:
+        from plotly.graph_objects import Box
+
+        x, y = [str(row[setting]) for row in self], [row[of] for row in self]
+        return Box(x=x, y=y, text=[f"seed {row['seed']}" for row in self], boxpoints="all")
+
+    def _curve(self, setting: str, of: str, against: str) -> Any:
+        from plotly.graph_objects import Scatter
+
+        points = [*self._groups([setting]).values()]
+        labels = [str(rows[0][setting]) for rows in points]
+        curve = Scatter(x=labels, mode="lines+markers")
+        if against != setting:
+            curve.update(mode="lines+markers+text", text=labels, textposition="top right")
+            curve.x = [_median(rows, against) for rows in points]
+        elif _are_numbers([row[setting] for row in self]):
+            points.sort(key=lambda rows: rows[0][setting])
+            curve.x = [rows[0][setting] for rows in points]
+        runs = [[row[of] for row in rows if row[of] is not None] or [0] for rows in points]
+        above = [round(max(values) - median(values), 6) for values in runs]
+        below = [round(median(values) - min(values), 6) for values in runs]
+        bars = {"array": above, "arrayminus": below, "symmetric": False}
+        return curve.update(y=[_median(rows, of) for rows in points], error_y=bars)
+
+
+def _are_numbers(values: list[Any]) -> bool:
+    return all(type(each) in (int, float) for each in values)
+
+
+def _axis(values: list[Any]) -> Row:
+    """A setting's axis. It is logarithmic for values such as 1, 100 and 10,000."""
+    if not _are_numbers(values):
+        return {"type": "category"}
+    if 0 < 100 * min(values) <= max(values):
+        return {"type": "log", "tickvals": sorted({*values}), "tickformat": ","}
+    return {"type": "linear"}
+
+
+def _median(rows: list[Row], column: str) -> float | None:
+    values = [row[column] for row in rows if row.get(column) is not None]
+    if not values:
+        return None
+    middle: float = median(values)
+    return round(middle, 2) if abs(middle) >= 0.1 else float(f"{middle:.2g}")

@@ -1,0 +1,160 @@
+"""Plays a story with every combination of some settings, over many seeds, and measures each run.
+
+    def shop(sim, linger_ms, acks): ...          a story (simulator/replay/stories.py)
+    rows = sweep(shop, {"linger_ms": [0, 5, 50], "acks": [1, "all"]}, seeds=20)
+    rows                                         the medians, as a table
+    rows.figure("p99_ms")                        every run, and the spread
+    pandas.DataFrame(rows)                       one row for each run; polars takes them too
+
+The seed controls everything that is random, so all combinations get the same arrivals.
+columns.py makes the row of each run, and rows.py shows them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import Executor
+from dataclasses import replace
+from functools import partial
+from itertools import product
+from typing import Any
+
+from minikafka.lab.experiments.findings.exceptions import reporting_failures
+from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
+from minikafka.lab.experiments.search.search import Trial
+from minikafka.lab.experiments.sweep.columns import FAILURE, MEASURES, MORE, TITLES, Meter, Row
+from minikafka.lab.experiments.sweep.columns import UNFINISHED_NOTE as UNFINISHED_NOTE
+from minikafka.lab.experiments.sweep.rows import HARMS as HARMS
+from minikafka.lab.experiments.sweep.rows import IDEAS as IDEAS
+from minikafka.lab.experiments.sweep.rows import Rows as Rows
+from minikafka.ruleset import Rules
+from minikafka.simulator.hardware import Link
+from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.stories import check_acts, notes_on, play
+from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.support.numeric import plain_scalar
+
+
+def sweep(
+    story: Callable[..., object] | str,
+    settings: Mapping[str, Iterable[Any]],
+    *,
+    seeds: int | Iterable[int] = 20,
+    acts: Iterable[str | Act] = (),
+    rules: Rules = None,
+    workers: int | Executor | None = None,
+    network: Link | str | None = None,
+) -> Rows:
+    """Play `story(sim, **combination)` for each combination of `settings`, and each seed.
+
+        def shop(sim, linger_ms):
+            sim.broker()
+            till = sim.producer(linger_ms=linger_ms)
+            sim.arrivals(0.05, lambda: till.send("orders", b"tea"))
+            sim.run(1_000)
+
+        print(sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1))
+
+    If the story returns a dict, its items become further columns. The percentiles of the latency
+    leave out the start of each producer. A story with consumers also gets their columns, such as
+    the time from send to poll.
+
+    If a program fails, or loses work without any fault, the table and the figures begin with that.
+    Each row then begins with the column `program_failure`, which is "" for the other runs.
+
+    `acts` are faults for every run, such as `["3 s: kill the leader of orders-0"]`. A killed broker
+    is replaced at once, unless the story sets `fast.failover.enable` to false.
+
+    `workers` is a number of processes, or any `concurrent.futures.Executor`. The rows do not depend
+    on it. `network` is "one rack", "one region", "two regions" or a `Link`; the default is the
+    theatre's.
+
+    A story has one thread, and that has three consequences:
+
+    - A call of `sim.arrivals` that waits for `send(…).result()` holds back the next users. Inside a
+      late call, `sim.now` (in µs) and the record's timestamp are later than the arrival, so use the
+      table's latencies instead of your own.
+    - While a call blocks, no earlier blocking call can return, such as the story's own `poll`. A
+      note warns of this.
+    - A program's record is timed from its `send`. If it has waited in a queue of yours before,
+      measure that yourself.
+
+    A sweep sees only the requests of aiokafka and kafka-python. It counts a record once its request
+    has left, and has no `failed` or `waiting`. The latency of kafka-python begins only then. Of the
+    consumers' columns, these clients and the tiny consumer get only `fetches`.
+    """
+    if not isinstance(settings, Mapping) or not settings:
+        raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")
+    choices = {}
+    for name, values in settings.items():
+        if name in ("seed", FAILURE, *MEASURES):
+            raise ValueError(f"{name} is a column of the result, so a setting needs another name")
+        is_list = isinstance(values, Iterable) and not isinstance(values, str | bytes)
+        choices[name] = [*map(_choice, _choice(values))] if is_list else []
+        if not choices[name]:
+            raise ValueError(f"{name} needs a list of one or more values, not {values!r}")
+    combinations = [dict(zip(choices, each, strict=True)) for each in product(*choices.values())]
+    trial = replace(Trial.of(story, combinations[0], rules, 0, network), acts=parse_acts(acts))
+    runs = list(product(range(len(combinations)), seeds_of(seeds)))
+    measured = []
+    measure = partial(_measure, trial, combinations)
+    with progress() as show, fan_out(measure, runs, workers, trial.functions) as results:
+        for result in results:
+            measured.append(result)
+            show(bar(len(measured), len(runs), "runs"))
+    # Runs may have different columns. The user's own names replace ours in all of them.
+    own_names = dict.fromkeys(name for _, own, _ in measured for name in own)
+    taken = {FAILURE, *own_names, *choices}
+    has_failures = any(FAILURE in row for row, _, _ in measured)
+    rows = Rows()
+    rows.titles = {
+        name: TITLES[name] for row, _, _ in measured for name in row if name not in taken
+    }
+    for (number, seed), (row, own, _) in zip(runs, measured, strict=True):
+        ours = {name: row.get(name) for name in rows.titles}
+        lead = {FAILURE: row.get(FAILURE, "")} if has_failures else {}
+        rows.append({**lead, **combinations[number], "seed": seed, **ours, **own_names, **own})
+    rows.notes = tuple(sorted({note for _, _, notes in measured for note in notes}))
+    return rows
+
+
+def _choice(value: Any) -> Any:
+    value = plain_scalar(value)
+    return value.tolist() if hasattr(value, "tolist") else value
+
+
+@collecting_rarely()
+@closing_programs()
+def _measure(
+    trial: Trial, combinations: Sequence[Row], run: tuple[int, int]
+) -> tuple[Row, Row, list[str]]:
+    """The columns of one run, the story's own columns, and the notes about them."""
+    settings, seed = combinations[run[0]], run[1]
+    meters = []
+    own: Row = {}
+
+    def timed(sim: Simulator) -> None:
+        meters.append(Meter(sim))
+        with reporting_failures(sim):
+            own.update(_own_columns(trial.story(sim, **settings), settings))
+
+    try:
+        sim = play(timed, seed, trial.acts, rules=trial.rules, network=trial.network)
+        check_acts(trial.acts, [sim])
+        if not sim.cluster_hosts():
+            raise ValueError("a story must start its brokers on the simulator that it is given")
+    except Exception as error:
+        error.add_note(f"in the run with {settings} and seed {seed}")
+        raise
+    row = meters[0].read(trial.acts)
+    return row, own, [*meters[0].notes, *notes_on(sim, trial.network)]
+
+
+def _own_columns(result: object, settings: Row) -> Row:
+    """What a story has returned, if it is a dict. Raises ValueError."""
+    own = {str(name): each for name, each in result.items()} if isinstance(result, Mapping) else {}
+    for name in own:
+        if name in ("seed", FAILURE, *settings, *MEASURES, *MORE):
+            raise ValueError(f"{name} is a column already, so the story must return another name")
+    return {name: plain_scalar(each) for name, each in own.items()}

@@ -1,0 +1,542 @@
+"""Reads the logs, leaders, positions and commits of a run from its trace.
+
+      history = account_of(sim.trace).history
+      partition = history.partitions["orders", 0]
+      moment = history.moment_at(5_000_000)
+      log = partition.logs[partition.leader.at(moment)]
+      log.high_watermark.at(moment), [batch.records for batch in log.batches_at(moment)]
+
+A *moment* is the id of an event, and a value at a moment is the value just after that event. Many
+events share one time, so only moments say what came first. The pictures and the count of losses ask
+a history, and do not rebuild the logs themselves.
+
+The controller's committed decisions say who is `elected`. That broker is the `leader` from when it
+has heard of it and serves. It stays so until the next one serves, because its log still counts.
+
+An append names only offsets. Its records are in the produce request that has caused it, and they
+are decoded when somebody asks for them.
+
+If two clusters have a topic of one name, `partitions` has that of the cluster that started first,
+and `namesakes` has the others. Give `partition_at` a broker to get the one in its cluster.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache, partial
+from operator import attrgetter
+from typing import Any, TypeVar
+
+from minikafka.node import MS
+from minikafka.record.batch import batches
+from minikafka.simulator.account.log_history import (
+    ABSENT,
+    NOT_YET,
+    Batch,
+    Copy,
+    Log,
+    Segment,
+    Timeline,
+    records_of,
+)
+from minikafka.support.dates import SAME_AS_CLOCK, Calendar
+from minikafka.trace import NO_CAUSE, Call, Event, Trace
+from minikafka.wire.messages.fetch import FetchResponse
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
+from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.types import uuid_text
+
+__all__ = [
+    "ABSENT", "NOT_YET", "Batch", "Copy", "History", "Key", "Log", "Partition", "Segment",
+    "Timeline", "cluster_of", "in_order", "records_of",
+]  # fmt: skip
+
+T = TypeVar("T")
+Key = tuple[str, int]
+"""A topic and the number of a partition."""
+Number = tuple[int, int, int]
+"""A batch's producer id, producer epoch and first sequence number."""
+
+_uuid_text = lru_cache(uuid_text)
+
+
+class ByName(dict[str, T]):
+    """A missing name has an empty value. Only `add` stores it, because a history is shared."""
+
+    def __init__(self, empty: Callable[[], T]) -> None:
+        self._empty = empty
+
+    def __missing__(self, name: str) -> T:
+        return self._empty()
+
+    def add(self, name: str) -> T:
+        return self.setdefault(name, self[name])
+
+
+class Partition:
+    """A partition's replicas, and those who read it."""
+
+    def __init__(self, topic: str, index: int, replicas: Iterable[str] = ()) -> None:
+        self.topic = topic
+        self.index = index
+        self.name = f"{topic}-{index}"
+        self.logs = ByName(Log)  # by broker
+        self.replicas = sorted(replicas)  # empty on a stand-alone broker
+        self.logs.update((broker, Log()) for broker in self.replicas)
+        self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
+        self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
+        self.has_restarted = Timeline(False)  # that broker, since it became the leader
+        self.takeovers: list[int] = []
+        """The moments at which a leader has begun to serve, or the only replica has restarted."""
+        self.deletions: list[int] = []  # the moments at which a topic of this name was deleted
+        self.epoch = Timeline(0)
+        self.isr: Timeline[list[str]] = Timeline([])  # empty on a stand-alone broker
+        self.positions = ByName(partial(Timeline, ABSENT))
+        """The next offset of each consumer."""
+        self.commits = ByName(partial(Timeline, ABSENT))
+        """The committed offset of each group."""
+
+    def vacant_since(self, moment: int) -> int | None:
+        """Since when `leader` has not led, because it has restarted or is no longer elected.
+
+        None if it leads at this moment. An only replica needs no election, so it always leads.
+        """
+        moments = []
+        if self.elected.at(moment) != self.leader.at(moment):
+            moments.append(self.elected.since(moment))
+        if self.has_restarted.at(moment):
+            moments.append(self.has_restarted.since(moment))
+        return min(moments) if moments and len(self.logs) > 1 else None
+
+    def log_at(self, moment: int) -> Log:
+        """The leader's log. Its offsets are ABSENT while the partition does not exist.
+
+        A leader that has restarted may lack records that its followers still have. Until the next
+        election, the most recent log takes its place, because even one outside the ISR may win.
+        """
+        log = self.logs[self.leader.at(moment)]
+        if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
+            return log
+
+        def progress(log: Log) -> tuple[int, int]:
+            end = log.end.at(moment)
+            last = log.batch_with(end - 1, moment)
+            return (last.epoch if last else -1), end
+
+        return max([log, *self.logs.values()], key=progress)
+
+
+LOG_EVENTS = {
+    *("high_watermark", "log_start_offset", "leads", "follows", "roll", "segment_deleted"),
+    *("truncate", "recovered", "replica_removed"),
+    *("cleaning_started", "record_discarded", "segments_swapped"),
+}
+
+
+class History:
+    """Reads a trace once. The method `_on_<kind>` handles each kind of event."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.trace = trace
+        self.partitions: dict[Key, Partition] = {}
+        self.namesakes: dict[tuple[str, Key], Partition] = {}  # by cluster
+        self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
+        self.topics: dict[str, str] = {}  # the name of each topic id
+        self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
+        self.calendar = Timeline(SAME_AS_CLOCK)
+        self._deleted: set[str] = set()  # topic ids
+        self._dead: set[str] = set()
+        self._stale: set[Log] = set()  # their files belong to a deleted topic
+        self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
+        self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
+        self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
+        self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
+        self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
+        self._coordinators: set[str] = set()  # the brokers that report their commits
+        self._shard_epochs: dict[object, int] = {}  # of each offsets partition's latest loader
+        self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # in each of them
+        self._applied: dict[str, int] = {}  # how many commits each tiny broker has applied
+        self._most_applied = 0
+        self._servers: dict[str, str] = {}  # the address that each client has used last
+        self._clashes = _find_clashes(trace)
+        self._replicas: dict[tuple[str | None, Key], set[str]] = defaultdict(set)
+        for _, node, _, _, what in trace.of("leads", "isr_changed", "follows"):
+            key = what["topic"], what["partition"]
+            self._replicas[self._other_cluster(key, node), key].update([node, *_isr_of(node, what)])
+        self.replicas = {
+            key: sorted(brokers)
+            for (cluster, key), brokers in self._replicas.items()
+            if cluster is None
+        }
+        """The brokers of each partition. A stand-alone broker's partitions are not among them."""
+        handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
+        for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
+            if kind in LOG_EVENTS:
+                self._apply(moment, node, kind, what)
+            if kind in handlers:
+                handlers[kind](moment, node, what)
+
+    def time_of(self, moment: int) -> int:
+        """A moment's time in µs."""
+        return self.trace.events[moment].time
+
+    def moment_at(self, time: float) -> int:
+        """The last moment that is not after this time in µs."""
+        return bisect_right(self.trace.events, time, key=lambda event: event.time) - 1
+
+    def on_clock(self, timestamp_ms: int, moment: int) -> int:
+        """A timestamp as the time in ms that a broker takes it for at this moment."""
+        return self.calendar.at(moment).on_clock(timestamp_ms, self.time_of(moment) // MS)
+
+    def partition_of(self, what: dict[str, Any], broker: str = "") -> Partition:
+        """The partition that an event's fields name."""
+        return self.partition_at((what["topic"], what["partition"]), broker)
+
+    def log_of(self, event: Event) -> Log:
+        """The log that a broker's event is about."""
+        return self.partition_of(event.what, event.node).logs[event.node]
+
+    def produced(self, request: ProduceRequest) -> dict[Key, Any]:
+        """The bytes for each partition in a request."""
+        return {
+            (
+                topic.name or self.topics.get(_uuid_text(topic.topic_id), ""),
+                part.index,
+            ): part.records
+            for topic in request.topic_data
+            for part in topic.partition_data
+        }
+
+    def partition_at(self, key: Key, broker: str = "") -> Partition:
+        """The partition with this key. It has no logs if only clients have named it."""
+        if known := self.find(key, broker):
+            return known
+        cluster = self._other_cluster(key, broker)
+        partition = Partition(*key, self._replicas.get((cluster, key), ()))
+        if cluster is None:
+            return self.partitions.setdefault(key, partition)
+        return self.namesakes.setdefault((cluster, key), partition)
+
+    def find(self, key: Key, broker: str) -> Partition | None:
+        cluster = self._other_cluster(key, broker)
+        return self.partitions.get(key) if cluster is None else self.namesakes.get((cluster, key))
+
+    def all_partitions(self) -> list[Partition]:
+        return [*self.partitions.values(), *self.namesakes.values()]
+
+    def _other_cluster(self, key: Key, broker: str) -> str | None:
+        """A broker's cluster, if its partition with this key is among the namesakes."""
+        if self._clashes and broker and (cluster_of(broker), key[0]) in self._clashes:
+            return cluster_of(broker)
+        return None
+
+    def _apply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
+        """A broker recovers the files of a deleted topic too, before it removes them silently."""
+        partition = self.partition_of(what, node)
+        log = partition.logs.add(node)
+        if log not in self._stale or kind != "recovered":
+            self._stale.discard(log)
+            log.apply(moment, kind, what)
+        elif partition.elected.last:  # a new topic has the name
+            log.open(moment, 0)
+
+    def _on_date_set(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        calendar = Calendar()
+        calendar.ahead_ms = round(what["ahead_us"] / MS)
+        self.calendar.set(moment, calendar)
+
+    def _on_topic_created(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        self.topics[str(what.get("topic_id"))] = what["topic"]
+        self._known[node][what["topic"]] = what.get("topic_id", "")
+        if self._is_outdated(node, what["topic"]):
+            return
+        for index in range(what["partitions"]):
+            partition = self.partition_at((what["topic"], index), node)
+            if not partition.replicas:
+                partition.leader.set(moment, node)
+            if node in (partition.replicas or [node]):
+                partition.logs.add(node).open(moment, 0)
+
+    _on_partitions_created = _on_topic_created
+
+    def _is_outdated(self, broker: str, topic: str) -> bool:
+        """Whether a broker has not heard yet that its topic of this name is deleted."""
+        return self._known[broker].get(topic) in self._deleted
+
+    def _on_topic_deleted(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Each broker reports it. A new topic may have taken the name before the last one does."""
+        for partition in self.all_partitions():
+            if partition.topic != what["topic"]:
+                continue
+            if any(cluster_of(broker) != cluster_of(node) for broker in partition.logs):
+                continue
+            if node in partition.logs:
+                partition.logs.add(node).apply(moment, "topic_deleted", what)
+            if what.get("topic_id") not in self._deleted:
+                for broker in self._dead:
+                    self._abandon(moment, partition.logs[broker])
+                partition.deletions.append(moment)
+                self._elections.pop(partition, None)
+                partition.elected.set(moment, "")
+                partition.leader.set(moment, "")
+                partition.epoch.set(moment, 0)
+                for offsets in *partition.commits.values(), *partition.positions.values():
+                    offsets.set(moment, ABSENT)
+        self._deleted.add(what.get("topic_id", ""))
+
+    def _on_killed(self, moment: int, node: str, what: object) -> None:
+        self._dead.add(node)
+        for partition in self.all_partitions() if self._deleted else ():
+            if self._is_outdated(node, partition.topic):
+                self._abandon(moment, partition.logs[node])
+
+    _on_crashed = _on_stopped = _on_killed
+
+    def _abandon(self, moment: int, log: Log) -> None:
+        """Delete a dead broker's log, because it will never report that its topic is deleted."""
+        if log.end.last != ABSENT:
+            log.apply(moment, "topic_deleted", {})
+            self._stale.add(log)
+
+    def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """The controller is the first to apply a committed decision. The others repeat it later."""
+        partition = self.partition_of(what, node)
+        if "topic_id" in what:
+            self._known[node][partition.topic] = what["topic_id"]
+        election = (what["leader_epoch"], what["leader"])
+        is_new = election > self._elections.get(partition, ())
+        if is_new and what.get("topic_id") not in self._deleted:
+            self._elections[partition] = election
+            partition.elected.set(moment, _broker_name(node, what["leader"]))
+
+    def _on_follows(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A learner's tiny Kafka may report no elections, but its replicas name their leader."""
+        if "leader" in what and not self.topics:
+            self._on_elected(moment, node, what)
+
+    def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        self._on_follows(moment, node, what)
+        partition = self.partition_of(what, node)
+        if what["leader_epoch"] >= partition.epoch.last and not self._is_outdated(
+            node, partition.topic
+        ):
+            partition.epoch.set(moment, what["leader_epoch"])
+            partition.leader.set(moment, node)
+            partition.takeovers.append(moment)
+            partition.has_restarted.set(moment, False)
+            self._on_isr_changed(moment, node, what)
+
+    def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A leader that never heard of its successor emits no event when it is elected again."""
+        partition = self.partition_of(what, node)
+        if partition.replicas and partition.leader.last not in (node, ""):
+            self._imply(moment, node, "leads", what)
+        self._on_leads(moment, node, what)
+
+    def _on_started(self, moment: int, node: str, what: object) -> None:
+        self._applied[node] = 0
+        self._dead.discard(node)
+        self._known.pop(node, None)
+        for partition in self.all_partitions():
+            if node == partition.leader.last:
+                partition.has_restarted.set(moment, True)
+
+    def _on_recovered(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what, node)
+        if node == partition.leader.last and len(partition.logs) == 1:
+            partition.takeovers.append(moment)
+
+    def _on_high_watermark(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A tiny broker without replication reports no recovery, but commits all that it has."""
+        if self.topics or self.replicas:
+            return
+        partition = self.partition_of(what, node)
+        if partition.has_restarted.last:
+            partition.logs[node].apply(moment, "recovered", what)
+            partition.has_restarted.set(moment, False)
+            partition.takeovers.append(moment)
+
+    def _on_log_empty(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """If such a broker has lost everything, it has nothing to commit."""
+        partition = self.partitions.get((what["topic"], what["partition"]))
+        if partition and partition.logs[node].end.last > 0 and not self.replicas:
+            what = what | {"offset": 0}
+            self._imply(moment, node, "recovered", what)
+            self._on_high_watermark(moment, node, what)
+
+    def _imply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
+        event = Event(self.time_of(moment), node, kind, moment, what)
+        self.implied.setdefault(moment, []).append(event)
+
+    def _on_isr_changed(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what, node)
+        if node == partition.leader.last:
+            partition.isr.set(moment, _isr_of(node, what))
+
+    def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        key = what["topic"], what["partition"]
+        partition = self.partition_at(key, node)
+        is_outdated = self._is_outdated(node, partition.topic)
+        if not (partition.leader.last or is_outdated):  # a stand-alone broker emits no "leads"
+            partition.elected.set(moment, node)
+            partition.leader.set(moment, node)
+        base = what["base_offset"]
+        place = partition, base, what["last_offset"] + 1, what.get("leader_epoch", 0)
+        batch = None if node == partition.leader.last else self._batches.get(place)
+        cause = self.trace.events[self.trace.events[moment].cause]
+        is_fetched = batch is not None and _carries(cause, FetchResponse)
+        delivery = None if is_fetched else self._delivery_of(moment, key)
+        log = partition.logs.add(node)
+        if batch is None or delivery:
+            batch = Batch(*place[1:], what["size_bytes"], moment)
+            batch.transaction = what.get("transaction")
+            batch.is_outdated = is_outdated
+            self._batches[place] = batch
+        else:
+            source = self._source_of(moment, partition)
+            log.inherit(moment, base, *source)
+            log.inherit_cleaning(moment, batch, *source)
+        if delivery:
+            batch.sent = delivery.cause
+            batch.data = self.produced(delivery.what.body).get(key)
+        self.appended[moment] = batch
+        log.append(moment, batch)
+
+    def _on_truncate(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what, node)
+        log = partition.logs[node]
+        if log.start.last == log.end.last and node != partition.leader.last:
+            log.inherit(moment, log.end.last, *self._source_of(moment, partition))
+
+    _on_log_start_offset = _on_truncate
+
+    def _source_of(self, moment: int, partition: Partition) -> tuple[Log, int]:
+        """The log whose broker's response a follower is handling, and when that response left."""
+        events = self.trace.events
+        arrival = events[events[moment].cause]
+        sender = events[arrival.cause].node
+        if arrival.kind == "delivered" and sender in partition.logs:
+            return partition.logs[sender], arrival.cause
+        return partition.log_at(moment), moment
+
+    def _delivery_of(self, append: int, key: Key) -> Event | None:
+        """The arrival of the produce request that an append belongs to, if there is one.
+
+        It is usually the append's cause. In a transaction, the leader first asks the coordinator,
+        so the append names its batch.
+        """
+        events = self.trace.events
+        _, node, _, cause, what = events[append]
+        if "transaction" in what:
+            number = (what["transaction"], what["producer_epoch"], what["sequence"])
+            cause = self._deliveries.get((node, key, number), NO_CAUSE)
+        if cause != NO_CAUSE and _carries(events[cause], ProduceRequest):
+            return events[cause]
+        return None
+
+    def _on_marker(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        self.partition_of(what, node).logs.add(node).mark(what["result"])
+
+    def _on_position(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        partition = self.partition_of(what, self._servers.get(node, ""))
+        partition.positions.add(node).set(moment, what["offset"])
+
+    def _on_committed(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Only the report counts, because the event comes before the commit is replicated."""
+        shard = cluster_of(node), what.get("shard")
+        if "shard" in what and what["epoch"] >= self._shard_epochs.get(shard, 0):
+            key = what["topic"], what["partition"]
+            self._stored[shard].add((what["group"], key))
+            self._commit(moment, node, what["group"], key, what["offset"])
+
+    def _on_offsets_loaded(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """The commits that a new coordinator lacks are lost."""
+        self._coordinators.add(node)
+        shard = cluster_of(node), what["shard"]
+        if what["epoch"] >= self._shard_epochs.get(shard, 0):
+            self._shard_epochs[shard] = what["epoch"]
+            self._stored[shard].update(what["offsets"])
+            for group, key in sorted(self._stored[shard]):
+                self._commit(moment, node, group, key, what["offsets"].get((group, key), ABSENT))
+
+    def _on_offset_applied(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Every tiny replica applies the same commits in order, and again after a restart."""
+        self._coordinators.add(node)
+        self._applied[node] = self._applied.get(node, 0) + 1
+        if self._applied[node] > self._most_applied:
+            self._most_applied += 1
+            self._commit(moment, node, **what)
+
+    def _commit(self, moment: int, node: str, group: str, key: Key, offset: int) -> None:
+        self.partition_at(key, node).commits.add(group).set(moment, offset)
+
+    def _on_delivered(self, moment: int, node: str, message: Any) -> None:
+        body = getattr(message, "body", None)
+        if isinstance(body, ProduceRequest) and body.transactional_id:
+            for key, data in self.produced(body).items():
+                for _, header in batches(data or b""):
+                    number = (header.producer_id, header.producer_epoch, header.base_sequence)
+                    self._deliveries[node, key, number] = moment
+        elif isinstance(body, OffsetCommitRequest) and node not in self._coordinators:
+            self._committing[message.channel, message.correlation_id] = body
+
+    def _on_sent(self, moment: int, node: str, message: Any) -> None:
+        """A learner's tiny Kafka may report no commit, so its response stands for one."""
+        self._servers[node] = message.channel.server
+        if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):
+            return
+        request = self._committing.pop((message.channel, message.correlation_id))
+        for asked, answered in zip(request.topics, message.body.topics, strict=False):
+            stored = {each.partition_index for each in answered.partitions if not each.error_code}
+            for each in asked.partitions:
+                if each.partition_index in stored:
+                    key = asked.name, each.partition_index
+                    self._commit(moment, node, request.group_id, key, each.committed_offset)
+
+
+def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:
+    """The events with their moments. Each call or report has the moment of the event before it."""
+    start = 0
+    for call in sorted(calls, key=attrgetter("after")):
+        if call.after >= start:
+            yield from enumerate(events[start : call.after + 1], start)
+            start = call.after + 1
+        yield call.after, call
+    yield from enumerate(events[start:], start)
+
+
+def _carries(event: Event, message: type) -> bool:
+    return isinstance(getattr(event.what, "body", None), message)
+
+
+@lru_cache
+def cluster_of(server: str) -> str:
+    """The cluster in a server's name or address: "west" for west-broker-1, and "" for broker-1."""
+    match = re.match(r"(\w+)-(broker|controller)-\d", server)
+    return match[1] if match else ""
+
+
+def _broker_name(node: str, node_id: int) -> str:
+    """A broker in this node's cluster, such as "west-broker-1". The id -1 names nobody."""
+    cluster = node.split("-")[:-2]
+    return "-".join([*cluster, "broker", str(node_id)]) if node_id >= 0 else ""
+
+
+def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
+    return [_broker_name(node, node_id) for node_id in sorted(what.get("isr", ()))]
+
+
+def _find_clashes(trace: Trace) -> set[tuple[str, str]]:
+    """Each cluster and topic whose name an older cluster uses too."""
+    events = trace.of("topic_created", "leads", "append")
+    found = {(event.node, event.what["topic"]) for event in events}
+    if len({cluster_of(node) for node, _ in found}) < 2:
+        return set()
+    by_age = list(dict.fromkeys(event.node for event in trace))
+    oldest: dict[str, str] = {}
+    for node, topic in sorted(found, key=lambda pair: by_age.index(pair[0])):
+        oldest.setdefault(topic, cluster_of(node))
+    return {(cluster_of(node), topic) for node, topic in found if cluster_of(node) != oldest[topic]}

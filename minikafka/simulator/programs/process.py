@@ -1,0 +1,584 @@
+"""A simulated process: a program (program.py) and its clients, which stop and die together.
+
+      a client's turn, or a timeout ─► heap ─► is the condition true? ─► run the program
+                                                                         until it waits again
+
+The program always continues from the heap, never inside a turn. Its own code takes no virtual time,
+so a fault can strike only at an `await`. Each `await` that waits has two *steps*, its beginning and
+its end. `kill_at_step` strikes at one of them, however little time lies between them.
+
+**A killed program is never closed.** Closing a coroutine runs its `finally` blocks, which SIGKILL
+does not. Python also closes a coroutine that is no longer referenced, so `_killed` keeps them all.
+They are detached from their simulator first, so that it can be freed. A search closes them
+after it has judged their run (`closing_programs`).
+"""
+
+from __future__ import annotations
+
+import atexit
+import gc
+import io
+import sys
+import warnings
+import weakref
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
+from contextlib import contextmanager, redirect_stdout, suppress
+from contextvars import ContextVar
+from functools import partial
+from signal import SIG_DFL, SIGTERM
+from typing import Any
+
+from minikafka.engine.client.arguments import function
+from minikafka.engine.client.facade import warn
+from minikafka.engine.program import App, AsyncioProgram, Child, Program, never
+from minikafka.node import MS, NEVER, Node
+from minikafka.ruleset import RuleError
+from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
+from minikafka.simulator.listening.lock import refuse_beside_listener
+from minikafka.simulator.programs.aio import PATCHING
+from minikafka.simulator.programs.deaths import Death, is_in_users_code
+from minikafka.simulator.programs.sleep_warning import SleepWatch
+from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
+from minikafka.simulator.programs.sqlite_locks import Databases, opener
+from minikafka.simulator.replay.recording import recorded
+from minikafka.support.extras import MissingExtra
+from minikafka.support.numeric import plain
+from minikafka.trace import NO_CAUSE, warn_caller
+
+CALLS_PER_MS = 1_000
+"""After this many calls at one instant, a program waits for 1 ms. No loop can stop the clock."""
+
+FOREIGN_AWAIT = (
+    "a simulated program can await only its clients and `app.sleep(ms)`, not asyncio; "
+    "call `app.spawn` to do two things at once, or use mk.asyncio_program"
+)
+
+IN_BACKGROUND = (
+    "While a simulator listens, its programs run in the background. So open their databases with "
+    "sqlite3.connect(…, check_same_thread=False)"
+)
+
+GRACE_MS = 30_000
+"""How long a process may take to end after SIGTERM. This is Kubernetes' default."""
+
+_killed: list[object] = []
+_runs: ContextVar[list[_Run] | None] = ContextVar("runs", default=None)
+"""The runs that have started inside `closing_programs`."""
+
+
+@contextmanager
+def closing_programs() -> Iterator[None]:
+    """Close the programs that start in this block at its end, so that their memory is freed.
+
+    Their `finally` blocks then begin, so nothing may look at their effects afterwards.
+    """
+    runs: list[_Run] = []
+    token = _runs.set(runs)
+    try:
+        yield
+    finally:
+        _runs.reset(token)
+        if runs:
+            with muted():
+                while runs:
+                    runs.pop().close()
+                gc.collect(1)  # a client warns when it is freed without being closed
+
+
+@contextmanager
+def muted() -> Iterator[None]:
+    with PATCHING, warnings.catch_warnings(), redirect_stdout(io.StringIO()):
+        warnings.simplefilter("ignore")
+        yield
+
+
+class Process:
+    """A program in the simulator. When it has ended, it has a `result` or an `error`."""
+
+    def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
+        self.name, self.program, self.recording = name, program, sim.recording
+        self.cluster = cluster
+        self._sim = sim
+        self.struck_at: list[str] = []
+        """The program's line at each kill or stop at a step."""
+        self.killed_at: list[Line | None] = []
+        """Its line at each kill of any kind. None if no code of the user's was waiting."""
+        self.stopped_at: list[Line | None] = []
+        """Its line at each SIGTERM that it has handled."""
+        self.had_handler = False  # for SIGTERM, at any step
+        self.deaths: list[Death] = []  # in all of its starts
+        self.exit_calls: list[Callable[[], object]] = []
+        self.databases = Databases()
+        self._start()
+
+    def __repr__(self) -> str:
+        return f"Process({self.name}, {self._run.state})"
+
+    @property
+    def state(self) -> str:
+        """One of "running", "paused", "ended", "failed" and "killed"."""
+        return self._run.state
+
+    @property
+    def alive(self) -> bool:
+        return self._run.state in ("running", "paused")
+
+    @property
+    def is_paused(self) -> bool:
+        return self._run.state == "paused"
+
+    @property
+    def _uses_asyncio(self) -> bool:
+        return isinstance(self.program, AsyncioProgram) or bool(self._run._asyncio_hosts)
+
+    def _start(self) -> None:
+        if isinstance(self.program, AsyncioProgram):
+            refuse_beside_listener()
+        self.result: Any = None
+        self.error: BaseException | None = None
+        self.is_recovering = False
+        """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
+        self.is_stopped = False
+        """Whether it has got SIGTERM since its start. It may still be running."""
+        self._run = _Run(self._sim, self)
+
+    @recorded
+    def kill(self) -> None:
+        """End the process as SIGKILL does. No more of its code runs, not even `finally` blocks.
+
+        The SQLite connections that it has opened lose their transactions and their locks. A program
+        that kills or pauses its own process stops at its next `await`.
+        """
+        if self.alive:
+            self.killed_at.append(self._run.line())
+            self._run.change("killed", "process_killed", "kill")
+            if self._sim.running is not self._run:
+                self._run.bury()
+                self._run.exit()
+
+    @recorded
+    def on_exit(self, call: Callable[[], object]) -> None:
+        """Call `call` each time that the process is killed, fails or ends.
+
+        Use it for what the story shares with the program: `process.on_exit(db.rollback)`.
+        """
+        function("call", call, "db.rollback")
+        self.exit_calls.append(call)
+
+    @recorded
+    def kill_at_step(self, number: int | None) -> None:
+        """Kill the process at this step from now on, counted from 1. None cancels that.
+
+        If an `await` has just begun, the requests that the program has made are not sent. Those
+        that a library has already written to its socket with acks=0 still arrive.
+        """
+        self._run.steps_left, self._run.stops_at_step = plain(number) or 0, False
+
+    @recorded
+    def stop(self, step: int | None = None) -> None:
+        """Send SIGTERM, now or at a step, and kill the process if it still runs after 30 s.
+
+        Without a handler for that signal, it dies at once. Whatever it raises now is no failure.
+        """
+        if step:
+            self._run.steps_left, self._run.stops_at_step = plain(step), True
+        elif not self.handles_sigterm:
+            self.kill()
+        elif self.alive:
+            self._run.send_sigterm(self._run.line())
+
+    @property
+    def script(self) -> Any:
+        """The `Main` (scripts/main.py) of a program from `mk.script`, and otherwise None."""
+        main = getattr(self.program, "main", None)
+        return main if getattr(main, "is_script", False) else None
+
+    @property
+    def handles_sigterm(self) -> bool:
+        """Whether the program has a handler for that signal, or ignores it."""
+        return bool(self._run.signal_handlers.get(SIGTERM, SIG_DFL) != SIG_DFL)
+
+    @property
+    def last_step(self) -> tuple[int, int]:
+        """The millisecond of the latest step, and the number of steps in that millisecond."""
+        return self._run.steps
+
+    @property
+    def steps_in_this_ms(self) -> int:
+        ms, count = self._run.steps
+        return count if ms == self._sim.now // MS else 0
+
+    @property
+    def has_threads(self) -> bool:
+        """Whether the program has given work to an executor. No kill strikes inside that work."""
+        return self._run.has_threads
+
+    @recorded
+    def pause(self) -> None:
+        """Suspend the program and its clients, as SIGSTOP does."""
+        if self._run.state == "running":
+            self._run.change("paused", "process_paused", "pause")
+
+    @recorded
+    def resume(self) -> None:
+        """Continue after `pause`."""
+        if self.is_paused:
+            self._run.change("running", "process_resumed", "resume")
+            self._run.check_soon()
+
+    @recorded
+    def restart(self) -> None:
+        """Call the program again, with new clients, after it has ended or was killed."""
+        if self.alive:
+            raise ValueError(f"{self.name} is running")
+        self._start()
+
+
+class _Wait:
+    """What a program awaits: `done()`, or the deadline. `run` is None after a kill."""
+
+    def __init__(self, run: _Run, done: Callable[[], bool], deadline: int) -> None:
+        self.run: _Run | None = run
+        self.done, self.deadline = done, deadline
+
+    def __await__(self) -> Generator[_Wait, bool, bool]:
+        try:
+            if self.run is not None and self.run.state == "dropped":
+                raise GeneratorExit
+            return (yield self)
+        except GeneratorExit:  # Python frees the simulator, and `finally` blocks must not wait
+            if self.run is not None:
+                self.run.drop()
+            raise
+
+
+class _Cancelled(BaseException):
+    """Ends a child, as asyncio's CancelledError does on sockets."""
+
+
+class _Strand:
+    """The program or one of its children (`App.spawn`), and what it waits for."""
+
+    def __init__(self, wait: _Wait, coroutine: Coroutine[Any, Any, Any] | None) -> None:
+        self.wait = wait
+        self.coroutine = coroutine  # the first step creates the program's own
+        self.is_child = coroutine is not None
+        self.has_started = self.must_cancel = False
+
+
+class _Run:
+    """One run of a program, from its start to its end. Implements `Runner`."""
+
+    is_virtual = True
+
+    def __init__(self, sim: Any, process: Any) -> None:
+        self.name, self.rules, self.state = process.name, sim.rules, "running"
+        self._sim, self._process = sim, process
+        servers = sim.address(process.cluster)
+        sim.starts[self.name] += 1
+        random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
+        self._app = App(self, servers, self.name, random)
+        self._sleep_watch = SleepWatch(process.program)
+        self._hosts: list[Any] = []
+        self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
+        self._strands = [_Strand(_Wait(self, never, sim.now), None)]
+        self._is_checking = False  # whether a check is in the heap or in progress
+        self._calls = self._calls_at = 0
+        self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
+        self.has_threads = self.stops_at_step = False
+        self.signal_handlers: dict[int, Any] = {}
+        self._struck_line: Line | None = None
+        self._main_task: Any = None  # of an asyncio program
+        self._finalizers: list[Any] = []
+        self._databases = process.databases
+        self._remains = _killed
+        if (runs := _runs.get()) is not None:
+            self._remains = []
+            runs.append(self)
+        sim.record(self.name, "process_started", {"number": sim.starts[self.name]})
+        self.check_soon()
+
+    # --- Runner ---
+    def host(self, node: Node, **_: Any) -> Any:
+        if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
+            node.name = f"{self.name}-{node.name}"
+        servers = getattr(getattr(node, "config", None), "bootstrap_servers", ())
+        if problem := self._sim.problem_with(servers):
+            warn_caller(problem)
+        host = self._sim.host_in_process(node, self.name, self.check_soon)
+        self._hosts = [each for each in self._hosts if each.alive] + [host]
+        if self.state != "running":  # the program has killed or paused its own process
+            (host.pause if self.state == "paused" else host.kill)()
+        return host
+
+    def now_ms(self) -> float:
+        return float(self._sim.now / MS)
+
+    def wait(self, host: object, done: Callable[[], bool], timeout_ms: float | None) -> _Wait:
+        deadline = NEVER if timeout_ms is None else self._sim.now + int(max(0, timeout_ms) * MS)
+        return _Wait(self, done, deadline)
+
+    def share(self) -> Any:
+        self._calls = self._calls + 1 if self._calls_at == self._sim.now else 1
+        self._calls_at = self._sim.now
+        must_wait = self.state != "running" or self._calls > CALLS_PER_MS
+        return self.wait(None, never, 1) if must_wait else _nothing()
+
+    async def blocking(self, work: Callable[[], Any]) -> Any:
+        return work()
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], None]:
+        strand = _Strand(_Wait(self, never, self._sim.now), coroutine)
+        self._strands.append(strand)
+        self.check_soon()
+
+        def cancel() -> None:
+            strand.must_cancel = True
+            self.check_soon()
+
+        return cancel
+
+    def on_child_error(self, child: Child, error: Exception) -> None:
+        death = Death(self._sim.now, "child", error)
+        death.is_unhandled = lambda: not child._is_checked
+        if is_in_users_code(error):
+            self._process.deaths.append(death)
+
+    def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
+        from minikafka.simulator.programs.aio.node import start
+
+        refuse_beside_listener()
+        world, task, node = start(self, self._sim, main, servers)
+        self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
+        self._main_task = task
+        world.loop.deaths, world.loop.signal_handlers = self._process.deaths, self.signal_handlers
+        self._asyncio_hosts.append(self.host(node))
+        return _result(world, task, self.wait(None, partial(_has_ended, task), None))
+
+    def refusals(self) -> dict[str, float]:
+        """The round trip in seconds to each dead server. No refusal passes a link that is cut."""
+        network = self._sim.network
+        found = {}
+        for address, server in self._sim.servers.items():
+            ways = (self.name, server.place), (server.place, self.name)
+            if not server.alive and not any(way in network.held for way in ways):
+                found[address] = sum(network.latency_us(*way) for way in ways) / 1e6
+        return found
+
+    # --- steps ---
+    def survives_step(self, coroutine: Any) -> bool:
+        """Count a step. False means that the caller must kill the process."""
+        self.steps = self._sim.now // MS, self._process.steps_in_this_ms + 1
+        self.steps_left -= 1
+        if self.signal_handlers and self._process.handles_sigterm:
+            self._process.had_handler = True
+        if self.steps_left:
+            return True
+        line = line_of_wait(coroutine)
+        self._process.struck_at.append(line.text if line else "")
+        if self.stops_at_step and self._process.handles_sigterm:
+            self.send_sigterm(line)
+            return True
+        self._struck_line = line
+        return False
+
+    def send_sigterm(self, line: Line | None) -> None:
+        self._process.is_stopped = True
+        self._process.stopped_at.append(line)
+        self._sim.record(self.name, "process_stopping", {})
+        self._main_task.get_loop().send_signal(SIGTERM)
+        self._sim.call_later(0, self._hosts[0].turn)
+        self._sim.call_later(GRACE_MS, self.kill)
+
+    def line(self) -> Line | None:
+        """Where a kill strikes: at its step, or else where the program's main function waits."""
+        own = [each.coroutine for each in self._strands if not each.is_child]
+        main = self._main_task.get_coro() if self._main_task else next(iter(own), None)
+        return self._struck_line or line_of_wait(main)
+
+    def kill(self) -> None:
+        if self.state in ("running", "paused"):  # otherwise the process may have a later run
+            self._process.kill()
+
+    @contextmanager
+    def stepping(self) -> Iterator[None]:
+        """Code of the process runs in this block, but no strand does."""
+        self._sim.running = self._app
+        try:
+            yield
+        finally:
+            self._sim.running = None
+
+    def check_soon(self) -> None:
+        if not self._is_checking:
+            self._is_checking = True
+            self._sim.push(self._sim.now, self._check, None, NO_CAUSE)
+
+    def _check(self) -> None:
+        """Continue the first strand whose wait is over. Its step schedules the next check."""
+        try:
+            ready = self._ready() if self.state == "running" else None
+        finally:
+            self._is_checking = False
+        if ready is not None and self.state == "running":
+            self._step(*ready) if self.survives_step(ready[0].coroutine) else self.kill()
+
+    def _ready(self) -> tuple[_Strand, bool | BaseException] | None:
+        for strand in self._strands:
+            if strand.must_cancel and strand.has_started:
+                strand.must_cancel = False
+                return strand, _Cancelled()
+            try:
+                if (answer := strand.wait.done()) or self._sim.now >= strand.wait.deadline:
+                    return strand, answer
+            except Exception as error:  # the call that waits raises it
+                return strand, error
+        return None
+
+    def _step(self, strand: _Strand, answer: bool | BaseException | None) -> None:
+        sim = self._sim
+        if strand.coroutine is None:
+            strand.coroutine = self._app.run(self._process.program)
+        if not strand.has_started:
+            strand.has_started, answer = True, None
+        sim.running, pushed = self, sim.pushed
+        self._strands.remove(strand)
+        token, handlers = opener.set(self._databases), signal_handlers()
+        try:
+            resume: Any = strand.coroutine.throw if isinstance(answer, BaseException) else None
+            with self._sleep_watch:
+                wait = (resume or strand.coroutine.send)(answer)
+            while type(wait) is not _Wait:
+                wait = strand.coroutine.throw(RuntimeError(FOREIGN_AWAIT))
+        except (StopIteration, _Cancelled) as end:
+            if not strand.is_child:
+                self._end(getattr(end, "value", None), None)
+        except BaseException as error:
+            if type(error) is RuntimeError and "running event loop" in str(error):
+                error.add_note(FOREIGN_AWAIT)
+            if sim._calendar.ahead_ms and "SQLite objects created in a thread" in str(error):
+                error.add_note(IN_BACKGROUND)
+            self._end(None, error)
+            if isinstance(error, KeyboardInterrupt | RuleError | MissingExtra):
+                raise
+        else:
+            strand.wait = wait
+            self._strands.append(strand)  # at the end, so that the strands take turns
+            if self.state == "running" and not self.survives_step(strand.coroutine):
+                sim.withdraw_requests(pushed)
+                self.kill()
+            if wait.deadline < NEVER and self.state != "killed":
+                sim.push(wait.deadline, self.check_soon, None, NO_CAUSE)
+        finally:
+            sim.running = None
+            opener.reset(token)
+            restore_signal_handlers(handlers)
+        if self._strands and self.state == "killed":
+            self.bury()
+        elif self._strands:
+            self.check_soon()
+        if self.state in ("killed", "failed", "ended"):
+            self.exit()
+
+    def _end(self, result: object, error: BaseException | None) -> None:
+        if self.state == "killed":
+            return
+        if isinstance(error, SystemExit) and not error.code:
+            error = None
+        fields = {}
+        if self._process.is_stopped:
+            if isinstance(error, Exception):
+                fields["error"] = summary_with_line(error)
+            error = None
+        self._process.result, self._process.error = result, error
+        if error is None:
+            self.change("ended", "process_ended", "kill", **fields)
+        else:
+            self._process.deaths.append(Death(self._sim.now, "program", error))
+            self.change("failed", "process_failed", "kill", error=repr(error))
+            warn(self.name, f"the program has failed at {self.now_ms():g} ms", error)
+
+    def change(self, state: str, event: str, method: str, **fields: str) -> None:
+        """Enter a state, and call this method of each client's host."""
+        self.state = state
+        if method == "kill":
+            for host in self._asyncio_hosts:
+                requests = host.node.last_requests(is_killed=state == "killed")
+                if state != "killed" or host.node.uses_acks_0:
+                    host.finish_sending(requests)
+        self._sim.record(self.name, event, fields)
+        for host in self._hosts:
+            if host.alive:
+                getattr(host, method)()
+
+    def exit(self) -> None:
+        """End what the program had open. None of its code runs any more."""
+        self._databases.release()
+        for call in self._process.exit_calls:
+            call()
+
+    def bury(self) -> None:
+        """Keep the coroutine of a killed program forever, but nothing that leads to the run."""
+        for strand in self._strands:
+            if strand.coroutine is not None and strand.has_started:
+                self._remains.append(strand.coroutine)
+            elif strand.coroutine is not None:
+                strand.coroutine.close()
+            strand.coroutine = strand.wait.run = None
+        self._strands = []
+        self._main_task = None
+        self._app.abandon()
+        while self._finalizers:
+            self._finalizers.pop().detach()
+        for host in self._hosts:
+            host.node.trace = None
+
+    def close(self) -> None:
+        """End the program's coroutines, although it was killed or is still running."""
+        if self._strands:
+            self.drop()
+            self.bury()
+        for coroutine in self._remains:
+            with suppress(BaseException):  # its clients are gone
+                coroutine.close()  # type: ignore[attr-defined]
+        self._remains = []
+        while self._finalizers:  # a failed program's error leads to its node, so they never run
+            self._finalizers.pop()()
+        self._databases.release()
+
+    def drop(self) -> None:
+        """Silence the clients of a program whose simulator is being freed."""
+        self.state = "dropped"
+        for host in self._hosts:
+            host.alive, host.node.trace = False, None
+
+
+def _has_ended(task: Any) -> bool:
+    return bool(task.done() or task.get_loop().fatal)
+
+
+async def _result(world: Any, task: Any, wait: _Wait) -> Any:
+    """The end of an asyncio program. This frame does not lead to the simulator after a kill."""
+    try:
+        await wait
+        if world.loop.fatal:
+            raise world.loop.fatal
+        return task.result()
+    finally:
+        world.close()
+
+
+async def _nothing() -> None:
+    pass
+
+
+@atexit.register
+def _keep_killed() -> None:
+    """Python frees `_killed` when it exits, unless it has a reference that is never released.
+
+    The programs refer to global variables. Python still clears those of a module that is alive.
+    """
+    if _killed:
+        import ctypes
+
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object([_killed, sys.modules.get("__main__")]))

@@ -1,0 +1,71 @@
+"""Warns of `time.sleep` in a program, where it takes real time instead of virtual time.
+
+It still sleeps, so the run stays the same. In a script or an asyncio program, `time.sleep` does
+take virtual time (programs/aio/environment.py).
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from contextvars import ContextVar
+from functools import lru_cache, partial
+from inspect import unwrap
+from typing import Any
+
+from minikafka.support.origins import is_users, variables_of
+from minikafka.trace import warn_caller
+
+Name = tuple[dict[str, Any], str]
+
+REAL_SLEEP = time.sleep
+_watch: ContextVar[SleepWatch | None] = ContextVar("sleep_watch", default=None)
+
+
+def sleep(seconds: float, /) -> None:
+    """Replaces `time.sleep` during a program's step. Anywhere else, it only sleeps."""
+    watch = _watch.get()
+    if watch is not None and not watch.has_warned and seconds > 0:
+        watch.has_warned = True
+        warn_caller(
+            "time.sleep takes no virtual time, so this run will not show the wait. In a program, "
+            f"write `await app.sleep({float(seconds) * 1_000:g})`, which counts milliseconds"
+        )
+    REAL_SLEEP(seconds)
+
+
+class SleepWatch:
+    """A context manager for each step of one program. It leaves a test's own mock in place."""
+
+    def __init__(self, program: Any) -> None:
+        while isinstance(program, partial):
+            program = program.func
+        own = _names_in(getattr(unwrap(program), "__globals__", {}))
+        self._names = [(vars(time), "sleep"), *own, *_users_names(len(sys.modules))]
+        self.has_warned = False
+
+    def __enter__(self) -> None:
+        self._token = _watch.set(self)
+        self._replace(REAL_SLEEP, sleep)
+
+    def __exit__(self, *_: object) -> None:
+        self._replace(sleep, REAL_SLEEP)
+        _watch.reset(self._token)
+        del self._token
+
+    def _replace(self, old: object, new: object) -> None:
+        for variables, name in self._names:
+            if variables.get(name) is old:
+                variables[name] = new
+
+
+def _names_in(variables: dict[str, Any]) -> list[Name]:
+    """The names from `from time import sleep`."""
+    return [(variables, name) for name, value in [*variables.items()] if value is REAL_SLEEP]
+
+
+@lru_cache(maxsize=1)
+def _users_names(module_count: int) -> list[Name]:
+    """The argument makes this look again after an import."""
+    modules = filter(is_users, map(variables_of, [*sys.modules.values()]))
+    return [name for variables in modules for name in _names_in(variables)]

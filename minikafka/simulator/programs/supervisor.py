@@ -1,0 +1,54 @@
+"""Restarts a simulated process that has failed, as systemd or Kubernetes would."""
+
+from __future__ import annotations
+
+from minikafka.simulator.programs.deaths import is_kafka_error
+from minikafka.simulator.programs.process import Process
+from minikafka.simulator.replay.recording import recorded
+from minikafka.simulator.simulator import Simulator
+
+RESTARTS, KAFKA_RESTARTS = 3, 30
+"""The limits after other errors, and after Kafka's. Without one, a poison record never ends."""
+
+
+@recorded
+def supervise(sim: Simulator, process: Process) -> list[BaseException]:
+    """Restart a process one second after each failure. Returns a list that collects its errors.
+
+        async def greet(app):
+            await app.producer().send("greetings", b"hello")
+
+        sim = mk.Simulator(seed=7)
+        sim.broker()
+        errors = mk.supervise(sim, sim.process(greet))
+        sim.run(5_000)
+
+    It restarts the process 30 times after a KafkaError, and 3 times after other errors. A
+    KafkaError does not count while a node is down or paused, or a link is cut. A process that was
+    killed, or has ended without an error, is not restarted.
+    """
+    if not isinstance(process, Process):
+        raise TypeError(f"process must be the result of sim.process(…), not {process!r}")
+    errors: list[BaseException] = []
+    left = {"own": RESTARTS, "Kafka": KAFKA_RESTARTS}
+
+    def on_exit() -> None:
+        if (error := process.error) is None:
+            return
+        errors.append(error)
+        kind = "Kafka" if is_kafka_error(error) else "own"
+        is_excused = kind == "Kafka" and has_outage(sim)
+        is_first = kind == "Kafka" and left[kind] == KAFKA_RESTARTS
+        process.is_recovering = (is_excused or is_first) and left[kind] >= 0
+        if not is_excused:
+            left[kind] -= 1
+        if left[kind] >= 0:
+            sim.call_later(1_000, lambda: process.error is error and process.restart())
+
+    process.on_exit(on_exit)
+    return errors
+
+
+def has_outage(sim: Simulator) -> bool:
+    is_down = any(host.is_paused or not host.alive for host in sim.servers.values())
+    return is_down or bool(sim.network.held)

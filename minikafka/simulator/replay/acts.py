@@ -1,0 +1,258 @@
+"""An *act* is a fault or a repair at a given time. This file reads and writes acts.
+
+      in words                                              in a token (viz/replay.py)
+      11 s: kill broker-3                                   11000k3
+      11.8 s: cut the link between broker-1 and broker-2    11800c1-2
+      3 s: kill shout-1                                     3000k@shout-1
+      4 s: kill the leader of orders-0                      4000k=orders-0
+
+An act can name a program (programs/process.py), or a partition's leader at that time. stories.py
+carries acts out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from difflib import get_close_matches
+from typing import NamedTuple
+from urllib.parse import quote, unquote
+
+ACTS = {
+    "kill": "k",
+    "power": "p",
+    "pause": "z",
+    "isolate": "i",
+    "cut": "c",
+    "cut-one-way": "o",
+    "slow": "s",
+    "mend": "m",
+    "lose": "l",
+    "delay": "d",
+    "repeat": "r",
+    "align": "a",
+    "spread": "t",
+    "expire": "e",
+    "cut-rack": "b",
+    "mend-rack": "u",
+    "send": "w",
+    "min-isr": "n",
+}
+"""The acts and their letters in a token. An act applies to a node, a link, a rack, a message in
+flight, the topics, or the election timers of all controllers."""
+LETTERS = ACTS | {"stop": "x", "widen": "y"}
+"""A theatre has no button for these two, which the search of a script uses."""
+WORDS = {
+    "kill": ["kill {one}"],
+    "power": ["power off {one}"],
+    "pause": ["pause {one}"],
+    "isolate": ["isolate {one}", "cut off {one}"],
+    "cut": ["cut the link between {one} and {two}"],
+    "cut-one-way": ["cut the link from {one} to {two}"],
+    "slow": ["slow down the link between {one} and {two}", "slow down {one}"],
+    "mend": [
+        "repair {one}",
+        "restart {one}",
+        "resume {one}",
+        "reconnect {one}",
+        "repair the link between {one} and {two}",
+    ],
+    "lose": ["drop message {number}"],
+    "delay": ["delay message {number} by {amount} ms"],
+    "repeat": ["duplicate message {number}"],
+    "align": ["align the election timers"],
+    "spread": ["spread the election timers"],
+    "expire": ["expire the timer of {one}"],
+    "cut-rack": ["cut off the rack of {one}"],
+    "mend-rack": ["reconnect the rack of {one}"],
+    "send": ["send a record to partition {number}", "send a record"],
+    "min-isr": ["set min.insync.replicas to {number}"],
+    "stop": ["send SIGTERM to {one}"],
+    "widen": ["let feed create {number} partitions"],
+}
+"""How a reader writes each act after its time, as in "5 s: kill broker-3"."""
+_NODE, _NUMBER = r"(?:broker|controller|node)[- ](\d{1,9})", r"(\d{1,12})"
+_BLANKS = {"one": _NODE, "two": _NODE, "number": _NUMBER, "amount": _NUMBER}
+FOR_ALL = ("align", "spread")
+FOR_LINKS = ("cut", "cut-one-way", "slow")
+FOR_MESSAGES = ("lose", "delay", "repeat")
+FOR_TOPICS = ("send", "min-isr")
+FOR_PROGRAMS = ("kill", "stop", "pause", "isolate", "mend")
+WITHOUT_NODES = (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS, "widen")
+FOR_LEADERS = ("kill", "power", "pause", "isolate", "slow", "mend")
+FOR_RACKS = ("cut-rack", "mend-rack")
+FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
+"""These reach into a node, so they do not work on one from `sim.server`."""
+_WHAT = {letter: what for what, letter in LETTERS.items()}
+_ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
+_PROGRAM_ACT = re.compile(r"(\d{1,12})([kx][1-9]\d{0,11}|[kxzim])@([\w%-]+)")
+_LEADER_ACT = re.compile(r"(\d{1,12})([kpzism])=([\w%-]+-\d{1,9})")
+_PARTITION = r"([\w.-]+-\d{1,9})"
+_PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d+))"
+"""A name that a program has by default, such as shout-1, needs no word before it."""
+
+
+class Act(NamedTuple):
+    """A fault or a repair at a given time.
+
+    `broker` and `other` store the numbers of the short form, whatever they mean. To read one, use
+    the property with its meaning, which is None for other acts:
+
+        5000c1-2         nodes     (1, 2)        5000w1           partition   1
+        5000d812-500     message   812           5000n2           value       2
+                         delay_ms  500           5000k2@shout-1   step        2
+    """
+
+    at_ms: int
+    what: str
+    broker: int = 0
+    other: int = 0
+    program: str = ""
+    leader_of: str = ""
+    """A partition, such as "orders-0". A repair applies to the leaders that such acts have hit."""
+
+    def __str__(self) -> str:
+        if self.leader_of:
+            return f"{self.at_ms}{LETTERS.get(self.what, self.what)}={quoted(self.leader_of)}"
+        if self.program:
+            letter = LETTERS.get(self.what, self.what)
+            return f"{self.at_ms}{letter}{self.broker or ''}@{quoted(self.program)}"
+        broker = "" if self.what in FOR_ALL and not self.broker else self.broker
+        letter = LETTERS.get(self.what, self.what)
+        return f"{self.at_ms}{letter}{broker}{f'-{self.other}' * bool(self.other)}"
+
+    @classmethod
+    def parse(cls, text: str) -> Act:
+        """Read "5 s: kill broker-3", or its short form "5000k3". Raises ValueError."""
+        if found := _PROGRAM_ACT.fullmatch(text):
+            step = int(found[2][1:] or 0)
+            return cls(int(found[1]), _WHAT[found[2][0]], step, program=unquote(found[3]))
+        if found := _LEADER_ACT.fullmatch(text):
+            return cls(int(found[1]), _WHAT[found[2]], leader_of=unquote(found[3]))
+        found = _ACT.fullmatch(text)
+        if found is None:
+            act = _parse_words(text)
+        elif (what := _WHAT.get(found[2])) and (found[3] or what in FOR_ALL):
+            act = cls(int(found[1]), what, int(found[3] or 0), int(found[4] or 0))
+        else:
+            raise ValueError(f"{text!r} is not an act; 11000k3 kills broker 3 at 11000 ms")
+        if act.what == "stop" and not act.program:
+            raise ValueError(f"{text!r} is not an act; only a program can get SIGTERM")
+        if act.what == "widen" and (act.at_ms or not 0 < act.broker <= 100):
+            raise ValueError(f"{text!r} is not an act; it needs 0 s, and 1 to 100 partitions")
+        if act.what == "delay" and not act.delay_ms:
+            raise ValueError(f"{text!r} needs a delay in ms, such as {act}-1000")
+        if act.what in FOR_LINKS and act.nodes and act.broker == act.other:
+            raise ValueError(f"{text!r} is not an act; a link needs two different nodes")
+        if act.value is not None and not 0 < act.value < 1 << 31:
+            raise ValueError(f"{text!r} is not an act; min.insync.replicas counts from 1")
+        return act
+
+    @property
+    def nodes(self) -> tuple[int, ...]:
+        """The ids of the nodes that this act names."""
+        if self.program or self.leader_of or self.what in WITHOUT_NODES:
+            return ()
+        is_link = self.other or self.what in ("cut", "cut-one-way")
+        return (self.broker, self.other) if is_link else (self.broker,)
+
+    @property
+    def message(self) -> int | None:
+        """The number of the message's "sent" event in the trace."""
+        return self.broker if self.what in FOR_MESSAGES else None
+
+    @property
+    def delay_ms(self) -> int | None:
+        """How much later a delayed message arrives."""
+        return self.other if self.what == "delay" else None
+
+    @property
+    def partition(self) -> int | None:
+        """The partition to which a record is sent."""
+        return self.broker if self.what == "send" else None
+
+    @property
+    def value(self) -> int | None:
+        """The new value of a config."""
+        return self.broker if self.what == "min-isr" else None
+
+    @property
+    def step(self) -> int | None:
+        """The step of a program at which a kill or a signal strikes (programs/process.py)."""
+        return self.broker if self.program and self.broker else None
+
+    @property
+    def words(self) -> str:
+        """A description, such as "kill broker 3"."""
+        fitting = [each for each in WORDS[self.what] if ("{two}" in each) == bool(self.other)]
+        one, two = f"broker {self.broker}", f"broker {self.other}"
+        if self.leader_of:
+            one = _the_leader(self.what, self.leader_of)
+        if self.program:
+            one = self.program
+            one = one if re.fullmatch(_PROGRAM, one) and " " not in one else f"program {one}"
+            one += f" at step {self.step}" if self.step else ""
+        words = (fitting or WORDS[self.what])[0]
+        return words.format(one=one, two=two, number=self.broker, amount=self.other)
+
+    @property
+    def spelled(self) -> str:
+        """The act as a reader writes it, such as "5 s: kill broker-3"."""
+        seconds = f"{self.at_ms // 1_000}.{self.at_ms % 1_000:03}".rstrip("0").rstrip(".")
+        words = self.words if self.program else self.words.replace("broker ", "broker-")
+        return f"{seconds} s: {words}"
+
+
+def _parse_words(text: str) -> Act:
+    """Read an act such as "5 s: kill broker-3". Raises ValueError."""
+    when, _, words = " ".join(text.lower().split()).partition(":")
+    time = re.fullmatch(r"(\d{1,9}(?:\.\d+)?) ?(s|ms) ?", when)
+    if time is None:
+        raise ValueError(f"{text!r} is not an act; begin with its time, as in '5 s: kill broker-3'")
+    at_ms = round(float(time[1]) * (1_000 if time[2] == "s" else 1))
+    examples = []
+    for what, wordings in WORDS.items():
+        for wording in wordings:
+            name = "consumer-1" if what == "stop" else "broker-1"
+            examples.append(wording.format(one=name, two="broker-2", number=1, amount=500))
+            if found := re.fullmatch(wording.format_map(_BLANKS), words.strip()):
+                one, two, *_ = *map(int, found.groups()), 0, 0
+                return Act(at_ms, what, one, two)
+    written = text.partition(":")[2].strip()  # a name keeps its case
+    for what in FOR_LEADERS:
+        for wording in _wordings_for_one(what):
+            examples.append(wording.format(one=_the_leader(what, "orders-0")))
+            pattern = wording.format(one=_the_leader(what, _PARTITION))
+            if found := re.fullmatch(pattern, written, re.IGNORECASE):
+                return Act(at_ms, what, leader_of=found[1])
+    for what in FOR_PROGRAMS:
+        for wording in _wordings_for_one(what):
+            pattern = wording.format(one=_PROGRAM)
+            pattern += r"(?: at step ([1-9]\d{0,11}))?" if what in ("kill", "stop") else "()"
+            if found := re.fullmatch(pattern, written, re.IGNORECASE):
+                return Act(at_ms, what, int(found[3] or 0), program=found[1] or found[2])
+    nearest = get_close_matches(words.strip(), examples, 1, cutoff=0.5)
+    hint = f"the nearest is {nearest[0]!r}" if nearest else f"there are: {'; '.join(examples)}"
+    programs = "for a program, write 'kill program NAME'"
+    raise ValueError(f"{text!r} is not an act; {hint}; {programs}")
+
+
+def _wordings_for_one(what: str) -> list[str]:
+    return [each for each in WORDS[what] if "{two}" not in each]
+
+
+def _the_leader(what: str, partition: str) -> str:
+    """By the time of a repair, another broker usually leads."""
+    return f"the former leader of {partition}" if what == "mend" else f"the leader of {partition}"
+
+
+def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
+    """Check acts, and sort them by time. Raises ValueError."""
+    if isinstance(acts, str):
+        raise ValueError(f"acts must be a list, such as [{acts!r}]")
+    return tuple(sorted((Act.parse(str(act)) for act in acts), key=lambda act: act.at_ms))
+
+
+def quoted(text: str) -> str:
+    """A text without the characters that separate the parts of a token."""
+    return quote(text, safe="").replace(".", "%2E").replace("~", "%7E")

@@ -1,0 +1,335 @@
+"""Plays a story with acts. The theatre, the search and a sweep all use this.
+
+      sim = play(shop, seed=7, acts=["11 s: kill broker-3"])
+
+A *story* is a function that takes a simulator. An *act* is a fault or a repair (acts.py). The same
+seed gives the same run, so a run with one more act is identical up to that act, and then diverges.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from inspect import signature
+from itertools import product
+from typing import Any
+
+from minikafka.engine.admin import Admin
+from minikafka.engine.broker.member import Member
+from minikafka.engine.producer.producer import Producer
+from minikafka.node import MS
+from minikafka.ruleset import Rules
+from minikafka.simulator.account.losses import Tally, partition_of
+from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
+from minikafka.simulator.hardware import Link
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.programs.process import Process
+from minikafka.simulator.replay.acts import (
+    FOR_RACKS,
+    FOR_THE_ENGINE,
+    FOR_TOPICS,
+    Act,
+    parse_acts,
+)
+from minikafka.simulator.simulator import Simulator
+from minikafka.wire.messages.create_topics import CreateTopicsRequest
+
+Story = Callable[[Simulator], object]
+
+LINK = Link(latency_us=15_000, jitter_us=8_000)
+"""Slow enough to make messages visible in a run of a few seconds."""
+SLOW = Link(latency_us=400_000, jitter_us=100_000)
+
+FAST_FAILOVER_NOTE = (
+    "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
+    "session timeout, and distrusts its log. For that, use sim.cluster(fast_failover_enable=False)."
+)
+SHORT_STORY_NOTE = (
+    "This story may end too early to show what a failover does, because a dead broker is replaced "
+    "only after {timeout_s:g} s (broker.session.timeout.ms). Let it run for {enough_s:g} s or more."
+)
+SLOW_NETWORK_NOTE = (
+    "A message takes 15 to 23 ms here, so that the theatre can show it. For a data centre, pass "
+    'network="one region".'
+)
+
+
+class Reached(BaseException):
+    """Stops a story at the requested moment. Not an Exception, which a story might catch."""
+
+
+def stop() -> None:
+    raise Reached
+
+
+def play(
+    story: Story,
+    seed: int,
+    acts: Iterable[str | Act] = (),
+    at_ms: int | None = None,
+    rules: Rules = None,
+    network: Link | str | None = None,
+) -> Simulator:
+    """Play a story with these acts, to its end or to `at_ms`."""
+    sim = Simulator(seed, network=network or LINK, rules=rules)
+    sim.recording.stop("it was played from a story")
+    for act in parse_acts(acts):
+        sim.call_later(act.at_ms, partial(begin, sim, act))
+    if at_ms is not None:
+        sim.call_later(at_ms, stop)
+    sim._must_repeat = True
+    with suppress(Reached):
+        story(sim)
+    sim._must_repeat = False
+    return sim
+
+
+def notes_on(
+    sim: Simulator, network: Link | str | None, *, has_kills: bool = False
+) -> tuple[str, ...]:
+    """Where a result may differ from Apache Kafka on a real network, and what to change then.
+
+    `has_kills` means that other runs of this story had a node killed, although `sim` may have none.
+    """
+    assert sim.trace is not None
+    dead = {event.node for event in sim.trace.of("killed", "crashed")}
+    nodes = {host.name: host.node for host in sim.servers.values() if isinstance(host.node, Member)}
+    killed = [node for name, node in nodes.items() if has_kills or name in dead]
+    is_fast = any(node.static.fast_failover_enable for node in killed)
+    notes = []
+    if is_fast and len(nodes) > 1 and "max_silence_ms" not in sim.rules.replaced:
+        notes.append(FAST_FAILOVER_NOTE)
+    if killed and not is_fast and len(nodes) > 1:
+        timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
+        has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))
+        if sim.now / 1e6 < 2 * timeout_s and (has_kills or not has_failed_over):
+            notes.append(SHORT_STORY_NOTE.format(timeout_s=timeout_s, enough_s=3 * timeout_s))
+    if network is None:
+        notes.append(SLOW_NETWORK_NOTE)
+    return tuple(notes)
+
+
+def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
+    """Raises ValueError if the story does not take these settings."""
+    try:
+        signature(story).bind(None, **settings)
+    except TypeError as error:
+        raise ValueError(f"the settings do not match the story: {error}") from None
+    return partial(story, **settings)
+
+
+def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
+    """Raise ValueError if none of these finished runs has an act's nodes or lasts long enough."""
+    ids = sorted({host.node_id for sim in sims for host in sim.cluster_hosts()})
+    in_racks = {host.node_id for sim in sims for host in sim.broker_hosts() if rack_of(host)}
+    end_ms = max(sim.now for sim in sims) // 1_000
+    programs = sorted({name for sim in sims for name in sim.processes})
+    for act in acts:
+        if act.program and act.program not in programs:
+            raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
+        if any(node not in ids for node in act.nodes):
+            raise ValueError(f"cannot {act.words}: the nodes are {ids}")
+        if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
+            raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")
+        if act.what in FOR_RACKS and act.broker not in in_racks:
+            raise ValueError(f"cannot {act.words}: it has no rack; use sim.cluster(racks=[…])")
+        if act.what in FOR_TOPICS and not any(_topics_for(sim, act) for sim in sims):
+            raise ValueError(f"cannot {act.words}: the run has no such topic or partition")
+        if act.leader_of and not any(_leaders_for(sim, act) for sim in sims):
+            why = "no such act has hit its leader" if act.what == "mend" else "it has no leader"
+            raise ValueError(f"cannot {act.words}: {why} by {act.at_ms} ms")
+        if act.what == "widen" and not any(map(fed_topics, sims)):
+            raise ValueError(f"cannot {act.words}: feed creates no topic in this story")
+        if act.at_ms > end_ms:
+            raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
+
+
+def fed_topics(sim: Simulator) -> list[str]:
+    """The topics that `feed` has created."""
+    assert sim.trace is not None
+    sent = (event.what for event in sim.trace.of("sent"))
+    requests = [it for it in sent if type(getattr(it, "body", None)) is CreateTopicsRequest]
+    return [it.body.topics[0].name for it in requests if it.client_id == "feed"]
+
+
+def begin(sim: Simulator, act: Act) -> None:
+    """Carry out an act. It has no effect if its nodes do not exist."""
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
+    if any(node not in hosts for node in act.nodes):
+        return
+    if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
+        return
+    names = [hosts[node].name for node in act.nodes]
+    others = [host.name for node, host in hosts.items() if node != act.broker]
+    match act.what:
+        case _ if act.program:
+            _begin_on_program(sim, act)
+        case _ if act.leader_of:
+            _begin_on_leader(sim, act)
+        case _ if act.message is not None:
+            _begin_on_message(sim, act, act.message)
+        case "align" | "spread":
+            set_timeouts(sim, is_spread=act.what == "spread")
+        case "kill" | "power" | "pause":
+            harm(sim, act.what, hosts[act.broker])
+        case "isolate":
+            for name in others:
+                sim.cut(names[0], name)
+        case "cut" | "cut-one-way":
+            disturb(sim, act.what, *names)
+        case "slow":
+            for name in names[1:] or others:
+                _set_links(sim, names[0], name, SLOW)
+        case "widen":
+            sim.record("story", "topic_widened", {"partitions": act.broker})
+        case "expire":
+            expire_timer(hosts[act.broker])
+        case "cut-rack" | "mend-rack":
+            for ends in _links_out_of(sim, rack_of(hosts[act.broker])):
+                sim.cut(*ends) if act.what == "cut-rack" else _mend_link(sim, *ends)
+        case "send" | "min-isr":
+            _visit(sim, act)
+        case "mend" if act.other:
+            _mend_link(sim, *names)
+        case "mend":
+            for name in others:
+                _mend_link(sim, names[0], name)
+            host = hosts[act.broker]
+            host.resume()
+            if not host.alive:
+                host.restart()
+                keep_timeouts(sim, host)
+
+
+def _begin_on_leader(sim: Simulator, act: Act) -> None:
+    for host in _leaders_for(sim, act):
+        if act.what != "mend":
+            sim.record(host.name, "targeted", {"leader_of": act.leader_of})
+        begin(sim, Act(act.at_ms, act.what, host.node_id))
+
+
+def _leaders_for(sim: Simulator, act: Act) -> list[SimulatedBroker]:
+    """The latest leader at the time of an act. For a repair, those that such acts have hit."""
+    assert sim.trace is not None
+    until = act.at_ms * MS
+    if act.what == "mend":
+        hit = [each for each in sim.trace.of("targeted") if each.time <= until]
+        names = [each.node for each in hit if each.what["leader_of"] == act.leader_of]
+    else:
+        leaders = Tally(sim.trace).leaders
+        if act.leader_of.startswith("__"):  # a tally leaves out Kafka's own topics
+            leaders = [(it.time, partition_of(it.what), it.node) for it in sim.trace.of("leads")]
+        names = [node for time, name, node in leaders if name == act.leader_of and time <= until]
+        names = names[-1:]
+    return [host for host in sim.broker_hosts() if host.name in names]
+
+
+def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:
+    if sim.trace is not None and message >= len(sim.trace):
+        # On a fast network, a message leaves and arrives in the same millisecond as the act.
+        sim.trace.listeners.append(partial(_begin_when_sent, sim, act))
+    elif act.delay_ms is not None:
+        sim.delay(message, act.delay_ms)
+    elif act.what == "lose":
+        sim.lose(message)
+    else:
+        sim.repeat(message)
+
+
+def _begin_on_program(sim: Simulator, act: Act) -> None:
+    """A repair restarts a program, unless it has finished by itself."""
+    if (process := sim.processes.get(act.program)) is None:
+        return
+    match act.what:
+        case "kill" if act.step:
+            process.kill_at_step(act.step)
+        case "kill":
+            process.kill()
+        case "stop":
+            process.stop(act.step)
+        case "pause":
+            process.pause()
+        case "isolate":
+            for host in sim.broker_hosts():
+                sim.cut(process.name, host.name)
+        case "mend":
+            process.kill_at_step(None)
+            sim.heal(process.name)
+            process.resume()
+            if process.state in ("killed", "failed"):
+                process.restart()
+            _restart_once_stopped(sim, process)
+
+
+def _restart_once_stopped(sim: Simulator, process: Process) -> None:
+    if process.is_stopped and process.alive:
+        sim.call_later(100, partial(_restart_once_stopped, sim, process))
+    elif process.is_stopped:
+        process.restart()
+
+
+def _has_only_the_engine(sim: Simulator) -> bool:
+    return all(host.is_engine for host in sim.cluster_hosts())
+
+
+def rack_of(host: SimulatedBroker) -> str | None:
+    return host.node.static.broker_rack if host.is_engine else None
+
+
+def _links_out_of(sim: Simulator, rack: str | None) -> Iterable[tuple[str, str]]:
+    inside = [host.name for host in sim.cluster_hosts() if rack and rack_of(host) == rack]
+    return product(inside, [host.name for host in sim.cluster_hosts() if host.name not in inside])
+
+
+def _topics_for(sim: Simulator, act: Act) -> list[str]:
+    """The names of the story's topics. For a record, only those that have its partition."""
+    topics = {
+        name: None
+        for host in sim.broker_hosts()
+        for name, topic in host.node.image.topics.items()
+        if not name.startswith("__") and act.partition in (None, *topic.partitions)
+    }
+    return list(topics)
+
+
+class _Operator(Admin):
+    """Sends its requests without waiting for the responses, because an act must not block."""
+
+    async def _call_all(self, requests: Iterable[Any], at_most: int | None = None) -> list[Any]:
+        with self._entered() as now:
+            for broker, body, read, topics in requests:
+                self._node.add(broker, body, read, self._deadline(now), at_most, topics)
+        return []
+
+
+def _visit(sim: Simulator, act: Act) -> None:
+    """Send a record or change a config, with a client of the reader's own."""
+    if not (topics := _topics_for(sim, act)):
+        return
+    name, kind = ("you", Producer) if act.what == "send" else ("operator", _Operator)
+    if name not in sim.visitors:
+        addresses = ",".join(str(host.address) for host in sim.broker_hosts())
+        sim.visitors[name] = kind(addresses, world=sim, client_id=name)
+    if act.what == "send":
+        sim.visitors[name].send(topics[0], b"hello", partition=act.partition)
+    else:
+        configs = {"min.insync.replicas": act.value}
+        sim.visitors[name].alter_configs({("topic", topic): configs for topic in topics})
+
+
+def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
+    if number == act.message:
+        sim.call_later(0, partial(begin, sim, act))
+
+
+def _mend_link(sim: Simulator, one: str, two: str) -> None:
+    sim.heal(one, two)
+    if sim.network.latency_us(one, two) == SLOW.latency_us:
+        _set_links(sim, one, two, sim.network.default_link(one, two))
+
+
+def _set_links(sim: Simulator, one: str, two: str, link: Link) -> None:
+    for ends in ((one, two), (two, one)):
+        sim.record(ends[0], "slowed" if link is SLOW else "quickened", {"to": ends[1]})
+        sim.network.set_link(*ends, link)

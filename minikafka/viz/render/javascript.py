@@ -1,0 +1,82 @@
+"""The widgets' own drawing code, run without a browser by QuickJS.
+
+    still("log_strip", story=…, moment=12, width=720)  ─►  a Picture
+
+Live and static pictures share their layout code. It is JavaScript, because the live picture has to
+be fast. It returns shapes (widgets/drawing.js), and static.py writes them as SVG.
+
+QuickJS is optional, because it has no wheel for some laptops. Live widgets do not need it.
+"""
+
+from __future__ import annotations
+
+import json
+import threading
+from typing import Any
+
+from minikafka.support.escaping import escaped
+from minikafka.viz.render import theme
+from minikafka.viz.render.linker import WIDGETS as WIDGETS
+from minikafka.viz.render.linker import files_in, linked, modules_of
+from minikafka.viz.render.shapes import Picture, Shape
+
+_CALLER = """
+const $exports = Object.assign({}, ...Object.values($modules));
+(name, text) => JSON.stringify($exports[name](JSON.parse(text)));
+"""
+"""Calls an export by its name. The widget's own module is the last, so its names win."""
+
+_engines = threading.local()
+"""Each thread's engines, by widget. QuickJS crashes if two threads use the same context."""
+
+
+class NoQuickJS(ImportError):
+    """A still picture, or its description, cannot be made on this machine."""
+
+
+def module(widget: str) -> str:
+    """The source of a widget as anywidget needs it: one ES module without imports."""
+    loading = modules_of("loading")["loading"].script
+    default = f'$modules["loading"].whenConnected($modules["{widget}"].default)'
+    return f"{linked(widget)}\n{loading}\nexport default {default};\n"
+
+
+def style_sheet(widget: str) -> str:
+    """The colours, the shared styles, and the style sheet of each of the widget's modules."""
+    names = dict.fromkeys(["chrome", "bytes", *modules_of(widget)])
+    paths = [files_in().get(f"{name}.css") for name in names]
+    return theme.css() + "".join(each.read_text(encoding="utf-8") for each in paths if each)
+
+
+def still(widget: str, **arguments: Any) -> Picture:
+    """Call the widget's `still` function and return its picture. Raises quickjs.JSException."""
+    drawn = run(widget, "still", **arguments)
+    shapes = [Shape(shape["tag"], shape["attributes"], shape["text"]) for shape in drawn["shapes"]]
+    anchors = {name: (x, y) for name, (x, y) in drawn["anchors"].items()}
+    return Picture(drawn["width"], drawn["height"], drawn["label"], shapes, anchors)
+
+
+def run(widget: str, function: str, **arguments: Any) -> Any:
+    """Call a function that one of the widget's modules exports. Raises NoQuickJS."""
+    if not hasattr(_engines, widget):
+        setattr(_engines, widget, _new_engine(widget))
+    return json.loads(getattr(_engines, widget)(function, json.dumps(_escape_all(arguments))))
+
+
+def _escape_all(value: Any) -> Any:
+    """Escape the control characters in keys and ids first, so that the layout has room for them."""
+    if isinstance(value, dict):
+        return {_escape_all(name): _escape_all(each) for name, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [_escape_all(each) for each in value]
+    return escaped(value) if isinstance(value, str) else value
+
+
+def _new_engine(widget: str) -> Any:
+    try:
+        import quickjs
+    except ImportError as error:
+        hint = 'pip install ".[lab]" brings it on most platforms'
+        raise NoQuickJS(f"still pictures need the package quickjs-ng; {hint}") from error
+    context = quickjs.Context()
+    return context.eval(linked(widget) + _CALLER)

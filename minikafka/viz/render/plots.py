@@ -1,0 +1,52 @@
+"""Plotly charts that match the widgets and follow the notebook's theme.
+
+    Chart([go.Bar(y=[3, 1, 2])], layout={"title": "Records per partition"})
+
+A kernel does not know the reader's theme, and plotly does not accept CSS variables. A chart
+therefore uses the light colours, and comes with a style sheet that replaces them in a dark theme.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from minikafka.support.extras import needs
+from minikafka.viz.render.theme import DARK, DARK_OF, LIGHT, plotly_template, when_dark
+
+with needs("a chart", "lab"):
+    from plotly.graph_objects import Figure
+
+
+class Chart(Figure):  # type: ignore[misc]
+    """A plotly figure that turns dark in a dark notebook. Take its colours from `theme.LIGHT`."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.layout.template = plotly_template()
+
+    def _ipython_display_(self) -> None:
+        from IPython.display import display
+
+        style = f'<style class="mk-chart">{css()}</style>'
+        display({"text/html": style}, raw=True)
+        super()._ipython_display_()
+
+
+def css() -> str:
+    """The dark colours of charts. Other plotly figures on the page keep their colours."""
+    chart = f'.js-plotly-plot:has(text[style*="{_rgb(LIGHT["ink-3"])}"])'  # the template's ticks
+    rules = f".main-svg:first-child{{background:{DARK['surface']}!important}}"
+    rules += f".modebar-group{{background:none!important}} .modebar path{{fill:{DARK['edge']}}}"
+    rules += "".join(
+        f'[style*="{name}: {_rgb(light)}"],[{name}="{_rgb(light)}"]{{{name}:{dark}!important}}'
+        for light, dark in DARK_OF.items()
+        for name in ("fill", "stroke")
+    )
+    # JupyterLab shows the stored PNG of a chart until the pointer moves over it.
+    stored = ".jp-OutputArea:has(.mk-chart) .plot-img"
+    inverted = when_dark(stored, "filter:invert(.91) hue-rotate(180deg)")
+    return f"{when_dark(chart, rules)}{inverted}{stored}{{max-width:min(100%,720px)}}"
+
+
+def _rgb(colour: str) -> str:
+    return "rgb({}, {}, {})".format(*bytes.fromhex(colour[1:]))

@@ -1,0 +1,165 @@
+"""Which records are equal to earlier ones, after something has interrupted their program.
+
+A shop may sell tea twice, so equal records prove nothing, and a picture says only that they are
+equal. It does so in the three cases in which a program may have repeated its work:
+
+      a failed send    the log has the record anyway, and an equal one follows
+      a second read    a record was sent after the first read and the last commit, and an equal one
+                       after the second read
+      a death          a new producer begins with the records with which a dead one has ended
+
+A producer that commits offsets in its transactions repeats nothing, so it is left out.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from operator import itemgetter
+from typing import NamedTuple
+
+from minikafka.simulator.account import Account
+from minikafka.simulator.account.fates import offsets_of
+from minikafka.simulator.account.history import Batch
+from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.sends import Write
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
+from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
+from minikafka.wire.topics import partitions_of
+
+
+class Sent(NamedTuple):
+    """A record that its log has kept."""
+
+    time_us: int
+    topic: str
+    content: tuple[str, bytes, bytes]  # its topic, key and value
+    write: Write
+    batch: Batch
+    offset: int
+
+
+def equals_in(account: Account) -> dict[Sent, Sent]:
+    """Each such record, with the earlier one."""
+    records = list(_records(account))
+    doubts = dict(_before_second_reads(account, records))  # from when an equal record counts
+    doubts.update(_failures(account, records))
+    equals = dict(_after_deaths(account, records))
+    waiting: dict[object, deque[Sent]] = defaultdict(deque)
+    for record in records:
+        earlier = waiting[record.content]
+        if earlier and doubts[earlier[0]] <= record.time_us:
+            equals[record] = earlier.popleft()
+        if record in doubts:
+            earlier.append(record)
+    return equals
+
+
+def _records(account: Account) -> Iterator[Sent]:
+    exactly_once = set()
+    for event in account.events:
+        if event.kind == "sent" and isinstance(event.what.body, TxnOffsetCommitRequest):
+            exactly_once.add(event.node)
+    for send in account.writes.sends:
+        write = send.write
+        if not (write and write.kept and write.is_binding):
+            continue
+        if not send.value or send.producer in exactly_once:
+            continue
+        if write.partition.deletions and not offsets_of(send, account.last):
+            continue  # it was in an earlier topic of this name
+        batch = write.kept[0]
+        yield Sent(
+            time_us=send.sent_us or account.history.time_of(write.opened),
+            topic=send.topic,
+            content=(send.topic, bytes(send.key or b""), bytes(send.value)),
+            write=write,
+            batch=batch,
+            offset=write.offsets_in(batch).start + send.index,
+        )
+
+
+def _failures(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
+    """The records whose producer was left without an acknowledgement, and since when."""
+    for record in records:
+        write = record.write
+        if write.outcome not in ("acknowledged", "waiting"):
+            attempt = write.attempts[-1]
+            moment = write.ended or attempt.known or attempt.broken or attempt.left
+            yield record, account.history.time_of(moment)
+
+
+def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
+    """What a reader's program has sent to other topics between two reads, and the second's time."""
+    outputs: dict[object, dict[str, list[Sent]]] = defaultdict(lambda: defaultdict(list))
+    for record in sorted(records, key=itemgetter(0)):
+        program = account.programs.get(record.write.producer)
+        outputs[program][record.topic].append(record)
+    inputs = {(read.group or read.consumer, read.partition.topic) for read in account.reads.all}
+    commits = _commit_times(account)
+    for first, second in _second_reads(account):
+        since_us = first.time_us
+        committed = second.partition.commits[second.group or ""].at(second.moment)
+        if second.offset >= committed:  # otherwise, the program has gone back on purpose
+            own = commits[first.consumer]
+            count = bisect_left(own, second.time_us)
+            since_us = max([since_us, *own[count - 1 : count]])
+        for topic, sent in outputs[account.programs.get(first.consumer)].items():
+            if (first.group or first.consumer, topic) not in inputs:
+                begin = bisect_left(sent, since_us, key=itemgetter(0))
+                end = bisect_left(sent, second.time_us, key=itemgetter(0))
+                yield from ((record, second.time_us) for record in sent[begin:end])
+                del sent[begin:end]
+
+
+def _commit_times(account: Account) -> dict[str, list[int]]:
+    """When each consumer has asked for a commit that has succeeded."""
+    asked = {}
+    times = defaultdict(list)
+    for time, _, kind, _, what in account.events:
+        body = what.body if kind == "sent" else None
+        if isinstance(body, OffsetCommitRequest):
+            asked[what.channel, what.correlation_id] = time
+        elif isinstance(body, OffsetCommitResponse):
+            has_failed = any(result.error_code for result in partitions_of(body).values())
+            if not has_failed:
+                times[what.channel.client].append(asked[what.channel, what.correlation_id])
+    return times
+
+
+def _second_reads(account: Account) -> Iterator[tuple[Read, Read]]:
+    """A healthy library may fetch a record twice, so a second fetch counts only after a death."""
+    latest: dict[object, Read] = {}
+    for read in account.reads.all:
+        key = read.group or read.consumer, read.batch, read.offset
+        if first := latest.get(key):
+            deaths = account.deaths[first.consumer]
+            if read.is_polled or any(first.moment < death < read.moment for death in deaths):
+                yield first, read
+        latest[key] = read
+
+
+def _after_deaths(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, Sent]]:
+    """A producer's *life* lasts until its next death. Only its latest dead life is compared."""
+    lives = defaultdict(list)
+    for record in records:
+        producer = record.write.producer
+        number = bisect_left(account.deaths[producer], record.write.opened)
+        lives[record.topic, producer, number].append(record)
+    dead: dict[str, dict[str, tuple[int, list[Sent]]]] = defaultdict(dict)
+    for (topic, producer, number), new in lives.items():
+        for death, old in dead[topic].values():
+            if death < new[0].write.opened:
+                yield from _overlap(old, new)
+        for death in account.deaths[producer][number : number + 1]:
+            dead[topic][producer] = death, new
+
+
+def _overlap(old: list[Sent], new: list[Sent]) -> Iterator[tuple[Sent, Sent]]:
+    """The shortest one, because a producer may send the same value all the time."""
+    for start in reversed(range(len(old))):
+        places = range(min(len(new), len(old) - start))
+        if all(new[at].content == old[start + at].content for at in places):
+            return zip(new, old[start:], strict=False)
+    return iter(())

@@ -1,0 +1,1 @@
+"""The picture of a partition's replicas, which `Replication` and `Failover` share."""

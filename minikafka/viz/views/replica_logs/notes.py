@@ -1,0 +1,94 @@
+"""The small print below `Replication` and `Failover`: the settings that matter, and notes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from minikafka.record.batch import read_header
+from minikafka.simulator.account.sends import Write
+from minikafka.viz.shared.labels import records_text
+from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
+from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, Replicas
+from minikafka.viz.views.replica_logs.scene import Scene
+from minikafka.viz.views.run import left_out, settings_text
+
+USUAL = {"min.insync.replicas": "1", "unclean.leader.election.enable": "false"}
+
+
+class SmallPrint:
+    def __init__(self, replicas: Replicas, focus: Write, scene: Scene) -> None:
+        self.replicas = replicas
+        self.run = replicas.run
+        self.partition = replicas.partition
+        self.focus = focus
+        self.scene = scene
+        host = next(host for host in replicas.hosts if host.name in scene["logs"])
+        self.config = host.node.config
+        has_died = any(fault[1] in DEATHS for fault in scene["faults"])
+        self.is_fast = has_died and self._of_broker("fast.failover.enable")
+
+    def settings(self) -> str:
+        acks = self.focus.acks
+        settings: dict[str, object] = {"acks": "all" if acks == -1 else acks}
+        if self.replicas.having("twice") or self.replicas.having("recognised"):
+            header = read_header(self.focus.data)
+            settings["enable.idempotence"] = header.producer_id >= 0
+        for name, usual in USUAL.items():
+            value = self.of_topic(name) or usual
+            if str(value).lower() != usual:
+                settings[name] = value
+        if self.scene["faults"]:
+            for name in self._awaited_timeouts():
+                settings[name] = self._of_broker(name)
+            settings.update(self._shortened_timeouts())
+        return f"{self.partition.name}, {settings_text(settings)}"
+
+    def notes(self) -> Iterator[str]:
+        scene = self.scene
+        yield from sorted(self.replicas.notes)
+        yield left_out(
+            partition=len(self.run.partitions) - 1,
+            replica=len(self.partition.logs) - len(scene["logs"]),
+            producer=0 if scene["is_long"] else scene["producers"] - 1,
+        )
+        if len(self.run.partitions) > 1:
+            yield "Choose with topic= and partition=."
+        if self.focus.transaction:
+            yield "A read_committed consumer also waits for the end of the transaction."
+        unsent = sum(write.count for write in self.replicas.unsent)
+        if unsent:
+            yield f"{records_text(unsent)} never left the producer."
+        if self.is_fast and len(self.partition.logs) > 1:
+            yield FAST_FAILOVER
+
+    def _awaited_timeouts(self) -> Iterator[str]:
+        """The timeouts after which a broker may have left the ISR."""
+        if self.is_fast or not self.replicas.changes(self.partition.isr):
+            return
+        if not self.replicas.changes(self.partition.leader):
+            yield "replica.lag.time.max.ms"
+        yield "broker.session.timeout.ms"
+
+    def _shortened_timeouts(self) -> Iterator[tuple[str, int]]:
+        of_producer = {}
+        for call in self.run.account.calls:
+            if call.kind == "configure" and call.node == self.focus.producer:
+                of_producer = call.what
+        for name in KAFKA_MS:
+            timeout_ms = of_producer.get(name.replace(".", "_")) or self._of_broker(name)
+            if is_shortened(name, timeout_ms):
+                yield name, timeout_ms
+
+    def of_topic(self, name: str) -> Any:
+        """A topic's own value comes first, then the cluster's, and then the broker's."""
+        values = {}
+        for event in self.run.trace.of("config_changed"):
+            what = event.what
+            if what["config"] == name and event.time <= self.run.until:
+                values[what["resource"]] = what["value"]
+        return values.get(self.partition.topic) or values.get("") or self._of_broker(name)
+
+    def _of_broker(self, name: str) -> Any:
+        """None if a tiny broker lacks this setting."""
+        return getattr(self.config, name.replace(".", "_"), None)

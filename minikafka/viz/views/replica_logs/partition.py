@@ -1,0 +1,137 @@
+"""One partition and its writes, from which `Replication` and `Failover` choose what they draw.
+
+The account says what has become of each write. A *milestone* is the moment at which it happened.
+"""
+
+from __future__ import annotations
+
+from copy import copy
+from itertools import pairwise
+from typing import Any
+
+from minikafka.simulator.account.history import NOT_YET, Partition, Timeline, cluster_of
+from minikafka.simulator.account.sends import Write
+from minikafka.viz.views.replica_logs.scene import Milestone, Milestones
+from minikafka.viz.views.run import Run, first_moment
+
+DEATHS = ("killed", "crashed")
+HARMS = (*DEATHS, "stopped", "paused", "cut")
+FAST_FAILOVER = (
+    "minikafka notices a dead process at once, unless it is cut off; Apache Kafka always waits."
+)
+
+
+class Replicas:
+    """A partition, and the writes that have left a producer for it."""
+
+    def __init__(self, run: Run, partition: Partition) -> None:
+        self.run = copy(run)
+        self.partition = partition
+        self.notes: set[str] = set()
+        self.created = first_moment(partition.leader, default=0)
+        writes = run.account.writes.by_partition.get(partition, [])
+        self.unsent = [write for write in writes if not write.attempts]
+        self.writes = [write for write in writes if write.attempts]
+        self.writes.sort(key=departure_of)
+        self._keep_one_topic()
+        self.life = range(self.created, self.run.last + 1)  # of the topic
+        self.milestones = {write: _milestones_of(write) for write in self.writes}
+
+    def _keep_one_topic(self) -> None:
+        """A new topic can take a deleted one's name. Keep the last that has stored a record."""
+        run = self.run
+        appends = [write.appends[-1].written for write in self.writes if write.appends]
+        stored = max([run.before, *appends])
+        for (_, old), (moment, new) in pairwise(self.partition.leader):
+            time = run.history.time_of(moment)
+            if not old and moment <= stored:
+                self.created = moment
+                self.writes = [write for write in self.writes if _last_seen(write) >= moment]
+                run.before = max(run.before, moment)
+                run.since = max(run.since, time)
+                self.notes.add("An earlier topic of this name was deleted, and is not shown.")
+            elif not new and stored < moment <= run.last:
+                self.writes = [write for write in self.writes if departure_of(write) < moment]
+                run.last = moment - 1
+                run.until = time
+                self.notes.add("The picture ends before the topic was deleted.")
+
+    @property
+    def hosts(self) -> list[Any]:
+        """The machines of the partition's cluster."""
+        broker = min(self.partition.logs)
+        return self.run.sim.cluster_hosts(cluster_of(broker))
+
+    def having(self, milestone: Milestone) -> list[Write]:
+        """The writes to which this has happened in the span."""
+        return [
+            write
+            for write, milestones in self.milestones.items()
+            if milestones.get(milestone, -1) > self.run.before
+        ]
+
+    def changes(self, timeline: Timeline[Any]) -> list[int]:
+        """The moments in the span at which a value has changed. Its first value does not count."""
+        moments = [moment for moment, _ in timeline]
+        return [moment for moment in moments[1:] if moment in self.run.span]
+
+    def settled(self, moment: int) -> int:
+        """The last moment of the same time. A loss is told after all that has happened with it."""
+        history = self.run.history
+        return history.moment_at(history.time_of(moment))
+
+    def has_moved_on(self, write: Write) -> bool:
+        """Whether a fault, another write or another leader has come after this write."""
+        moments = [*map(departure_of, self.writes), *self.changes(self.partition.leader)]
+        for moment, fault in self.run.events(*HARMS):
+            if moment > _last_seen(write) and fault.node in self.partition.logs:
+                return True
+        return max(moments) > (write.ended or NOT_YET)
+
+    def unanswered_at(self, moment: int) -> Write:
+        """The first write that has no outcome yet at this moment, or else the last."""
+        for write in self.writes:
+            if moment <= (write.ended or NOT_YET):
+                return write
+        return self.writes[-1]
+
+    def offset_of(self, write: Write, which: int) -> int:
+        """The offset of one of its appends, or else the end of the log when it first left."""
+        if write.appends:
+            return write.offsets_in(write.appends[which]).start
+        left = departure_of(write)
+        ends = [log.end.at(left) for log in self.partition.logs.values()]
+        return max(0, *ends)
+
+
+def departure_of(write: Write) -> int:
+    return write.attempts[0].left
+
+
+def _last_seen(write: Write) -> int:
+    attempt = write.attempts[-1]
+    return attempt.written or attempt.left
+
+
+def _milestones_of(write: Write) -> Milestones:
+    milestones = Milestones()
+    for attempt in write.attempts:
+        if attempt.known and attempt.error == "NOT_ENOUGH_REPLICAS":
+            milestones.setdefault("refused", attempt.known)
+    if write.is_written_twice:
+        milestones["twice"] = write.kept[1].written
+    if write.lost:
+        milestones["lost"] = write.lost
+    elif write.first_lost:
+        milestones["regained"] = write.first_lost
+    if write.ended and write.outcome == "failed":
+        milestones["abandoned"] = write.ended
+    if write.ended and write.outcome == "acknowledged":
+        milestones["acknowledged"] = write.ended
+        *earlier, last = write.attempts
+        if earlier and last.broker != earlier[0].broker:
+            milestones["redirected"] = write.ended
+        was_stored = any(attempt.written for attempt in earlier)
+        if was_stored and not last.written and not write.is_written_twice:
+            milestones["recognised"] = write.ended
+    return milestones

@@ -1,0 +1,460 @@
+"""One partition on each of its replicas, as three_logs.js draws it.
+
+A short run has all its records here. A long one has its amounts, and a few records for the replay.
+Each "when" is a moment, because only moments say what came first, and a row begins with its moment.
+The scene's `times` give the time of each one, for durations and for movements.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+from itertools import groupby
+from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
+
+from minikafka.record.batch import read_header
+from minikafka.simulator.account.history import Copy, Log, Timeline
+from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.viz.shared.trace_index import LIFE
+from minikafka.viz.views.replica_logs import amounts as amounts
+from minikafka.viz.views.run import Texts, first_few, texts_of
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.viz.views.replica_logs.partition import Replicas
+
+MOST_OFFSETS = 8
+"""A run with more offsets or records is long."""
+FOLLOWED_OFFSETS = 3  # of a long run
+SAMPLES = 24  # in which its logs grow during the replay
+MOST_REPLICAS = 5
+MOST_NAMED = 3
+CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermark")
+"""The events at which the end of a log can go. A tiny broker does not report its recovery."""
+
+T = TypeVar("T")
+Rows = list[tuple[int, T]]
+Fault = tuple[int, str, str] | tuple[int, str, str, str]  # when, what, and a node or a link's two
+Fetch = tuple[int, int, str, str, int]  # left, arrived, follower, leader, offset
+Milestone = Literal["refused", "abandoned", "redirected", "recognised", "twice", "lost", "regained"]
+
+
+class Milestones(TypedDict, total=False):
+    refused: int  # too few replicas were in sync
+    abandoned: int  # the producer has given up
+    acknowledged: int
+    redirected: int  # acknowledged, but not by the broker that got it first
+    recognised: int  # acknowledged as a retry of what the leader already had
+    twice: int
+    lost: int
+    regained: int  # a leader lacked it then, but the last one has it
+
+
+class Group(TypedDict):
+    """The records that a sentence is about. Only the first few are named."""
+
+    count: int
+    records: list[Texts]
+
+
+class Try(TypedDict, total=False):
+    to: str
+    error: str
+    left: int
+    arrived: int
+    written: int
+    answered: int
+    known: int
+
+
+class DrawnWrite(Group, Milestones):
+    acks: int | None
+    tries: list[Try]
+    status: Rows[str]
+
+
+class Deletion(Group):
+    """Records that have gone from the end of a log."""
+
+    moment: int
+    broker: str
+    offset: int
+    is_truncation: bool
+    is_old_copy: bool  # a retry has written them again
+
+
+class Cell(TypedDict):
+    """A record in one log. A follower's copy has `left` the leader `source`."""
+
+    offset: int
+    record: Texts
+    write: int | None
+    since: int
+    until: int | None
+    left: NotRequired[int]
+    source: NotRequired[str]
+    sequence: NotRequired[int]  # only if a leader has recognised a retry
+
+
+class Scene(TypedDict):
+    """A write is named by its place in `writes`."""
+
+    name: str
+    producer: str
+    place: str  # the name under which its links are cut: its own, or that of its process
+    producers: int
+    since_us: int
+    until_us: int
+    before: int  # the moment before the span
+    end: int  # the moment after it
+    is_long: bool
+    has_keys: bool  # that differ
+    reach: int  # the largest end that any log has had
+    focus: int
+    has_moved_on: bool  # from that write
+    writes: list[DrawnWrite]
+    listed: list[tuple[int, Texts]]  # the records in the producer's box, each with its write
+    totals: dict[str, Group]  # of the whole partition
+    losses: Rows[Group]
+    states: dict[str, Rows[str]]
+    logs: dict[str, list[Cell]]
+    racks: dict[str, str]
+    stretches: dict[str, list[amounts.Stretch]]
+    starts: dict[str, Rows[int]]
+    ends: dict[str, Rows[int]]
+    high: dict[str, Rows[int]]
+    counts: dict[str, Rows[int]]  # of the records with each status
+    longest_wait: Rows[int]
+    deletions: list[Deletion]
+    leaders: Rows[str]
+    vacant: int | None
+    unclean: list[int]
+    isr: Rows[list[str]]
+    minimum: NotRequired[int]  # min.insync.replicas in the end
+    faults: list[Fault]
+    voters: list[str]
+    fetches: list[Fetch]
+    times: Rows[int]
+
+
+class Excerpt:
+    """Chooses the offsets, writes and brokers that fit into a picture, and builds their scene."""
+
+    def __init__(self, replicas: Replicas, focus: Write, offset: int) -> None:
+        self.replicas = replicas
+        self.focus = focus
+        self.run = replicas.run
+        self.history = self.run.history
+        self.partition = replicas.partition
+        self.events = self.run.trace.events
+        self.writes_in = self.run.account.writes.writes_in
+        self.life = replicas.life
+        self.times: dict[int, int] = {}
+
+        self.reach = self.run.reach(self.partition, since=replicas.created)
+        sent = sum(write.count for write in replicas.writes + replicas.unsent)
+        self.is_long = max(self.reach, sent) > MOST_OFFSETS
+        self.most = FOLLOWED_OFFSETS if self.is_long else MOST_OFFSETS
+        first = self._first_shown(offset, self.reach)
+        self.offsets = range(first, first + self.most + 1)  # a follower asks for the last one
+        self.listed = self._listed()
+        writes = [write for write, _ in self.listed]
+        for write in replicas.writes:
+            if any(self._shown(write.offsets_in(batch)) for batch in write.appends):
+                writes.append(write)
+        self.numbers = {write: number for number, write in enumerate(dict.fromkeys(writes))}
+
+    def scene(self) -> Scene:
+        leaders = self._rows(self.partition.leader, since=self.life.start)
+        brokers = [name for _, name in leaders]
+        brokers = first_few([*brokers, *self.partition.logs], MOST_REPLICAS)
+        logs = {name: self.partition.logs[name] for name in sorted(brokers)}
+        nodes = {host.name for host in self.replicas.hosts}
+        deletions: list[Deletion] = []
+        for log in logs.values():
+            deletions += self._deletions(log)
+            self._time_commits(log)
+        keys = {send.key and bytes(send.key) for write in self.numbers for send in write.sends}
+        counts = amounts.counts_of(self.replicas)
+        return Scene(
+            name=self.partition.name,
+            producer=self.focus.producer,
+            place=self.run.sim.network.place(self.focus.producer),
+            producers=len({write.producer for write in self.replicas.writes}),
+            since_us=self.run.since,
+            until_us=self.run.until,
+            before=self.run.before,
+            end=self.life.stop,
+            is_long=self.is_long,
+            has_keys=len(keys) > 1,
+            reach=self.reach,
+            focus=self.numbers[self.focus],
+            has_moved_on=self.replicas.has_moved_on(self.focus),
+            writes=list(map(self._write, self.numbers)),
+            listed=[(self.numbers[write], texts_of(send)) for write, send in self.listed],
+            totals=self._totals(),
+            losses=list(self._losses()),
+            states={name: self._states(name) for name in logs},
+            logs={name: list(self._cells(logs[name])) for name in logs},
+            racks=dict(self._racks()),
+            stretches={name: list(amounts.stretches_of(self.replicas, name)) for name in logs},
+            deletions=deletions,
+            leaders=leaders,
+            vacant=self.partition.vacant_since(self.run.last),
+            unclean=[moment for moment, _ in leaders if self._is_unclean(moment)],
+            isr=self._rows(self._isr()),
+            faults=list(self._faults(nodes)),
+            voters=sorted(nodes.intersection(self._voters())),
+            fetches=self._fetches(nodes),
+            # These come last, because they need the moments of all others.
+            starts={name: self._sampled(logs[name].start) for name in logs},
+            ends={name: self._sampled(logs[name].end) for name in logs},
+            high={name: self._sampled(logs[name].high_watermark) for name in logs},
+            counts={status: self._sampled(counts[status]) for status in counts},
+            longest_wait=self._sampled(amounts.longest_wait(self.replicas)),
+            times=sorted(self.times.items()),
+        )
+
+    def _first_shown(self, place: int, count: int) -> int:
+        """Up to two earlier records are shown too, if the chosen write leaves room for them."""
+        room = max(0, self.most - self.focus.count)
+        first = place - min(2, room)
+        return max(0, min(first, count - self.most))
+
+    def _timed(self, moment: int) -> int:
+        """Add a moment to the scene's `times`."""
+        self.times[moment] = self.history.time_of(moment)
+        return moment
+
+    def _rows(self, changes: Iterable[tuple[int, T]], since: int = -1) -> Rows[T]:
+        return [
+            (self._timed(moment), value)
+            for moment, value in changes
+            if since <= moment <= self.run.last
+        ]
+
+    def _sampled(self, timeline: Timeline[int]) -> Rows[int]:
+        """Its values at the moments that a replay can show."""
+        sampled = Timeline(0)
+        for moment in self._shown_moments:
+            sampled.set(moment, max(0, timeline.at(moment)))
+        return list(sampled)
+
+    @cached_property
+    def _shown_moments(self) -> list[int]:
+        span = self.run.span
+        before = [moment - 1 for moment in self.times]
+        if self.is_long:
+            for moment in span[:: len(span) // SAMPLES + 1]:
+                self._timed(moment)
+        return sorted({self.run.before, *before, *self.times, self.run.last})
+
+    # --- the writes ---
+    def _listed(self) -> list[tuple[Write, Send]]:
+        own: list[tuple[Write, Send]] = []
+        for write in self.replicas.writes:
+            if write is self.focus:
+                place = len(own)
+            if write.producer == self.focus.producer:
+                own += [(write, send) for send in write.sends]
+        first = self._first_shown(place, len(own))
+        return own[first : first + self.most]
+
+    def _write(self, write: Write) -> DrawnWrite:
+        """Of several tries in a row that one broker refuses in the same way, one is enough."""
+        milestones = self.replicas.milestones[write].copy()
+        if write.lost:
+            milestones["lost"] = self.replicas.settled(write.lost)
+        for moment in milestones.values():
+            self._timed(cast(int, moment))
+        alike = groupby(write.attempts, lambda each: (each.broker, each.error or each.left))
+        tries = [self._try(next(attempts)) for _, attempts in alike]
+        status = self._rows(amounts.status_of(self.replicas, write))
+        group = _group_of([write])
+        return DrawnWrite(**group, **milestones, acks=write.acks, tries=tries, status=status)
+
+    def _try(self, attempt: Attempt) -> Try:
+        drawn = Try(to=attempt.broker, error=attempt.error)
+        for stage in "left", "arrived", "written", "answered", "known":
+            moment = getattr(attempt, stage)
+            if moment is not None:
+                drawn[stage] = self._timed(moment)
+        if attempt.answered is None:  # with acks=0, the producer only knows that it has left
+            drawn.pop("known", None)
+        return drawn
+
+    def _totals(self) -> dict[str, Group]:
+        replicas = self.replicas
+        writes = {name: replicas.having(name) for name in get_args(Milestone)}
+        writes["kept"] = [write for write in writes["abandoned"] if write.kept]
+        answered = ("acknowledged", "failed")
+        writes["waiting"] = [write for write in replicas.writes if write.outcome not in answered]
+        return {name: _group_of(writes[name]) for name in writes}
+
+    def _losses(self) -> Iterator[tuple[int, Group]]:
+        """The loss of each drawn write, together with all that were lost at the same time."""
+        lost = defaultdict(list)
+        for write in self.replicas.writes:
+            if write.lost:
+                lost[self.replicas.settled(write.lost)].append(write)
+        for moment, writes in lost.items():
+            if self.numbers.keys() & writes:
+                yield moment, _group_of(writes)
+
+    # --- the logs ---
+    def _shown(self, offsets: range) -> range:
+        first = max(offsets.start, self.offsets.start)
+        end = min(offsets.stop, self.offsets.stop)
+        return range(first, end)
+
+    def _cells(self, log: Log) -> Iterator[Cell]:
+        for copy in log.copies:
+            if copy.appended <= self.run.last:
+                for offset in self._shown(range(copy.batch.base, copy.batch.end)):
+                    yield self._cell(log, copy, offset)
+
+    def _cell(self, log: Log, copy: Copy, offset: int) -> Cell:
+        batch = copy.batch
+        send = self.run.account.writes.send_at(batch, offset)
+        write = send.write if send else None
+        unknown = "(marker)" if batch.marker else "?"
+        gone = min(copy.removed, log.compacted.get(offset, copy.removed))
+        cell = Cell(
+            offset=offset,
+            record=texts_of(send) if send else [None, unknown],
+            write=self.numbers.get(write) if write else None,
+            since=self._timed(copy.appended),
+            until=self._timed(gone) if gone <= self.run.last else None,
+        )
+        if copy.appended != batch.written:
+            delivered = self.events[copy.appended].cause
+            sent = self.events[delivered].cause
+            cell["left"] = self._timed(sent)
+            cell["source"] = self.events[sent].node
+        if write and not self.is_long and self.replicas.having("recognised"):
+            first = read_header(batch.data or write.data).base_sequence
+            if first >= 0:
+                cell["sequence"] = first + offset - batch.base
+        return cell
+
+    def _states(self, broker: str) -> Rows[str]:
+        """A log is "there", "removed", or "unknown": after a power failure, until it is read."""
+        state = Timeline("")
+        for moment, event in self.run.events_so_far(*CUTTING, "crashed", "replica_removed"):
+            if event.node != broker:
+                continue
+            if event.kind == "crashed":
+                if state.last == "there":
+                    state.set(moment, "unknown")
+            elif self.history.partition_of(event.what) is self.partition:
+                is_removed = event.kind == "replica_removed"
+                state.set(moment, "removed" if is_removed else "there")
+        return self._rows(state)
+
+    def _time_commits(self, log: Log) -> None:
+        """Add the moments at which the high watermark passes the chosen offsets."""
+        near = Timeline(-2)  # not even an absent log has this offset
+        for moment, offset in log.high_watermark:
+            offset = max(offset, self.offsets.start - 1)
+            near.set(moment, min(offset, self.offsets.stop))
+        self._rows(near)
+
+    def _deletions(self, log: Log) -> Iterator[Deletion]:
+        removed = defaultdict(list)
+        for copy in log.copies:
+            if copy.removed in self.life and self.writes_in(copy.batch):
+                removed[copy.removed].append(copy.batch)
+        for moment, batches in removed.items():
+            event = self.events[moment]
+            first = batches[0].base
+            if event.kind not in CUTTING or event.what.get("offset", 0) > first:
+                continue  # they have gone from the start
+            writes = [write for batch in batches for write in self.writes_in(batch)]
+            newest = {write.appends[-1] for write in writes}
+            yield Deletion(
+                **_group_of(writes),
+                moment=self._timed(moment),
+                broker=event.node,
+                offset=first,
+                is_truncation=event.kind == "truncate",
+                is_old_copy=newest.isdisjoint(batches),
+            )
+
+    # --- the cluster ---
+    def _is_unclean(self, moment: int) -> bool:
+        """Whether this new leader was out of sync, and lacks committed records."""
+        partition = self.partition
+        old = partition.leader.at(moment - 1)
+        new = partition.leader.at(moment)
+        if new in partition.isr.at(moment - 1):
+            return False
+        committed = partition.logs[old].high_watermark.at(moment)
+        return partition.logs[new].end.at(moment) < committed
+
+    def _isr(self) -> Iterator[tuple[int, list[str]]]:
+        """A leader reports a smaller ISR after the commit that this has allowed. Tell it before."""
+        takeovers = set(self.partition.takeovers)
+        for moment, isr in self.partition.isr:
+            event = self.events[moment]
+            is_prompt = self.history.time_of(max(0, event.cause)) == event.time
+            if is_prompt and moment not in takeovers:
+                moment = event.cause
+            yield moment, isr
+
+    def _faults(self, nodes: set[str]) -> Iterator[Fault]:
+        """The faults and the repairs. A node's first start is neither."""
+        lives: dict[str, int] = {}
+        for moment, event in self.run.events_so_far("cut", "healed", *LIFE):
+            node = event.node
+            kind = event.kind
+            if kind not in LIFE:
+                yield self._timed(moment), kind, node, event.what["to"]
+            elif node in nodes:
+                if node in lives and lives[node] != LIFE[kind]:
+                    yield self._timed(moment), kind, node
+                lives[node] = LIFE[kind]
+
+    def _racks(self) -> Iterator[tuple[str, str]]:
+        for host in self.replicas.hosts:
+            rack = getattr(host.node.config, "broker_rack", None)
+            if rack and host.name in self.partition.logs:
+                yield host.name, rack
+
+    def _voters(self) -> Iterator[str]:
+        for _, event in self.run.events_so_far("quorum_role"):
+            if event.what["role"] != "Observer":
+                yield event.node
+
+    def _fetches(self, nodes: set[str]) -> list[Fetch]:
+        """Each follower's first fetch from each offset in the picture."""
+        fetches = {}
+        for moment, event in self.run.events_so_far("delivered"):
+            message = event.what
+            follower = message.channel.client
+            if follower not in nodes or moment not in self.life:
+                continue
+            offset = self._fetch_offset(message.body)
+            key = (follower, event.node, offset)
+            if offset in self.offsets and key not in fetches:
+                fetches[key] = (self._timed(event.cause), self._timed(moment), *key)
+        return list(fetches.values())
+
+    def _fetch_offset(self, body: object) -> int:
+        if not isinstance(body, FetchRequest):
+            return -1
+        for topic in body.topics:
+            name = topic.topic or self.history.topics.get(uuid_text(topic.topic_id))
+            for entry in topic.partitions:
+                if name == self.partition.topic and entry.partition == self.partition.index:
+                    return entry.fetch_offset
+        return -1
+
+
+def _group_of(writes: list[Write]) -> Group:
+    sends = []
+    for write in writes:
+        sends += write.sends
+    named = [texts_of(send) for send in sends[:MOST_NAMED]]
+    return Group(count=len(sends), records=named)

@@ -1,0 +1,177 @@
+"""What `Replication` and `Failover` share: a producer that writes to the replicas of a partition.
+
+    Run ─► partition.py: one partition ─► scene.py: its scene ─► three_logs.js
+
+In the built-in story, a shop writes a few orders to three replicas. A reader has only a few
+choices, so every run is played at once and stored. Both views therefore work without a kernel.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from itertools import chain
+from typing import Any, ClassVar, NamedTuple
+
+import traitlets
+
+from minikafka.node import MS
+from minikafka.simulator.account.history import History, cluster_of
+from minikafka.simulator.account.sends import Write
+from minikafka.simulator.hardware import Link
+from minikafka.simulator.replay.stories import Story
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.instruments.theatre import stage
+from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.viz.shared.labels import records_text
+from minikafka.viz.shared.shortened_timeouts import shortened
+from minikafka.viz.views.replica_logs.notes import SmallPrint
+from minikafka.viz.views.replica_logs.partition import Replicas
+from minikafka.viz.views.replica_logs.scene import Excerpt
+from minikafka.viz.views.run import Missing, Run, paragraph
+from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.waiting import empty_text
+
+ORDERS = ("tea", "cake", "pie", "soup", "bun")
+TIMEOUT_MS = 3_000
+"""The shop waits this long for a response, and the controller for a heartbeat."""
+SEED = 3
+"""With this seed, broker 2 leads, so the leader stands between its followers."""
+TINY_SEED = 7
+
+Choice = tuple[Replicas, Write]
+
+
+def shop(
+    sim: Simulator, kafka: Any, acks: int, delays_ms: Sequence[int], times_ms: Sequence[int]
+) -> None:
+    """The first order finds the leader. The others leave at `times_ms`, except the last time,
+    which ends the run. A message to or from each follower takes its time in `delays_ms`."""
+    configs: Any = {"default_replication_factor": 3, "broker_session_timeout_ms": TIMEOUT_MS}
+    own: Any = {"client_id": "shop", "acks": acks, "linger_ms": 0, "request_timeout_ms": TIMEOUT_MS}
+    if kafka is None:
+        sim.cluster(3, fast_failover_enable=False, broker_heartbeat_interval_ms=500, **configs)
+        producer = sim.producer(**own)
+        send = partial(producer.send, "orders")
+    else:
+        kafka.cluster(sim, 3, **configs)
+        producer = kafka.Producer(sim, sim.address(), "orders", **own)
+        send = producer.send
+    send(ORDERS[0].encode())
+    producer.flush()
+
+    assert sim.trace is not None
+    leader = History(sim.trace).partitions["orders", 0].leader.last
+    followers = [host.name for host in sim.broker_hosts() if host.name != leader]
+    for follower, delay_ms in zip(followers, delays_ms, strict=True):
+        link = Link(latency_us=delay_ms * MS)
+        sim.network.set_link(leader, follower, link)
+        sim.network.set_link(follower, leader, link)
+    *sending_ms, end_ms = times_ms
+    for order, at_ms in zip(ORDERS[1:], sending_ms, strict=False):
+        sim.run(max(0, at_ms - sim.now / MS))
+        send(order.encode())
+    sim.run(max(0, end_ms - sim.now / MS))
+
+
+class Plan(NamedTuple):
+    """The run for one of the reader's choices."""
+
+    story: Story
+    acts: Sequence[str] = ()
+
+
+class _Repertory(Theatre):
+    """A theatre that can change its story."""
+
+    def __init__(self, story: Story, seed: int) -> None:
+        super().__init__(story, seed=seed, view="replicas")
+        self._roots = {story: (self._sides, self._run)}
+
+    def stage(self, story: Story, acts: Sequence[str]) -> None:
+        """Show this run, in place of the runs that are there."""
+        if story not in self._roots:
+            sides = [Forks(story, self._take.seed)]
+            self._roots[story] = sides, stage.Run.played(sides, ())
+        self._sides, root = self._roots[story]
+        self._runs = {(): root}
+        self.play(acts)
+
+
+class ThreeLogs(FirstView, instrument=Theatre):
+    """A view of one partition's replicas. A subclass chooses the partition and the records."""
+
+    runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """For each choice, what is drawn and the traits of its theatre. Your own run is under ""."""
+    _which_append: ClassVar[int]  # is drawn, if a write has several
+
+    @property
+    def sim(self) -> Simulator:
+        """The simulator of the run in the picture."""
+        return self._made.sim if self.is_built_in else self._drawn.sim
+
+    def _choose(self, partitions: list[Replicas]) -> Choice:
+        """The partition and the write that are most worth seeing. Raises Missing."""
+        raise NotImplementedError
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        partitions = [Replicas(run, partition) for partition in run.partitions]
+        written = [each for each in partitions if each.writes]
+        if not written:
+            raise Missing(empty_text(run, "sends", "No record has left a producer yet."))
+        led = [each for each in written if each.partition.leader.at(each.run.last)]
+        if not led:
+            raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")
+        chosen, focus = self._choose(led)
+        clusters = set(map(cluster_of, chosen.partition.logs))
+        if len(clusters) > 1:
+            raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
+        offset = chosen.offset_of(focus, self._which_append)
+        scene = Excerpt(chosen, focus, offset).scene()
+        small_print = SmallPrint(chosen, focus, scene)
+        scene["minimum"] = int(small_print.of_topic("min.insync.replicas") or 1)
+        notes = list(small_print.notes())
+        written.remove(chosen)
+        lost = 0
+        for other in written:
+            for write in other.having("lost"):
+                lost += write.count
+        if lost:
+            notes.append(f"The other partitions have lost {records_text(lost)}.")
+        return {"runs": {"": scene}, "settings": small_print.settings(), "note": paragraph(*notes)}
+
+    def _play(self, plans: Mapping[str, Plan], kafka: Any) -> None:
+        """Play and store the built-in story's runs."""
+        self._plans = plans
+        self._seed = SEED if kafka is None else TINY_SEED
+        timeouts = {"broker_session_timeout_ms": TIMEOUT_MS, "request_timeout_ms": TIMEOUT_MS}
+        self.settings = shortened(timeouts)
+        theatre = self._open_instrument()
+        runs = {}
+        for choice, plan in plans.items():
+            theatre.stage(*plan)
+            traits = {"scenes": theatre.scenes, "forks": theatre.forks, "fork": theatre.fork}
+            scene = self._read(Run(theatre.sim))["runs"][""]
+            for cell in chain(*scene["logs"].values()):
+                cell.pop("sequence", None)  # a first picture needs no idempotence
+            runs[choice] = scene | {"theatre": traits}
+        self.runs = runs
+
+    def _stage(self, choice: str, at_ms: int) -> None:
+        """The theatre follows the reader's choice."""
+        if self.is_built_in and self.runs:
+            self._made.stage(*self._plans[choice])
+            self._made.at_ms = at_ms
+
+    def _make_instrument(self) -> Theatre:
+        if self.is_built_in:
+            first, *_ = self._plans.values()
+            return _Repertory(first.story, self._seed)
+        if self.missing or self.runs[""]["name"].startswith("__"):
+            return Auditorium(self.sim)
+        scene = self.runs[""]
+        focus = scene["writes"][scene["focus"]]
+        left = focus["tries"][0]["left"]
+        at_ms = self._drawn.history.time_of(left) // MS
+        return Auditorium(self.sim, view="replicas", partitions=[scene["name"]], at_ms=at_ms)

@@ -1,0 +1,199 @@
+"""The stories accept right functions, and refuse wrong ones with a sentence that helps."""
+
+import json
+import linecache
+import re
+from functools import cache
+from pathlib import Path
+from textwrap import dedent
+
+import pytest
+
+from minikafka.lab import check, my_kafka, search
+from minikafka.lab.course import progress
+from minikafka.lab.course.build_kafka import DECISIONS, FUNCTIONS, TASKS
+from minikafka.lab.course.build_kafka.judging import STORIES, stages_of
+from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, our_code, texts_with
+from minikafka.lab.course.build_kafka.lessons import judge
+from minikafka.lab.course.build_kafka.stories.failover import shop
+from minikafka.lab.course.chapters import LESSONS
+from minikafka.lab.course.helpers.show_rule import PASTABLE
+from tests.lab.course.build_kafka.attempts.raft import REPORTED
+
+from .attempts import ANSWERS, MISTAKES, STEPS_BACK
+from .mutants import mutants
+
+pytestmark = pytest.mark.slow
+
+NOTEBOOKS = Path(__file__).parents[4] / "notebooks"
+each_function = pytest.mark.parametrize("name", FUNCTIONS.values())
+
+
+def run_cell(code):
+    """The value of the last line, as in a notebook."""
+    path, variables = f"<cell {hash(code)}>", {"check": check, "__name__": "__main__"}
+    linecache.cache[path] = len(code), None, code.splitlines(keepends=True), path
+    work, _, last = code.rstrip().rpartition("\n")
+    exec(compile(work, path, "exec"), variables)
+    return eval(last, variables)
+
+
+def verdict_of(name, code):
+    return judge(Kafka(texts_with({name: code})), name)
+
+
+@cache
+def cells_of(number):
+    (lesson,) = (each for each in LESSONS if each.number == number)
+    cells = json.loads((NOTEBOOKS / lesson.file).read_bytes())["cells"]
+    return cells, ["".join(cell["source"]) for cell in cells]
+
+
+def place_of(exercise):
+    """The index of the learner's cell."""
+    calls = f'check("{exercise}"', f'check("{TASKS[exercise]}"'
+    (at,) = (i for i, text in enumerate(cells_of(exercise[:2])[1]) if any(c in text for c in calls))
+    return at
+
+
+def task_cells(exercise):
+    """The texts of the learner's cell, of the hints, and of the folded answer."""
+    cells, texts = cells_of(exercise[:2])
+    at = place_of(exercise)
+    shown = [each["data"]["text/markdown"] for each in cells[at + 2].get("outputs", ())]
+    folded = "".join(shown[0]) if shown else texts[at + 2]
+    return texts[at], texts[at + 1], re.search(r"<details>.*?```python\n(.*?)```", folded, re.S)[1]
+
+
+def answer_of(name):
+    (exercise,) = (each for each in TASKS if TASKS[each] == name)
+    return task_cells(exercise)[2].removeprefix(PASTABLE).removeprefix("NOBODY = -1\n\n")
+
+
+@pytest.mark.parametrize("exercise", TASKS)
+def test_a_notebook_refuses_the_untouched_cell_and_accepts_the_answer(exercise):
+    cell, hints, answer = task_cells(exercise)
+    assert hints.count("<summary>Hint") >= 2 and "1. " in hints.rpartition("<summary>")[2]
+    assert "still empty" in repr(run_cell(PASTABLE + cell))
+    assert ".rules." not in answer, "the answer makes the decision itself"
+    verdict = run_cell(answer + cell.splitlines()[-1])
+    assert verdict.is_accepted and len(verdict.outputs()) == 2, verdict.why
+    assert all(each.promise for each in STORIES[TASKS[exercise]])
+
+
+def answers_in(file):
+    text = Path(__file__).with_name(file).read_text(encoding="utf-8")
+    lines, found = text.split("\n"), definitions(text)
+    places = {name: (found[name].lineno - 1, found[name].end_lineno) for name in FUNCTIONS.values()}
+    return {name: dedent("\n".join(lines[start:end])) for name, (start, end) in places.items()}
+
+
+@each_function
+def test_another_answer_is_accepted(name):
+    answer = answers_in("other_answers.py")[name]
+    assert answer != our_code(name)
+    verdict = verdict_of(name, answer)
+    assert verdict.is_accepted, verdict.why
+
+
+@pytest.mark.parametrize("file", ["earlier_answers.py", "other_answers.py"])
+def test_functions_that_were_stored_with_an_earlier_version_all_run(file):
+    for name, code in answers_in(file).items():
+        progress.keep(name, code)
+    kafka = my_kafka()
+    assert kafka.own == tuple(FUNCTIONS.values()) and "Your " not in repr(kafka)
+    for name in FUNCTIONS.values():
+        verdict = judge(kafka, name)
+        assert verdict.is_accepted, verdict.why
+    found = search(shop, {"kafka": kafka}, seeds=3, workers=1)
+    assert not found, found
+
+
+@pytest.mark.parametrize("name", TASKS.values())
+def test_our_function_and_other_answers_are_accepted(name):
+    others = ANSWERS.get(name, [])
+    others = [others] if isinstance(others, str) else others
+    assert others or name not in DECISIONS.values()
+    for code in our_code(name), *others:
+        verdict = verdict_of(name, code.strip())
+        assert verdict.is_accepted, verdict.why
+
+
+@pytest.mark.parametrize("name", TASKS.values())
+def test_mistakes_are_refused(name):
+    assert len(MISTAKES[name]) >= 3
+    for right, wrong, words in MISTAKES[name]:
+        assert right in answer_of(name)
+        verdict = verdict_of(name, answer_of(name).replace(right, wrong, 1))
+        assert not verdict.is_accepted and words in verdict.why and "The story: " in verdict.why
+        assert verdict.draw is None or len(verdict.outputs()) == 2, "its picture can be drawn"
+
+
+@pytest.mark.parametrize(
+    ("name", "right", "wrong"),
+    [
+        ("Producer.linger", "now) / MS", "now) // MS"),
+        ("Log.read", "segment.headers(start)", "segment.headers(0)"),
+        ("Replica.copy", "self.truncate(offset)", "self.truncate(self.high_watermark)"),
+        ("Replica.copy", "self.truncate(offset)", "self.truncate(theirs.end_offset)"),
+        ("Raft.handle_vote", "pre_vote(candidate_log, own_log", "pre_vote((0, 0), (0, 0)"),
+    ],
+)
+def test_a_mistake_that_rarely_shows_is_refused(name, right, wrong):
+    assert right in our_code(name)
+    assert not verdict_of(name, our_code(name).replace(right, wrong)).is_accepted
+
+
+@pytest.mark.parametrize("name", [name for name in TASKS.values() if stages_of(name)])
+def test_each_stage_can_hold_without_the_later_ones(name):
+    code = answer_of(name)
+    for missing, changes in zip(range(len(stages_of(name)), 1, -1), STEPS_BACK[name], strict=True):
+        for old, new in changes.items():
+            assert old in code
+            code = code.replace(old, new)
+        why = verdict_of(name, code).why
+        assert why.count("✓ Stage") == missing - 1 and f"→ Stage {missing} is next" in why, why
+
+
+def test_a_follower_that_compares_only_epochs_is_refused():
+    code = our_code("Replica.follow")
+    code = code.replace(" is not state", ".leader_epoch != state.leader_epoch")
+    code = code.replace(" is state", ".leader_epoch == state.leader_epoch")
+    assert "The story: Broker 3 leaves the ISR" in verdict_of("Replica.follow", code).why
+
+
+def test_a_picture_shows_who_has_sent_what():
+    deaf = verdict_of("Group.watch", "async def watch(self, name): pass")
+    assert all(f">{name}<" in deaf.outputs()[1].svg() for name in "ab")
+    eager = our_code("Raft.handle_vote").replace("asked.replica_epoch < self.epoch or ", "")
+    assert "granted" in verdict_of("Raft.handle_vote", eager).outputs()[1].svg()
+
+
+@pytest.mark.sample(where=lambda name: name in ("Log.append", "Group.watch"))
+@each_function
+@pytest.mark.parametrize("loop", ["while True: pass", "for _ in iter(int, 1): pass"])
+def test_an_endless_loop_gets_a_verdict(name, loop):
+    head = re.match(r".*?:\n", our_code(name))[0]
+    assert f"Your function is at `{loop}`" in verdict_of(name, f"{head}    {loop}").why
+
+
+@pytest.mark.soak
+@pytest.mark.simulated
+def test_the_stories_catch_nine_of_ten_mutants():
+    """Many of the others do not change what happens. Run it with `-s` to see them."""
+    count, missed = 0, []
+    for name in TASKS.values():
+        for change, code in mutants(answer_of(name)):
+            count += 1
+            if verdict_of(name, code).is_accepted:
+                missed.append(f"{name}: {change}")
+    print(*missed, f"{count - len(missed)} of {count} are caught", sep="\n")
+    assert len(missed) <= count / 10
+
+
+@pytest.mark.parametrize("name", REPORTED)
+def test_bugs_from_public_reports_are_refused(name):
+    for right, wrong, words in REPORTED[name]:
+        assert right in answer_of(name)
+        verdict = verdict_of(name, answer_of(name).replace(right, wrong, 1))
+        assert not verdict.is_accepted and words in verdict.why and "The promise: " in verdict.why

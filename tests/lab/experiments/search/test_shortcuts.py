@@ -1,0 +1,94 @@
+"""The work that a search avoids must not change its results, or the program's own settings."""
+
+import gc
+import weakref
+
+import pytest
+
+import minikafka as mk
+from minikafka.lab import museum, search, sweep
+from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.replay.stories import play
+from minikafka.simulator.simulator import YOUNG_OBJECTS
+from minikafka.viz.instruments.theatre.scene import scene
+
+
+def alone(sim, after=id):
+    sim.broker()
+    sim.admin().create_topics([mk.NewTopic("t")])
+    till = sim.producer()
+    sim.arrivals(0.02, lambda: till.send("t", b"tea"))
+    sim.run(500)
+    after(sim)
+
+
+@pytest.fixture
+def thresholds():
+    before = gc.get_threshold()
+    yield
+    gc.set_threshold(*before)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [[*museum.EXHIBITS][index] for index in (0, 1, 3)])
+def test_a_scene_shows_the_tally(name):
+    exhibit = museum.EXHIBITS[name]
+    trace = play(exhibit.story, 7, exhibit.acts, rules=exhibit.rules).trace
+    whole, tally = scene(trace), Tally(trace)
+    assert (tally.lost, tally.duplicates) == (whole.lost, whole.duplicates) != ([], [])
+
+
+def test_the_losses_of_an_only_replica_are_counted():
+    trace = play(alone, 7, ["500 ms: power off broker-1", "510 ms: restart broker-1"]).trace
+    assert Tally(trace).lost == scene(trace).lost != []
+
+
+@pytest.mark.slow
+def test_shrinking_plays_only_its_result_twice(monkeypatch):
+    played = []
+
+    def noted(story, seed, acts, **options):
+        played.extend([acts] if acts else [])
+        return play(story, seed, acts, **options)
+
+    monkeypatch.setattr("minikafka.lab.experiments.search.search.play", noted)
+    found = museum.EXHIBITS["retries without sequence numbers"].search(workers=1)
+    assert played.pop() == found.trial.acts and len(played) == len({*played})
+
+
+def test_a_harm_that_ends_after_shrinking_is_no_finding():
+    runs = iter([False, True, True])  # without faults, with a seed's faults, with none of them
+
+    def fickle(sim):
+        alone(sim)
+        assert not next(runs, False)
+
+    with pytest.raises(ValueError, match="must keep no state"):
+        search(fickle, seeds=1, workers=1)
+
+
+@pytest.mark.parametrize(("own", "during"), [(500, YOUNG_OBJECTS), (0, 0), (10**7, 10**7)])
+def test_the_collector_gets_its_settings_back_even_after_an_error(thresholds, own, during):
+    def fails(sim):
+        assert gc.get_threshold() == (during, 7, 8)
+        raise KeyError
+
+    gc.set_threshold(own, 7, 8)
+    with pytest.raises(KeyError):
+        sweep(alone, {"after": [fails]}, seeds=1, workers=1)
+    assert gc.get_threshold() == (own, 7, 8) and gc.isenabled()
+
+
+@pytest.mark.slow
+def test_a_search_frees_each_run_before_the_next_but_one(thresholds):
+    alive, counts = weakref.WeakSet(), []
+
+    def counted(sim):
+        alive.add(sim)
+        counts.append(len(alive))
+        sim.cluster(brokers=3)
+        sim.run(500)
+
+    gc.set_threshold(700)
+    assert not search(counted, seeds=8, workers=1)
+    assert len(counts) == 9 and max(counts) <= 3  # the run without faults stays

@@ -1,0 +1,189 @@
+"""A sweep measures what it says, and every result names the defaults that it depends on."""
+
+from functools import partial
+
+import pytest
+
+import minikafka as mk
+from minikafka.lab import count_work, search, sweep, verify
+from minikafka.lab.experiments.sweep.columns import WITH_START, WITHOUT_START
+from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
+from minikafka.simulator.account.losses import ACKS_0_NOTE
+from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.stories import FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE, play
+from minikafka.viz import Theatre
+from minikafka.viz.replay import Take, replay
+from minikafka.viz.twins import twins
+
+ONCE = {"seeds": 1, "workers": 1}
+REGION = {**ONCE, "network": "one region"}
+KILL = ["2 s: kill the leader of orders-0"]
+
+
+def shop(sim, acks="all", is_warm=False, is_fast=True, per_ms=0.02, replicas=(2, 3, 1)):
+    timing = {"broker_session_timeout_ms": 1_000, "broker_heartbeat_interval_ms": 200}
+    sim.cluster(brokers=3, controllers=1, fast_failover_enable=is_fast, **timing)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[list(replicas)])])
+    till = sim.producer(acks=acks, linger_ms=1)
+    if is_warm:
+        till.send("orders", b"tea").result()
+    sim.arrivals(per_ms, lambda: till.send("orders", b"tea"))
+    sim.run(4_000 - sim.now / 1_000)
+
+
+def returning(sim, result):
+    sim.broker()
+    sim.run(10)
+    return result
+
+
+@pytest.mark.slow
+def test_the_start_of_a_producer_is_left_out():
+    cold, warm = rows = sweep(shop, {"is_warm": [False, True], "per_ms": [0.1]}, **REGION)
+    assert cold["p99_ms"] == pytest.approx(warm["p99_ms"], rel=0.2) and warm["p99_ms"] < 10
+    assert rows.notes == (WITHOUT_START,) and WITHOUT_START in repr(rows)
+
+
+def test_a_burst_and_a_start_during_an_outage_are_not_left_out():
+    def late(sim, pause_ms):
+        broker = sim.broker()
+        sim.admin().create_topics([mk.NewTopic("orders")])
+        till = sim.producer()
+        till.partitions_for("orders")
+        if pause_ms:
+            broker.pause()
+            sim.call_later(pause_ms, broker.resume)
+            sim.arrivals(0.05, lambda: till.send("orders", b"tea"))
+        for _ in range(20):
+            till.send("orders", b"tea")
+        sim.run(3_000)
+
+    burst, outage = rows = sweep(late, {"pause_ms": [0, 500]}, **REGION)
+    assert 0 < burst["p99_ms"] < 500 < outage["p99_ms"] and rows.notes == (WITH_START,)
+
+
+@pytest.mark.slow
+def test_the_table_shows_the_records_that_still_wait():
+    (row,) = rows = sweep(shop, {"acks": ["all"]}, acts=["3.5 s: pause broker-3"], **REGION)
+    assert row["unacknowledged"] == row["sent"] - row["acknowledged"] > 5
+    shown = dict(zip(*map(str.split, repr(rows).splitlines()[1:3]), strict=True))
+    assert shown["unacknowledged"] == str(row["unacknowledged"])
+
+
+def test_a_median_of_0_does_not_hide_a_loss():
+    rows = Rows({"acks": 1, "seed": seed, "lost": lost} for seed, lost in enumerate([0, 4, 0]))
+    assert repr(rows).endswith("Where its median is 0, lost is above 0 in 1 of 3 runs.")
+
+
+def test_a_sweep_says_that_missing_work_may_be_only_late():
+    def stopped(sim, is_killed):
+        async def idle(app):
+            await app.sleep(1_000)
+
+        sim.broker()
+        process = sim.process(idle)
+        if is_killed:
+            process.kill()
+        count_work(sim, ["tea"], [])
+
+    for is_killed in False, True:
+        rows = sweep(stopped, {"is_killed": [is_killed]}, **REGION)
+        assert rows[0]["work_lost"] == 1 and (UNFINISHED_NOTE in rows.notes) == is_killed
+
+
+def test_a_storys_dict_becomes_columns():
+    results = [{"lag": 1_234_567, "curve": [1, 2]}, {"gap_s": 0.003}, "no dict"]
+    rows = sweep(returning, {"result": results}, **ONCE)
+    assert [(row["lag"], row["curve"], row["gap_s"]) for row in rows] == [
+        (1_234_567, [1, 2], None),
+        (None, None, 0.003),
+        (None, None, None),
+    ]
+    ends = [line.split()[-2:] for line in repr(rows).splitlines()[1:4]]
+    assert ends == [["lag", "gap_s"], ["1234567", "-"], ["-", "0.003"]]
+    assert rows.figure("lag").data[0].y == (1_234_567, None, None)
+
+
+@pytest.mark.parametrize("name", ["seed", "result", "lost", "requests"])
+def test_a_clash_of_names_is_refused(name):
+    with pytest.raises(ValueError, match=f"{name} is a column already"):
+        sweep(returning, {"result": [{name: 1}]}, **ONCE)
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *(f"{verb} the leader" for verb in ("kill", "power off", "pause", "isolate", "slow down")),
+        "repair the former leader",
+    ],
+)
+def test_an_act_on_a_leader_has_words_and_a_token(words):
+    act = Act.parse(text := f"2 s: {words} of Shop.orders-eu-12")
+    assert (act.leader_of, act.nodes, act.spelled) == ("Shop.orders-eu-12", (), text)
+    assert Take.parse(str(Take("shop", acts=(act, act)))).acts == (act, act)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("replicas", [(2, 3, 1), (3, 1, 2)])
+def test_an_act_hits_whoever_leads_at_its_time(replicas):
+    acts = [*KILL, "2.5 s: kill the leader of orders-0"]
+    acts += ["3 s: restart the former leader of orders-0"]
+    sim = play(partial(shop, replicas=replicas), 7, acts)
+    killed = [event.node for event in sim.trace.of("killed")]
+    assert killed == [f"broker-{node}" for node in replicas[:2]]
+    assert all(host.alive for host in sim.broker_hosts())
+
+
+def test_an_act_can_hit_a_groups_coordinator():
+    def group(sim):
+        sim.cluster(brokers=3, offsets_topic_num_partitions=1)
+        sim.admin().list_consumer_group_offsets("billing")
+        sim.run(2_500 - sim.now / 1_000)
+
+    sim = play(group, 7, ["2.4 s: kill the leader of __consumer_offsets-0"], network="one rack")
+    leads = [it.node for it in sim.trace.of("leads") if it.what["topic"] == "__consumer_offsets"]
+    assert [event.node for event in sim.trace.of("killed")] == leads[:1] != []
+
+
+@pytest.mark.slow
+def test_the_theatre_plays_an_act_on_a_leader():
+    theatre = Theatre(shop, acts=[*KILL, "3 s: restart the former leader of orders-0"], at_ms=3_500)
+    assert theatre.forks[1]["words"] == "kill the leader of orders-0" and theatre.svg()
+    assert [event.node for event in replay(theatre.token, shop).trace.of("killed")] == ["broker-2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("act", "message"),
+    [
+        ("2 s: kill the leader of orders-1", "it has no leader by 2000 ms"),
+        ("0 s: kill the leader of orders-0", "it has no leader by 0 ms"),
+        ("2 s: restart the former leader of orders-0", "no such act has hit its leader"),
+        ("2 s: restart the leader of orders-0", "nearest is 'restart the former leader"),
+    ],
+)
+def test_an_act_that_hits_no_leader_is_refused(act, message):
+    with pytest.raises(ValueError, match=message):
+        sweep(shop, {"acks": [1]}, acts=[act], **ONCE)
+
+
+@pytest.mark.slow
+def test_a_sweep_names_fast_failover_only_if_it_matters():
+    fast, slow = (sweep(shop, {"is_fast": [it]}, acts=KILL, **REGION) for it in (True, False))
+    assert fast[0]["unavailable_s"] < 0.1 < 0.8 < slow[0]["unavailable_s"]
+    assert "fast.failover.enable" in repr(fast) and "network=" not in repr(fast)
+    paused = sweep(shop, {"acks": [0]}, acts=["2 s: pause broker-2"], **ONCE)
+    assert FAST_FAILOVER_NOTE not in (*slow.notes, *paused.notes)
+    assert {SLOW_NETWORK_NOTE, ACKS_0_NOTE} <= {*paused.notes}
+
+
+@pytest.mark.slow
+def test_the_other_tools_name_the_defaults_too():
+    both = FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE
+    found = search(shop, **ONCE)
+    assert found.notes == both and repr(found).endswith(FAST_FAILOVER_NOTE)
+    assert search(shop, {"is_fast": False}, **REGION).notes == ()
+    assert str(twins(shop, {}, {"acks": 1}, seeds=1, acts=KILL)).endswith("\n".join(both))
+    assert twins(shop, {}, {"acks": 1}, seeds=1, network="one rack").notes == ()
+    with pytest.raises(AssertionError, match=r"(?s)lost.*fast\.failover\.enable.*network="):
+        verify(shop, {"acks": 1}, acts=["2 s: isolate broker-2", "2.5 s: kill broker-2"])

@@ -1,0 +1,116 @@
+"""Imports point one way. Those for type checkers and those inside functions count too."""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+from minikafka.simulator.syntax import parse
+
+PACKAGE = Path(__file__).parents[2] / "minikafka"
+
+LAYERS = """
+    rules record wire tiny compat/stored_function_events.py
+    engine/disk engine engine/log engine/raft engine/metadata engine/security
+    engine/replica engine/controller engine/coordinator engine/group engine/transaction
+    engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
+    engine/program.py streams connect connect/connectors engine/broker/settings
+    engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
+    __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/course lab
+    compat/chapters compat/first_views.py bench cli/web cli __main__.py
+""".split()  # noqa: SIM905
+"""A folder or file imports only those that come before it. Those that are not listed, such as
+node.py and support/, share a layer with wire/."""
+
+LARGEST_CIRCLE = 3
+
+BY_NAME = {
+    "__init__.py": "the public names",
+    "lab/__init__.py": "the public names",
+    "viz/__init__.py": "the widgets",
+    "compat/moved.py": "modules under their old paths",
+    "wire/messages/__init__.py": "the messages",
+    "engine/broker/broker.py": "the handlers in apis/",
+    "connect/plugins.py": "the connectors",
+    "cli/main.py": "the commands",
+    "bench/apart.py": "the function that a child process runs",
+    "viz/token_imports.py": "the story that a token names",
+    "lab/course/build_kafka/lessons.py": "the stories",
+    "lab/course/build_kafka/diagnosis.py": "the file of tiny/ that has a function",
+    "lab/course/helpers/optional_packages.py": "another package",
+    "simulator/simulator.py": "the overview that a notebook shows",
+    "simulator/programs/aio/environment.py": "other packages",
+    "simulator/programs/scripts/clients.py": "other packages",
+    "simulator/programs/scripts/environment.py": "the package around a stand-in",
+    "record/compression.py": "other packages",
+}
+"""The files that import modules by name, and what they load. The layers and circles leave these
+imports out, although a handler, a message or a command imports the file that loads it."""
+
+
+def name_of(path):
+    parts = path.relative_to(PACKAGE.parent).with_suffix("").parts
+    return ".".join(parts).removesuffix(".__init__")
+
+
+FILES = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
+
+
+def imported_by(path):
+    """The modules of the package that a file names in any import statement."""
+    found = set()
+    for node in ast.walk(parse(path.read_text(encoding="utf-8"))):
+        if isinstance(node, ast.Import):
+            found |= {alias.name for alias in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            assert not node.level, f"{path} has a relative import"
+            names = [f"{node.module}.{alias.name}" for alias in node.names]
+            found |= {name if name in FILES else node.module for name in names}
+    return {name for name in found if name.partition(".")[0] == "minikafka"}
+
+
+@pytest.fixture(scope="module")
+def imports():
+    return {name: imported_by(path) for name, path in FILES.items()}
+
+
+def layer_of(name):
+    path = FILES[name].relative_to(PACKAGE)  # an old path of moved.py is not among the files
+    places = (each.as_posix() for each in (path, *path.parents))
+    return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
+
+
+@pytest.mark.slow
+def test_a_folder_imports_only_the_folders_before_it(imports):
+    upwards = [
+        f"{name} imports {other}"
+        for name, others in imports.items()
+        for other in sorted(others)
+        if layer_of(other) > layer_of(name)
+    ]
+    assert not upwards, "\n".join(upwards)
+
+
+def test_only_the_listed_files_import_by_name():
+    found = {
+        path.relative_to(PACKAGE).as_posix()
+        for path in FILES.values()
+        if re.search(r"\b(import_module|__import__)\b", path.read_text(encoding="utf-8"))
+    }
+    assert found == BY_NAME.keys()
+
+
+@pytest.mark.slow
+def test_no_circle_has_more_than_three_files(imports):
+    reached = {}
+    for name in imports:
+        seen, waiting = set(), [name]
+        while waiting:
+            new = imports[waiting.pop()] - seen
+            seen |= new
+            waiting += new
+        reached[name] = seen
+    circles = {" ".join(sorted(o for o in reached[name] if name in reached[o])) for name in imports}
+    large = sorted(each for each in circles if len(each.split()) > LARGEST_CIRCLE)
+    assert not large, "\n".join(large)
