@@ -22,7 +22,7 @@ stderr_fd = 2
 
 
 def pytest_configure() -> None:
-    """Keep the terminal for the simulator's watchdog.py. A test that hangs shows no captured text."""
+    """Keep the terminal for aio/watchdog.py. A test that hangs shows no captured text."""
     global stderr_fd
     with suppress(OSError):
         stderr_fd = os.dup(2) if stderr_fd == 2 else stderr_fd

@@ -4,14 +4,15 @@ import pickle
 import subprocess
 import sys
 from importlib import import_module
-from pathlib import Path
 from pkgutil import resolve_name
 
 import pytest
 
+from minikafka.compat.moved import new_name
 from minikafka.compat.old_paths import OLD_PATHS
 
-ROOT = Path(__file__).parents[2]
+from .git_history import ROOT, unpack
+from .releases import LATEST_RELEASE
 
 
 def exists(module):
@@ -24,6 +25,18 @@ def test_an_old_path_leads_to_todays_object_and_hides_no_file(old):
     assert resolve_name(f"minikafka.{old}") is resolve_name(f"minikafka.{OLD_PATHS[old]}")
     assert exists(f"minikafka.{OLD_PATHS[old]}".partition(":")[0])
     assert not exists(f"minikafka.{old}".partition(":")[0])
+
+
+REMOVED = set()
+"""The internal modules of the latest release that no longer exist under any name."""
+
+
+@pytest.mark.slow
+def test_each_module_of_the_latest_release_is_found(tmp_path):
+    files = unpack(LATEST_RELEASE, tmp_path, "minikafka").rglob("*.py")
+    names = [".".join(path.relative_to(tmp_path).with_suffix("").parts) for path in files]
+    lost = {name for name in names if not exists(new_name(name))}
+    assert lost <= REMOVED, "add a line to minikafka/compat/old_paths.py"
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import site
 import subprocess
 import sys
@@ -21,6 +20,7 @@ import pytest
 
 import minikafka as mk
 
+from .git_history import unpack
 from .releases import LATEST_RELEASE
 
 ROOT = Path(__file__).parents[2]
@@ -35,23 +35,6 @@ def run(*command: str | Path, cwd: Path) -> str:
     done = subprocess.run(command, cwd=cwd, env=kept, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.strip()
-
-
-def unpack_latest_release(folder: Path) -> Path:
-    if shutil.which("git") is None:
-        pytest.skip("needs git, to build the latest release")
-    if not (ROOT / ".git").exists():
-        pytest.skip("needs a git clone, because a source archive lacks the latest release")
-    is_shallow = run("git", "rev-parse", "--is-shallow-repository", cwd=ROOT) == "true"
-    look_up = ["git", "cat-file", "-e", LATEST_RELEASE]
-    if subprocess.run(look_up, cwd=ROOT, capture_output=True).returncode != 0:
-        remedy = "git fetch --unshallow" if is_shallow else "clone the project's whole history"
-        pytest.skip(f"needs the latest release, commit {LATEST_RELEASE[:8]} ({remedy})")
-    archive = folder.with_suffix(".zip")
-    run("git", "archive", "-0", "--output", archive, LATEST_RELEASE, cwd=ROOT)
-    with zipfile.ZipFile(archive) as packed:
-        packed.extractall(folder)
-    return folder
 
 
 def build_wheel(source: Path, folder: Path) -> Path:
@@ -104,7 +87,7 @@ class Environment:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")
 def test_pip_replaces_the_latest_release_completely(tmp_path: Path) -> None:
-    release = unpack_latest_release(tmp_path / "release")
+    release = unpack(LATEST_RELEASE, tmp_path / "release")
     # Today's wheel may have all files of the release. This one stands for a module that is gone.
     (release / "minikafka/removed_since.py").touch()
     old, new = build_wheel(release, tmp_path / "old"), build_wheel(ROOT, tmp_path / "new")

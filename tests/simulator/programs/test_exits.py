@@ -156,7 +156,9 @@ def test_chapter_15_forgets_a_bill_that_was_not_committed():
                 await asyncio.sleep(0.199)
                 db.commit()
 
-    report = billing.run(service, ["3.33 s: kill program billing", "5 s: repair program billing"])
+    report = billing.run_service(
+        service, ["3.33 s: kill program billing", "5 s: repair program billing"]
+    )
     assert report.bill_count == 19 and report.harm.kind == "lost work"
 
 
