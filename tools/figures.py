@@ -211,14 +211,14 @@ def consumer_group_figures() -> dict[str, str]:
 
 
 def readme_figures() -> dict[str, str]:
-    """The film of a failover, its still for reduced motion, and the power failure, by file name."""
+    """The film of a failover, its still for reduced motion, and the real client, by file name."""
     losing = readme.failover("1", "With acks=1, kill the leader.")
     surviving = readme.failover('"all"', 'Run it again with acks="all".')
-    crashed = readme.power_failure(WIDTH - 2 * MARGIN)
+    retried = readme.real_client(WIDTH - 2 * MARGIN)
     found = {"failover-still.svg": svg(losing[-1], LIGHT)}
     for suffix, tokens in ("", LIGHT), ("-dark", DARK):
         found[f"failover{suffix}.svg"] = moving_svg(losing + surviving, hold_ms=500, tokens=tokens)
-        found[f"power-failure{suffix}.svg"] = svg(crashed, tokens)
+        found[f"real-client{suffix}.svg"] = svg(retried, tokens)
     return found
 
 

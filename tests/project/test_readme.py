@@ -17,6 +17,7 @@ from drawings import readme
 from pages.front import PREVIEW
 from pages.sources import CHAPTERS_OF
 
+from minikafka.lab.course.build_kafka import LESSONS
 from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.ruleset import NAMES
 
@@ -76,8 +77,22 @@ def test_each_figure_is_shown_on_a_page() -> None:
     assert {*shown, PREVIEW} == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
-def test_the_experiment_prints_what_the_readme_shows(tmp_path: Path) -> None:
-    assert save_and_run(block("torn=True"), "python", tmp_path) == block("survived: [0")
+@pytest.mark.slow
+@pytest.mark.parametrize("is_idempotent", [False, True])
+def test_the_real_client_writes_twice_unless_it_is_idempotent(is_idempotent: bool) -> None:
+    code = readme.example("Offsets(sim)")
+    if is_idempotent:
+        [remedy] = re.findall(r"Add `(.*?)` to `configs`", README)
+        code = code.replace("configs = {", f"configs = {{{remedy}, ")
+    retry = "" if is_idempotent else " A retry of shop wrote “cake” again."
+    assert readme.view_of(code).text() == f"shop wrote 2 records.{retry}"
+
+
+def test_the_animation_reaches_the_loss_within_five_seconds() -> None:
+    film = (ROOT / "figures/failover.svg").read_text(encoding="utf-8")
+    timings = r'dur="([\d.]+)s" keyTimes="0;([\d.]+)[^"]*" values="hidden;visible[^>]*>(.*?)</g>'
+    groups = re.findall(timings, film, re.DOTALL)
+    assert min(float(whole) * float(part) for whole, part, text in groups if "is lost" in text) < 5
 
 
 @pytest.mark.slow
@@ -143,7 +158,7 @@ def test_the_numbers_of_rules() -> None:
 
 
 def test_the_number_of_chapters() -> None:
-    words = f"of {len(IN_READING_ORDER)} chapters"
+    words = f"of {len(IN_READING_ORDER) - len(LESSONS)} chapters and {len(LESSONS)} lessons"
     assert words in README, f'README.md must say "{words}"'
 
 

@@ -3,14 +3,13 @@
     the example's code │ Failover(sim)       played with acks=1, and again with acks="all"
     Offsets(sim)                             a still picture
 
-The film has the steps and sentences of the view's own replay, at a faster pace.
+The film has the steps and sentences of the view's own replay. A visitor may look for only a few
+seconds, so it begins with the fault, moves quickly, and rests on the result.
 """
 
 from __future__ import annotations
 
-import io
 import re
-from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +25,7 @@ README = Path(__file__).parents[2] / "README.md"
 CODE_WIDTH, GAP, VIEW_WIDTH, TOP, HEIGHT = 402, 28, 402, 34, 450
 CODE_SIZE, LETTER_WIDTH, LINE_HEIGHT, PADDING = 13, 7.8, 23, 10
 COLOURS = {Comment: "ink-3", Keyword: "rule-text", Number: "read-text", String: "commit-text"}
-MOVING_FRAMES, FRAMES_PER_WORD = 5, 2
+MOVING_FRAMES, STEP_FRAMES, FRAMES_PER_WORD = 3, 7, 2
 LABEL = (
     "Python code cuts off a leader and kills it. With acks=1, an acknowledged order is lost. "
     'With acks="all", the producer sends it again, and it survives.'
@@ -44,13 +43,13 @@ def view_of(code: str) -> FirstView:
     """Run the code as a notebook would, and return the value of its last line."""
     statements, _, last = code.rpartition("\n")
     names: dict[str, Any] = {}
-    with redirect_stdout(io.StringIO()):
-        exec(statements, names)
+    exec(statements, names)
     view: FirstView = eval(last, names)
     return view
 
 
-def power_failure(width: int) -> Picture:
+def real_client(width: int) -> Picture:
+    """This run takes real time, but its picture has no times, so it is always the same."""
     view = view_of(example("Offsets(sim)"))
     return still(view.files, width=width, **view._shown)
 
@@ -87,11 +86,14 @@ def preview() -> Picture:
 def positions(view: FirstView) -> list[tuple[float, int]]:
     """Positions in the view's film, each with the number of frames for which it stays."""
     found: list[tuple[float, int]] = []
-    for index, step in enumerate(run(view.files, "filmOf", **view._shown)["steps"]):
-        if index:
+    steps = run(view.files, "filmOf", **view._shown)["steps"]
+    for index in range(1, len(steps)):
+        if found:
             found += [(index - 1 + part / MOVING_FRAMES, 1) for part in range(1, MOVING_FRAMES)]
-        words = step.get("sentence", "").split()
-        found.append((index, 1 + FRAMES_PER_WORD * len(words)))
+        words = steps[index].get("sentence", "").split()
+        is_result = index >= len(steps) - 2  # the last event, and the summary
+        frames = 1 + FRAMES_PER_WORD * len(words)
+        found.append((index, frames if is_result else min(frames, STEP_FRAMES)))
     return found
 
 
