@@ -21,7 +21,7 @@ PARTS = {
     "the rules": ["rules"],
     "the tiny Kafka, with its launcher": ["tiny"],
     "the engine": ["engine"],
-    "what both brokers share": ["wire", "record", ""],
+    "what both brokers share": ["wire", "record", "support", ""],
     "Streams and Connect": ["connect", "streams"],
 }
 """The other folders are the simulator, the pictures, the course and the tools."""
