@@ -89,6 +89,9 @@ def chaos(
 
     Brokers crash, lose power or are isolated while clients use them. Each seed gives different
     faults. With a single seed, they are printed in the format that --faults reads.
+
+    For a long search with --swarm, use a range such as 5900:9900, because lower seeds leave out
+    some features.
     """
     if len(seeds) == 1 if seeds else faults is not None:
         play_and_print(seeds[0] if seeds else None, swarm, faults, shrink)

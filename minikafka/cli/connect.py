@@ -57,6 +57,12 @@ def connect(
     It creates or updates the connectors in the files, which are .properties or JSON. As with
     Kafka's connect-standalone, the first file may hold the worker's settings instead. The worker
     then runs only the connectors that follow.
+
+    Such a standalone worker forgets the connectors from its REST API when it stops. It keeps
+    offsets in the usual topic, so two hosts need different names for their connectors.
+
+    The worker is not standalone if its file has a group.id and no offset.storage.file.filename.
+    With --config, it is standalone only if that file has the second setting and not the first.
     """
     with needs("this command", "connect"):
         from minikafka.cli.web.connect import worker_with_api

@@ -4,6 +4,9 @@ Readers start the lab without activating its environment. It is not enough to pa
 PATH, because a shell's start-up files change it again: conda and pyenv put their own Python first,
 and Debian's /etc/profile replaces all of it. So a new terminal also gets one line typed into it,
 which the shell reads after those files.
+
+That can fail in PowerShell and csh, or if a start-up file asks a question. The reader must then
+activate the environment.
 """
 
 from __future__ import annotations

@@ -73,6 +73,8 @@ def abort_transaction(name: str | None, server: Server, **hanging: Any) -> None:
 
     ID is its transactional id. A hanging transaction has none: name it with the three options,
     which `minikafka transactions list --topic TOPIC` shows.
+
+    A transaction hangs if a partition has it open, but no coordinator knows it. It never times out.
     """
     if any((value is None) == (name is None) for value in hanging.values()):
         raise click.UsageError("specify either an ID, or --topic, --partition and --start-offset")

@@ -191,6 +191,8 @@ class Sink(Connector):
         Worker({"screen": config}, plugins=[Printer])
 
     A subclass defines `put`, and also `flush` if it buffers records.
+
+    If it uses transactions, it calls `self.context.require_lease()` before each commit.
     """
 
     max_tasks: ClassVar[int] = 1_000

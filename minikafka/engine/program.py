@@ -160,7 +160,13 @@ class App:
         return True
 
     def spawn(self, program: Program[Any]) -> Child:
-        """Run another program in this process. It is cancelled when this one ends."""
+        """Run another program in this process. It is cancelled when this one ends.
+
+        The child has its own `app` and clients, and takes turns with its parent at each `await`.
+        `child.cancel()` raises an exception where it waits. Wait for its end with `await
+        app.until(lambda: not child.alive)`, and then read `child.result` or `child.error`. Its
+        exception is not logged, and does not end the parent.
+        """
         name_of(program)
         app = App(self._runner, self._servers, self.name, self.random)
         app._counts = self._counts  # each client of the process gets its own name
@@ -326,6 +332,12 @@ def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
         sim.run(61_000)
 
     In the simulator, it gets a simulated event loop, clock and network (docs/test-your-service.md).
+    It has these limits there, which a script from `mk.script` does not have:
+
+    - It is never killed inside `time.sleep` or an executor's job, so a search misses a commit that
+      comes before such work ends. FastStream can commit in that way if a handler is not `async`.
+    - It cannot start a thread, so aiosqlite and kafka-python do not run. Neither does uvloop.
+    - A search sends it no SIGTERM, and gives it three partitions only in one run without faults.
     """
     return AsyncioProgram(main)
 

@@ -555,6 +555,14 @@ class Simulator(Transport):
         Each real client becomes a node that is named by its `client.id`, so faults, tables and
         views work as usual. Without `with`, it goes on until `close()`, or until the next `listen`.
         Port 0 is any free one, and only this machine can connect. See docs/listening.md.
+
+        - An error in the background, such as one in a scheduled function, ends the listener. The
+          next `run` or `close` raises it.
+        - Never wait for a real client in a scheduled function, because the cluster stands still.
+        - Records get the real date from now on. Earlier ones, those of `tiny.Producer`, and other
+          times such as `app.now_ms` count from 1970.
+        - `mk.script` and `mk.asyncio_program` are refused meanwhile. Other programs run in a
+          background thread, so they need `check_same_thread=False` for SQLite.
         """
         from minikafka.simulator.listening.refusals import check_listen
 
@@ -583,6 +591,8 @@ class Simulator(Transport):
         As with TCP, the nodes are not notified, and connections stay open. Messages sent in the
         meantime arrive afterwards, even if their sender has closed the connection. A name that no
         node has yet causes a warning.
+
+        A client's name is its `client.id`, so producers and admins with one id share their links.
         """
         for name in source, target:
             if not isinstance(name, str):
@@ -685,6 +695,9 @@ class Simulator(Transport):
         - `attempts`, `copies`: how many requests have carried it, and how often the log has it.
         - `ever_lost`: whether any leader has lacked it after its acknowledgement.
         - `transaction`: open, committed or aborted, if it was written in one.
+
+        With kafka-python and aiokafka, a record gets its row only once it has left. Polars needs
+        `infer_schema_length=None` if a column begins with 100 Nones, or mixes numbers and text.
         """
         from minikafka.simulator.account.tables import as_text, records_table
 

@@ -17,6 +17,14 @@ picture reads the trace itself for the details that only it draws.
 CONTRIBUTING.md has the recipe for adding a view, and LANGUAGE.md the visual conventions.
 
 This package imports quickly. The widgets need the `lab` extra and are imported on first use.
+They have these limits:
+
+- A widget inside a `Tab` or an `Output` of ipywidgets is saved without its picture. In JupyterLab,
+  `update_display` cannot replace a widget, so use `clear_output()`.
+- A plotly `FigureWidget` stays empty if it needs more than 2 s to load. Use a `LiveChart` instead.
+- In marimo, use `marimo.hstack` and `marimo.ui.slider` instead of `HBox` and `LiveChart`.
+- Pictures ignore a replaced `last_stable_offset` rule, because they read the markers.
+- For a trace of more than 500,000 events, `sim` prints only one line. Call `Overview(sim)` then.
 """
 
 from __future__ import annotations

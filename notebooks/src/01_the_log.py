@@ -192,9 +192,15 @@ moved = sum(went_to[i] != went_to[1_000 + i] for i in range(1_000))
 ask("01.growth", f"{moved} of 1,000 keys have moved.")
 
 # %% [markdown]
-# So if order matters, create enough partitions from the start: at least one for each consumer that
-# will share the work on your busiest day. Even 30 or 50 partitions cost little. If it is too late
-# for that, create a larger topic, and switch to it at a planned time.
+# ## How many partitions, and which key?
+#
+# If order matters, create enough partitions from the start: at least one for each consumer that
+# will share the work on your busiest day. That is five for 500 orders per second, if a consumer
+# handles 100. Even 30 or 50 partitions cost little. If it is too late for that, create a larger
+# topic, and switch to it at a planned time.
+#
+# As the key, choose the smallest thing whose records must stay in order. Split a hot key into finer
+# ones, or give it its own topic.
 #
 # ## Playground
 #

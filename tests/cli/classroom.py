@@ -1,4 +1,4 @@
-"""A teacher and a class, as docs/teaching.md describes them. tests/soak has twenty participants."""
+"""A teacher and a class, as docs/class-cluster.md describes them. tests/soak has a larger one."""
 
 import os
 import re
@@ -17,8 +17,8 @@ from minikafka.engine.properties import read_properties
 
 from .watching import eventually, shows
 
-TEACHING = (Path(__file__).parents[2] / "docs/teaching.md").read_text(encoding="utf-8")
-FEED, TRESPASS, JOIN = re.findall(r"```python\n(.*?)```", TEACHING, re.DOTALL)
+PAGE = (Path(__file__).parents[2] / "docs/class-cluster.md").read_text(encoding="utf-8")
+FEED, TRESPASS, JOIN = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
 BASE = Random().randrange(10_000, 11_900, 10)
 HOST = "127.0.0.2"

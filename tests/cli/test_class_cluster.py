@@ -18,7 +18,7 @@ from .classroom import (
     FEED,
     HOST,
     JOIN,
-    TEACHING,
+    PAGE,
     TRESPASS,
     Terminal,
     do_the_activity,
@@ -62,7 +62,7 @@ def test_the_commands_and_programs_of_the_manual(tmp_path):
     with lesson(tmp_path, 2, options=ONE):
         (tmp_path / "feed.py").write_text(FEED)
         (tmp_path / "join.py").write_text(f"{handed_out(tmp_path, 'import minikafka')[0]}\n{JOIN}")
-        (watch,) = re.findall(r"(?m)^ *(minikafka watch .*)", TEACHING)
+        (watch,) = re.findall(r"(?m)^ *(minikafka watch .*)", PAGE)
         with (
             Terminal(f"{watch} --listen 127.0.0.1:0", tmp_path) as page,
             Terminal("python feed.py", tmp_path),

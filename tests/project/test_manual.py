@@ -4,19 +4,21 @@ The Python blocks of a page run as one program, which must print the indented bl
 one of them. Its shell blocks run as recipes (cli/recipes.py). Any other block must be listed here.
 """
 
-import os
 import re
 import shutil
 import subprocess
 import sys
 import textwrap
+import tomllib
 from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
+import click
 import pytest
 import size
 
+from minikafka.cli.main import commands as cli
 from tests.cli.recipes import Reader
 
 ROOT = Path(__file__).parents[2]
@@ -31,30 +33,27 @@ ELSEWHERE = {
     ("listening", "port=19092"): "simulator/listening/test_manual.py",
     ("listening", "def test_"): "simulator/listening/test_manual.py",
     ("rest", "def read_all"): "cli/web/test_rest.py",
-    ("teaching", "```python"): "cli/test_class_cluster.py",
-    ("teaching", "minikafka cluster --data lesson"): "cli/test_class_cluster.py",
-    ("teaching", "minikafka watch"): "cli/test_class_cluster.py",
+    ("class-cluster", "```python"): "cli/test_class_cluster.py",
+    ("class-cluster", "minikafka cluster --data lesson"): "cli/test_class_cluster.py",
+    ("class-cluster", "minikafka watch"): "cli/test_class_cluster.py",
     ("testing", "```python"): "testing/test_plugin.py",
 }
 NOT_RUN = {
-    ("experiments", "# step 1"): "a fragment, which only numbers the steps",
     ("performance", "minikafka bench broker"): "it needs minutes on an idle machine",
-    ("platforms", "pytest tests/platforms"): "CI runs these tests anyway",
     ("teaching", "-m http.server"): "Python's own server, for a site that takes minutes to build",
 }
 LANGUAGES = {("chaos", "seed = 11"): "schedule"}
 """Of the blocks that do not name theirs."""
 
 NEW_RECIPES = {
-    *("Start a cluster", "A cluster from properties files", "Join an Apache Kafka cluster"),
-    *("Change data capture", "Mirroring"),
+    "Start a cluster",
+    "A cluster from properties files",
+    "Change data capture",
+    "Mirroring",
 }
 """At these headings, the reader stops all servers, and begins in a new directory."""
 BEFORE = {"real-clusters": "minikafka broker --data data\nminikafka topics create orders"}
 SHORTER = {"chaos --swarm   ": "chaos --swarm --seeds 5500:5502 --processes 1 "}  # not a hundred
-
-DASK_LOGGERS = dict.fromkeys(["distributed", "distributed.client", "distributed.gc"], "critical")
-"""Dask logs an error if a worker closes during its heartbeat, and a warning on a busy machine."""
 
 PART = re.compile(
     r"^#+ (?P<heading>[^\n]*)"
@@ -134,7 +133,6 @@ def test_the_python_of_a_page_prints_what_it_shows(page, tmp_path):
     done = subprocess.run(
         [sys.executable, "-c", as_a_cell],
         cwd=tmp_path,
-        env=os.environ | {"DASK_LOGGING": repr(DASK_LOGGERS)},
         capture_output=True,
         text=True,
         timeout=280,
@@ -191,6 +189,36 @@ def test_the_sizes_add_up_and_are_correct_within_ten_percent():
     counted = [*size.parts(package, size.sizes(package)).values()]
     assert parts == pytest.approx(counted, rel=0.1), "copy `make size` into docs/design.md"
     assert sum(parts) == total
+
+
+def rows_below(page, heading):
+    """The cells of each row in the table of a section."""
+    section = PAGES[page].partition(f"## {heading}\n")[2].partition("\n#")[0]
+    return [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("|")][2:]
+
+
+def test_the_table_of_commands_names_every_command():
+    """In "`topics list`, `create`", the second name is short for `topics create`."""
+    named = set()
+    for _, ours, _ in rows_below("command-line", "All commands"):
+        first, *others = re.findall(r"`(.+?)`", ours)
+        group = first.rpartition(" ")[0]
+        named |= {first, *(f"{group} {each}".strip() for each in others)}
+    existing = set()
+    context = click.Context(cli)
+    for name in cli.list_commands(context):
+        command = cli.get_command(context, name)
+        if isinstance(command, click.Group) and name != "bench":  # the benchmarks share one entry
+            existing |= {f"{name} {each}" for each in command.list_commands(context)}
+        else:
+            existing.add(name)
+    assert named == existing
+
+
+def test_the_table_of_extras_names_every_extra():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    named = {extra.strip(" `") for extra, _, _ in rows_below("platforms", "Extras")}
+    assert named == {*project["optional-dependencies"]}
 
 
 def anchors_of(path):

@@ -1,4 +1,4 @@
-"""The activity of docs/teaching.md with twenty participants.
+"""The activity of docs/class-cluster.md with twenty participants.
 
 Screenshots of the projector, and the text of each terminal, are in the test's temporary directory.
 """

@@ -15,6 +15,8 @@ appended some, the source continues after them. If the old file still exists und
 such as an editor's backup, a running task takes that for a rotation. A running task notices a
 change inside a file only in its first 256 bytes and the latest 64 KiB.
 
+If a file is rotated while the task is not running, its unread lines are not sent.
+
 Differs: Kafka's file source counts characters but skips bytes, so it sends parts of lines again
 after a restart. Kafka's connectors use standard input or output if `file` is not set.
 Differs: The file source leaves out a byte order mark, and a line that is not UTF-8 is a bad record.

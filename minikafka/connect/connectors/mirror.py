@@ -12,6 +12,10 @@ offset, so the two are stored together, and agree after any crash.
 Up to 64 runs of each partition are kept, and fewer of them the older they are. A group whose offset
 is in a dropped run reads some records again.
 
+A topic that is deleted and created again, on either side, is copied from its beginning.
+`target.cluster.*` configures the clients that create the copies and move the groups, but the task's
+producer writes the records, and takes `producer.override.*`.
+
 Differs: MirrorMaker 2 notes about one offset in a hundred, in a topic of the source cluster. Our
 mirror keeps up to 64 runs of consecutive records for each partition, translates the offsets in
 those exactly, and writes nothing to the source.

@@ -23,6 +23,9 @@ published.
     lacks truncate                     warns, and fails when a table is truncated
     lacks publish_via_partition_root   gives each partition its own topic, unless the settings
                                        choose only the parent, or name it without a wildcard
+
+Before PostgreSQL 18, a table whose whole key is generated is captured with a warning. Its records
+have no key, so a sink cannot apply its updates and deletes.
 """
 
 from __future__ import annotations

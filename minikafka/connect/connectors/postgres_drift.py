@@ -31,6 +31,9 @@ A replaced table is also copied again after its keys are compared. With `skipped
 that have gone or got other key values cause only a warning. With `snapshot.mode=no_data`, the task
 copies no table again, and fails only if it cannot capture a table.
 
+A sink changes no key, so rename or widen a key's column in the target too. A row with a new key can
+move to another partition, so let the readers catch up first.
+
 Differs: Change capture notices changes that are not in PostgreSQL's logical log, such as an
 attached or dropped partition or a rewritten column. It then copies the table again, warns or fails.
 Debezium does not notice them, and sends no record for them.

@@ -23,6 +23,11 @@ share a topic fail the task: give each its own connector and `topic.prefix`.
 
 With any of these values, a time of day is Kafka's `Time`, in milliseconds.
 
+A NULL in the mode's columns fails the task, unless `validate.non.null=false` skips such rows. A row
+is read only after the second of its timestamp has ended. Local times repeat when daylight saving
+time ends, so prefer UTC. SQLite compares timestamps as text, so a column needs one format and one
+zone. A sequence that starts again goes unnoticed if it passes the offset before the next poll.
+
 Differs: The JDBC source's times have microseconds and Debezium's types, unless
 `timestamp.granularity` is set.
 Differs: Every field is optional, a `real` is a double, and a type that Confluent's connector leaves

@@ -10,7 +10,7 @@ checks that for every request.
 A handler is named here, and imported when its first request arrives, so that a broker starts
 quickly. The name is a file in apis/, or a method of `Raft` or `Controller`. apis/raft.py and
 apis/controller.py call those methods. A handler that uses only one or two parts of the broker
-`gets` just those.
+`gets` just those, so its signature shows what it can touch.
 
 With an authorizer, a client must have the permissions that a row `needs` (needs.py, access.py).
 

@@ -651,6 +651,7 @@ class Consumer(Lookups):
 
         A `with` block calls it on exit. If the block ends with an exception, the records from the
         last poll are not committed, as the program may not have finished with them.
+        A direct call commits all records that `poll` has returned, even unprocessed ones.
         """
         if self._closed:
             return

@@ -12,6 +12,12 @@ A compacted log without the file may have any gaps, and they are listed when it 
 compaction never leaves a part of a batch, so a segment that ends with one was cut.
 replica/manager.py decides what happens to a log with missing records.
 
+If such a log leads, consumers wait at the gap until a complete replica takes over. With
+`read_committed`, they get nothing, because the gap may hold abort markers. If that replica will not
+return, reassign the partition to the leader alone, or delete the records up to the gap's end. If
+the other replica has an earlier gap, it can never take over, so consumers skip the leader's gap.
+Keep that replica's directory that ends in `-stray`, because it may have the only copy.
+
 Differs: a gap between two segments counts as missing records, unless `segment-gap-checkpoint` lists
 it. Kafka has no such file, and accepts every gap. If Kafka compacts a log that minikafka opens
 again later, its new gaps are reported as missing records, once.

@@ -441,6 +441,9 @@ class Producer(Facade):
         With a `consumer`, the transaction also commits that consumer's positions, and an abort
         seeks it back to its committed offsets. The first block calls `init_transactions` if
         necessary.
+
+        If `init_transactions` or the abort times out, the next block finishes that call. If the
+        commit times out, call `commit_transaction()` to learn the result.
         """
         return TransactionBlock(self, consumer)
 

@@ -175,6 +175,10 @@ def rehearse(
 
     A partition that is being reassigned is copied with its target replicas. A broker that is down
     runs in the copy; its rack is known only from Apache Kafka 4.0 on.
+
+    The copy always uses eligible leader replicas (KIP-966). Its times assume a fast network, and
+    that the failed machine's connections close. An outage is about 4 s longer if the active
+    controller fails, and the copy may elect another controller than the real cluster has.
     """
     snapshot, cases = Snapshot.of(source, topics), []
     played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node

@@ -8,6 +8,19 @@
 
 An act can name a program (programs/process.py), or a partition's leader at that time. stories.py
 carries acts out.
+
+docs/experiments.md#faults-in-words has the usual phrases. These are the others:
+
+- `drop message 812`, `duplicate message 812`, `delay message 812 by 500 ms`: the number is that of
+  its `sent` event. The messages behind it on its connection are dropped or delayed too.
+- `align the election timers`, `spread the election timers`: controllers stand for election
+  together, or in turn. `expire the timer of controller-2` makes one ask for pre-votes now.
+- `cut off the rack of broker-2`, `reconnect the rack of broker-2`.
+- `send a record`, `send a record to partition 1`: a producer called `you` sends it with `acks=all`.
+- `set min.insync.replicas to 2`, for all topics.
+- `let feed create 3 partitions`, only at 0 s.
+
+The acts for timers, records and `min.insync.replicas` work only with the engine's brokers.
 """
 
 from __future__ import annotations

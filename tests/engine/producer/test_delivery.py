@@ -219,3 +219,30 @@ def test_a_send_that_has_raised_is_not_written_later(sim: mk.Simulator) -> None:
         producer.send("t", b"b" * 600)
     sim.heal()
     assert producer.send("t", b"c" * 600).result().offset == 2
+
+
+@pytest.mark.parametrize(
+    ("in_flight", "idempotence", "offsets"),
+    [(5, False, [3, 5, 1, 2, 4]), (1, False, [1, 2, 3, 4, 5]), (5, True, [1, 2, 3, 4, 5])],
+)
+def test_only_several_requests_in_flight_without_idempotence_change_the_order(
+    in_flight: int, idempotence: bool, offsets: list[int]
+) -> None:
+    """The leader refuses the first records, because its follower is away, and accepts the next."""
+    sim = mk.Simulator(seed=7)
+    _, follower, _ = sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2]])])
+    producer = sim.producer(
+        client_id="till",
+        max_in_flight_requests_per_connection=in_flight,
+        enable_idempotence=idempotence,
+    )
+    producer.send("orders", b"0").result()
+    follower.close()
+    sim.network.set_link("broker-1", "till", mk.Link(latency_us=5_000_000))
+    sim.call_later(1_500, follower.restart)
+    futures = []
+    for number in range(1, 6):
+        futures.append(producer.send("orders", b"%d" % number))
+        sim.run(1_000)
+    assert [future.result().offset for future in futures] == offsets

@@ -25,7 +25,7 @@ def test_with_a_terminal():
         command = re.search(r"`(echo .*?)`", PAGE)[1]
         command = command.replace("127.0.0.1:19092", kafka.bootstrap_servers)
         subprocess.run(command, shell=True, check=True, timeout=100)
-        assert kafka.clients == ["till"]
+        assert kafka.clients == ["shop"]
         for cell in re.findall(r"`((?:sim|brokers)[.\[][^`]*)`", PAGE.partition("| to | run |")[2]):
             exec(cell, cells)
     assert [row["value"] for row in cells["sim"].records()] == [b"tea"]

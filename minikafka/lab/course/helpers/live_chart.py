@@ -31,6 +31,9 @@ class LiveChart:
         LiveChart(shop, linger_ms=IntSlider(5, min=0, max=50))
 
     `draw` returns a view, a plotly figure, or an `HBox` or `VBox` of views and other widgets.
+
+    Each new figure resets the zoom. The website draws only boxes, sliders, checkboxes and choices
+    of one option. `ipywidgets.interact` works too, but a saved notebook keeps no picture of it.
     """
 
     def __init__(self, draw: Callable[..., Any], /, **controls: Any):

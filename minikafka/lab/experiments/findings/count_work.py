@@ -78,6 +78,10 @@ def count_work(
     `done` is a list that they append to, a function that returns such a list, or a topic, whose
     committed values count. Items with the same `key(item)` must be done in the order of `wanted`.
     A search takes any difference for harm, except repeats with `may_repeat`.
+
+    Work that is done more than 90 s after its commit counts as lost. After the last item, it waits
+    for the group's session timeout and 10 s more, and misses any later repeat. `Theatre(sim)`
+    cannot fork a run that has called it, so give the theatre the story itself.
     """
     wanted = [*wanted]
     places = {item: place for place, item in enumerate(wanted)}

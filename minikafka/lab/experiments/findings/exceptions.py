@@ -13,6 +13,9 @@ A kill is never a failure.
 
 A `KafkaError` counts as the cause if the program raises it, raises another error `from` it, or
 calls `sys.exit` soon after it.
+
+Deleting a topic or adding partitions is a fault only after the first program has started. A job's
+error is handled if the script cancels the job, or reads one of the same type and line.
 """
 
 from __future__ import annotations

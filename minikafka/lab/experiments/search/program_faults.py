@@ -140,7 +140,7 @@ def _restart(program: str, at_ms: int) -> list[Act]:
 
 
 class Strike(NamedTuple):
-    """The verdict and docs/experiments.md show its name and its sentence."""
+    """The verdict shows its name and its sentence."""
 
     name: str
     sentence: str

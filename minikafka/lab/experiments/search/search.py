@@ -424,6 +424,12 @@ def search(
     `rules` replaces functions of `minikafka.rules`. `workers` is a number of processes, or any
     `concurrent.futures.Executor`; the default is all cores. The result does not depend on it.
     `network` is "one rack", "one region", "two regions" or a `Link`; the default is the theatre's.
+
+    Pass `workers=1` if you have changed a variable inside an installed package, because other
+    processes may not notice that. Your own executor also misses later environment variables.
+
+    A killed program's `finally` blocks begin after its run. If they call something that you mock,
+    put the `with patch(…)` around `search(…)`, and not inside the story.
     """
     chosen = seeds_of(seeds)
     with closing_programs():

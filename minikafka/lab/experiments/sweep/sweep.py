@@ -83,6 +83,8 @@ def sweep(
     A sweep sees only the requests of aiokafka and kafka-python. It counts a record once its request
     has left, and has no `failed` or `waiting`. The latency of kafka-python begins only then. Of the
     consumers' columns, these clients and the tiny consumer get only `fetches`.
+
+    A consumer that only checks the result is measured too, so use `count_work` for that.
     """
     if not isinstance(settings, Mapping) or not settings:
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")

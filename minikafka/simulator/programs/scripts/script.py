@@ -34,8 +34,8 @@ def script(
 
     `mk.script("-m", "billing")` runs a module or a package, as `python -m billing` does.
     `address` is what the script calls Kafka, such as "kafka:9092"; separate several with commas.
-    `env` adds environment variables. `modules` has stand-ins by the name that the script imports,
-    such as `{"requests": fake}`. They survive a restart, and its own modules begin afresh.
+    `env` adds environment variables. `modules` has fake modules by the name that the script
+    imports, such as `{"requests": fake}`. They survive a restart, and its own modules begin afresh.
 
     confluent-kafka cannot run in the simulator; docs/test-your-service.md shows how to test it on a
     real broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if the
@@ -49,7 +49,7 @@ def script(
       a queue of `multiprocessing`, `selectors`, or a real lock. On Windows and outside the main
       thread, only a message names the line. You also get only a message for many shorter waits, or
       if the wait is inside a library's import or another real thread is busy. A wait in C code that
-      holds the GIL is not seen. A stand-in must not hold a real lock while it sleeps.
+      holds the GIL is not seen. A fake module must not hold a real lock while it sleeps.
     - The calls in a script's own modules are compiled with a hook. It shows in postponed
       annotations, as `__stand_ins__.call`.
     - The line at a kill is that of the thread with the latest step, which may be an unrelated one.
@@ -70,6 +70,16 @@ def script(
       package that was imported earlier.
     - While the service runs, other threads of your process see the simulated wall clock and
       `random` too.
+    - It is never killed at a file's `write`, `flush` or `close`, at a library's call of a fake
+      module, or in a transaction of the story's own SQLite connection. Add a `time.sleep` there.
+    - A kill discards its latest requests, unless they have `acks=0`. At a call inside a fake
+      module's `with` block, it gives that block a `ConnectionError`, so that it can roll back.
+
+    An installed package of pure Python counts as the script's own if it has the script, imports a
+    Kafka client, or was installed with `pip install .`. To share such a package, Django or
+    `prometheus_client` with the test, pass it in `modules`. Django is also shared if the test has
+    configured it. Any other library is imported once, and would keep the first run's fake modules,
+    so replace the package that your own code imports.
     """
     with needs("mk.script", "lab"):
         from minikafka.simulator.programs.scripts import clients

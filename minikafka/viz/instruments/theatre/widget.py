@@ -68,6 +68,20 @@ class Theatre(Stage, files="theatre"):
       partitioners again, so they must have no side effects. A simulator cannot fork after 20,000
       calls or 32 MiB of values, or if your code changes a node directly or sends from a delivery
       callback. It then has no *Why* either.
+
+    The theatre has these keys:
+
+    - Space, `b` or `.` plays or pauses. `+` and `-` set the speed, and `0` makes it automatic.
+    - ← and → follow a record. With Shift, they jump between the cluster's events.
+    - `1` to `9` select a node. Then `k` kills, `p` pauses, `i` isolates, `o` powers off, `w` slows
+      down and `r` restores it. `e` expires its election timer, and `x` cuts off its rack.
+    - `l` selects a link. Then `c` cuts it, `o` and `i` cut one direction, `w` slows it down, and
+      `r` repairs it.
+    - `m` selects a message. Then `k` drops, `p` delays and `u` duplicates it.
+    - `d` sends a record, and `n` with a digit sets `min.insync.replicas`.
+    - `a` aligns the election timers, and `s` spreads them.
+    - `z` undoes a fault, ↑ and ↓ select another fork, and `t` copies a token.
+    - `v` shows the next picture, `g` the next partitions, and `f` the full screen.
     """
 
     partitions: traitlets.List[str] = traitlets.List().tag(sync=True)

@@ -70,9 +70,7 @@ def test_the_two_gaps_show_a_loss_and_clear_the_mended_script(output_of, tmp_pat
     assert "2 passed" in (output := output_of("test_more.py")), output
 
 
-def test_the_manual_has_each_strike():
-    page = (ROOT / "docs/experiments.md").read_text(encoding="utf-8")
-    assert "".join(f"| {each.name} | {each.sentence} |\n" for each in STRIKES) in page
+def test_each_kind_of_fault_gets_a_turn():
     assert {each.name for turn in TURNS.values() for each in turn} == {it.name for it in STRIKES}
 
 
