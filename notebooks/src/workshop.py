@@ -795,7 +795,7 @@ check("workshop.safe", sim)
 #
 # If you have 20 more minutes, and everybody has installed minikafka, end with one real cluster for
 # the whole class. Everybody joins one group, and you kill a broker. Prepare it before the lesson,
-# as the manual's page *Teaching with minikafka* describes.
+# as the manual's page *One cluster for the whole class* describes.
 # </details>
 
 # %% [markdown]
