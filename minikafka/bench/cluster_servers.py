@@ -13,22 +13,19 @@ implementations use the same server.properties. Configs are passed by keyword, w
 `offsets_topic_num_partitions="5"`. Two defaults differ from Kafka's: consumer groups do not wait 3
 s for their first assignment, and `acks=all` needs two replicas. `output()` returns a node's output.
 
-The nodes start together, because none responds until a majority of the controllers is up. An Apache
-Kafka node needs about 5 s and 400 MB. All nodes are killed at the end of the `with` block.
+An Apache Kafka node needs about 5 s and 400 MB. All nodes are killed when the `with` block ends.
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from types import TracebackType
 
-from minikafka.bench.servers import FAST, LIGHT, ApacheKafka, Minikafka, Server, free_ports
+from minikafka.bench.servers import FAST, LIGHT, ApacheKafka, Minikafka, Server
 from minikafka.engine.broker.settings.cluster_file import VOTERS, membership_of
-from minikafka.engine.launch.node_config import properties
+from minikafka.engine.launch.processes import LocalCluster, node_command
 from minikafka.engine.properties import read_properties
 
 NO_DELAY = {"group.initial.rebalance.delay.ms": "0"}
@@ -45,7 +42,11 @@ class MinikafkaNode(Minikafka):
         self.file.write_text(text, encoding="utf-8")
 
     def command(self) -> list[str]:
-        return [sys.executable, "-m", "minikafka", "broker", "--config", str(self.file)]
+        return [sys.executable, "-m", *node_command(self.file)]
+
+    def is_ready(self) -> bool:
+        # Until this node listens, a response comes from another broker that has taken its port.
+        return self.is_listening() and super().is_ready()
 
 
 class ApacheNode(ApacheKafka):
@@ -73,12 +74,11 @@ class ApacheNode(ApacheKafka):
 fast_apache_node = partial(ApacheNode, jvm=FAST)
 
 Kind = Callable[[Path, int, str], Server]
-"""Creates a node from its directory, client port and server.properties."""
 THREE: Sequence[Kind] = (MinikafkaNode,) * 3
 
 
-class Cluster:
-    """See the module docstring. `nodes` and their directories are numbered by node id, from 1."""
+class Cluster(LocalCluster[Server]):
+    """See the module docstring."""
 
     def __init__(
         self,
@@ -87,47 +87,12 @@ class Cluster:
         controllers: int | None = None,
         **configs: str,
     ) -> None:
-        ids = range(1, len(kinds) + 1)
-        found = free_ports(2 * len(kinds))
-        ports = dict(zip(ids, found, strict=False))
-        quorum = dict(zip(ids[:controllers], found[len(kinds) :], strict=False))
         settings = NO_DELAY | {key.replace("_", "."): value for key, value in configs.items()}
-        self.controllers = {node: f"127.0.0.1:{port}" for node, port in quorum.items()}
-        """The addresses of the controller listeners, by node id."""
-        self.nodes: dict[int, Server] = {}
-        for node, kind in zip(ids, kinds, strict=True):
-            place = directory / str(node)
-            text = properties(node, ports, quorum, place / "data", settings)
-            self.nodes[node] = kind(place, ports[node], text)
-
-    @property
-    def address(self) -> str:
-        """The value for a client's `bootstrap.servers`."""
-        return ",".join(node.address for node in self.nodes.values())
-
-    def start(self, nodes: Sequence[int] = ()) -> None:
-        """Start the given nodes in parallel. By default, start all nodes."""
-        started = [self.nodes[node] for node in nodes or self.nodes]
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda node: node.start(), started))
-
-    def kill(self) -> None:
-        """Kill all nodes, as in a crash."""
-        for node in self.nodes.values():
-            node.kill()
+        super().__init__(directory, kinds, controllers, settings)
 
     def __enter__(self) -> Cluster:
-        try:
-            self.start()
-        except BaseException:
-            self.kill()
-            raise
+        self.start()
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.kill()

@@ -113,7 +113,7 @@ class Worker(Server):
             time.sleep(0.02)
         return reached
 
-    def _responds(self) -> bool:
+    def is_ready(self) -> bool:
         with suppress(OSError):
             return self.request("GET", "/health")[0] == 200
         return False

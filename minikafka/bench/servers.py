@@ -30,17 +30,18 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from types import TracebackType
-from typing import ClassVar
+from typing import IO
 
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.launch.ports import free_port as free_port
 from minikafka.engine.launch.ports import free_ports as free_ports
+from minikafka.engine.launch.processes import READY_WITHIN_S as READY_WITHIN_S
+from minikafka.engine.launch.processes import ServerProcess, start_together
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
 KAFKA_VERSION = "4.3.1"
-READY_WITHIN_S = 300.0
 
 LIGHT = "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"
 """JVM options for tests: a fast start, at the cost of peak speed."""
@@ -59,17 +60,15 @@ class Unavailable(Exception):
     """This machine cannot run the server. The message says what is missing."""
 
 
-class Server:
+class Server(ServerProcess):
     """One broker process that owns `directory`. Subclasses define how it is started."""
 
-    name: ClassVar[str]
-
     def __init__(self, directory: Path, **configs: str) -> None:
+        super().__init__(directory / "output.txt")
         self.directory = directory
         self.configs = {key.replace("_", "."): value for key, value in configs.items()}
         self.port = free_port()
         self.ready_s = 0.0
-        self._process: subprocess.Popen[bytes] | None = None
 
     @property
     def address(self) -> str:
@@ -92,20 +91,17 @@ class Server:
         """The command line of the broker process."""
         raise NotImplementedError
 
+    def _spawn(self, output: IO[bytes] | None) -> subprocess.Popen[bytes]:
+        self._spawned_at = time.monotonic()
+        return subprocess.Popen(
+            self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
+
     def start(self) -> None:
         """Start the process and wait until it responds; `ready_s` records how long that took."""
         self.directory.mkdir(parents=True, exist_ok=True)
-        started = time.monotonic()
-        with (self.directory / "output.txt").open("ab") as output:
-            self._process = subprocess.Popen(
-                self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
-            )
-        while not self._responds():
-            if self._process.poll() is not None or time.monotonic() - started > READY_WITHIN_S:
-                self.kill()
-                raise RuntimeError(f"{self.name} did not come up:\n{self.output()[-4000:]}")
-            time.sleep(0.005)
-        self.ready_s = time.monotonic() - started
+        start_together([self])
+        self.ready_s = time.monotonic() - self._spawned_at
 
     def output(self) -> str:
         """Everything the process has printed."""
@@ -113,11 +109,12 @@ class Server:
 
     def stop(self) -> None:
         """Stop the process cleanly (SIGTERM)."""
-        self._end(signal.SIGTERM)
-
-    def kill(self) -> None:
-        """Kill the process, as in a crash (SIGKILL). Nothing gets flushed or closed."""
-        self._end(signal.SIGKILL)
+        if self.process is not None:
+            self.process.terminate()
+            try:
+                self.process.wait(READY_WITHIN_S)
+            finally:
+                self.kill()
 
     def pause(self) -> None:
         """Freeze the process (SIGSTOP), as heavy swapping would. Its connections stay open."""
@@ -127,29 +124,13 @@ class Server:
         """Resume the process (SIGCONT)."""
         os.kill(self.pid, signal.SIGCONT)
 
-    def _end(self, how: signal.Signals) -> None:
-        if self._process is not None:
-            self._process.send_signal(how)
-            try:
-                self._process.wait(timeout=READY_WITHIN_S)
-            except subprocess.TimeoutExpired:
-                self._process.kill()
-                raise
-            self._process = None
-
-    @property
-    def pid(self) -> int:
-        """The id of the running process."""
-        assert self._process is not None
-        return self._process.pid
-
     def rss_bytes(self, peak: bool = False) -> int:
         """Resident memory of the process, now or at its peak, from /proc (Linux)."""
         status = Path(f"/proc/{self.pid}/status").read_text(encoding="utf-8")
         found = re.search(("VmHWM" if peak else "VmRSS") + r":\s+(\d+) kB", status)
         return int(found[1]) * 1024 if found else 0
 
-    def _responds(self) -> bool:
+    def is_ready(self) -> bool:
         """Whether a Metadata request (v1, no topics) returns at least one broker."""
         request = struct.pack(">hhihi", 3, 1, 1, -1, 0)
         try:
@@ -176,7 +157,6 @@ class Server:
 class Minikafka(Server):
     """Our broker, started with the command that a user would type."""
 
-    name = "minikafka"
     log_level = "INFO"
 
     def command(self) -> list[str]:
@@ -222,10 +202,10 @@ class ApacheKafka(Server):
         self.jvm = jvm
         self.controller_port = free_port()
 
-    def start(self) -> None:
+    def launch(self) -> None:
         if not self.data.exists():
             self._format()
-        super().start()
+        super().launch()
 
     def command(self) -> list[str]:
         return java("kafka.Kafka", str(self._properties), options=self.jvm)
@@ -236,7 +216,6 @@ class ApacheKafka(Server):
 
     def _format(self) -> None:
         """Write the configs, and have Kafka's own tool prepare the directory."""
-        self.directory.mkdir(parents=True, exist_ok=True)
         self._properties.write_text(self.properties(), encoding="utf-8")
         config = str(self._properties)
         # One argument, because an id that begins with a dash would be parsed as an option.

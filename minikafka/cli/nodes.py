@@ -16,10 +16,6 @@ launch/serve.py describes how a broker shuts down.
 
 With `--class 20`, every listener needs a password, and `--host` may then name an address that other
 machines can reach (launch/classroom.py).
-
-Each node's standard input is a pipe from this process, and the node stops cleanly when the pipe
-closes (`--attached`). That needs no signal, so it also works on Windows, and if this process is
-killed.
 """
 
 from __future__ import annotations
@@ -28,23 +24,21 @@ import errno
 import os
 import signal
 import socket
-import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Thread
-from typing import NamedTuple
 
 import click
 
 from minikafka.cli.common import settings, warn
-from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.classroom import NODE_LOGIN, SHARED, Classroom, write_private
 from minikafka.engine.launch.node_config import DEFAULT_REPLICAS, HOST, properties
+from minikafka.engine.launch.processes import AttachedNode, node_command, stop_together
 from minikafka.engine.runtime.system import command_line, error_text, on_stop_signals
 from minikafka.support.extras import needs
 
@@ -163,16 +157,27 @@ def cluster(
         format_only_controller(files[1])
     signals: list[int] = []
     on_stop_signals(lambda number, _: signals.append(number))
-    running: dict[int, Node] = {}
 
-    def launch(node: int) -> Node:
-        return start(node, ports, quorum, files[node], log_level, metrics.get(node), host)
+    def create(node: int) -> Node:
+        command = node_command(files[node])
+        notes = []
+        if node in ports and node in quorum:
+            notes.append(f"controller {HOST}:{quorum[node]}")
+        if node in metrics:
+            command += ["--metrics", f"{HOST}:{metrics[node]}"]
+            notes.append(f"metrics http://{HOST}:{metrics[node]}/metrics")
+        role = "broker" if node in ports else "controller"
+        address = f"{host}:{ports[node]}" if node in ports else f"{HOST}:{quorum[node]}"
+        return Node(f"{role} {node}", [address, *notes], command, log_level, signals)
 
+    servers = {node: create(node) for node in nodes}
     try:
-        for node in nodes:
-            running[node] = launch(node)
-        for each in list(running.values()):
-            if wait_until_ready(running, each.address, signals):
+        for each in servers.values():
+            each.launch()
+        for each in servers.values():
+            if not signals:
+                each.wait_until_ready(servers.values(), READY_WITHIN_S)
+            if not signals:
                 click.echo(each.line)
         if room and not signals:
             room.enrol()
@@ -181,10 +186,10 @@ def cluster(
         if not signals:
             click.echo(f"cluster ready, data in {data}")
             sys.stdout.flush()
-        watch(running, signals, launch)
+        watch(servers, signals)
     finally:
-        stop([each for node, each in running.items() if node in ports])
-        stop([each for node, each in running.items() if node not in ports])
+        stop([each for node, each in servers.items() if node in ports])
+        stop([each for node, each in servers.items() if node not in ports])
 
 
 def own_address(host: str, is_secured: bool) -> str:
@@ -263,48 +268,42 @@ def metrics_ports(nodes: Sequence[int], first: int | None, taken: Sequence[int])
     return ports
 
 
-class Node(NamedTuple):
-    """A node and its process. `also` shows its other addresses, and `command` restarts it."""
+class Node(AttachedNode):
+    """A node that logs to the terminal. It answers requests at the first of its `addresses`."""
 
-    name: str
-    address: str
-    also: str
-    command: list[str]
-    process: subprocess.Popen[bytes]
+    def __init__(
+        self,
+        name: str,
+        addresses: list[str],
+        command: list[str],
+        log_level: str,
+        signals: list[int],
+    ) -> None:
+        super().__init__([*command, "--log-level", log_level])
+        self.name = name
+        self.addresses = addresses
+        self.restart_command = command_line(command)
+        self._signals = signals
 
     @property
     def line(self) -> str:
-        return f"{self.name}  pid {self.process.pid}  {self.address}{self.also}"
+        return "  ".join([self.name, f"pid {self.pid}", *self.addresses])
 
+    def is_ready(self) -> bool:
+        """A stop signal also ends the wait."""
+        from minikafka.cli.reach import ask
 
-def start(
-    node: int,
-    ports: Mapping[int, int],
-    quorum: Mapping[int, int],
-    file: Path,
-    log_level: str,
-    metrics_port: int | None = None,
-    host: str = HOST,
-) -> Node:
-    """Start a node's process."""
-    words, also = command(file), ""
-    if metrics_port is not None:
-        words += ["--metrics", f"{HOST}:{metrics_port}"]
-        also = f"  metrics http://{HOST}:{metrics_port}/metrics"
-    options = "--log-level", log_level, "--attached"
-    process = start_child("-m", *words, *options, stdout=subprocess.DEVNULL)
-    if node not in ports:
-        return Node(f"controller {node}", f"{HOST}:{quorum[node]}", also, words, process)
-    if node in quorum:
-        also = f"  controller {HOST}:{quorum[node]}{also}"
-    return Node(f"broker {node}", f"{host}:{ports[node]}", also, words, process)
+        try:
+            return bool(self._signals or ask(self.addresses[0], 1.0))
+        except OSError:  # it is not listening yet, or is waiting for the other nodes
+            return False
 
-
-def command(file: Path) -> list[str]:
-    """The command that runs the node with this config file."""
-    data = str(file.parent.absolute() / "data")
-    # In `log.dirs`, a comma separates directories, and cannot be escaped.
-    return ["minikafka", "broker", "--config", str(file), *(["--data", data] * ("," in data))]
+    def failure(self) -> Exception:
+        if self.exit_code is None:
+            text = f"no response from {self.addresses[0]} within {READY_WITHIN_S:.0f} s"
+        else:
+            text = f"{self.name} {ended(self.exit_code)}; see the lines above"
+        return click.ClickException(text)
 
 
 def voters(text: str) -> str:
@@ -350,48 +349,26 @@ def check_directory(data: Path, texts: Mapping[Path, str]) -> None:
         )
 
 
-def wait_until_ready(running: Mapping[int, Node], address: str, signals: list[int]) -> bool:
-    """Wait until the node at this address responds. Returns False if a stop signal comes first."""
-    from minikafka.cli.reach import ask
-
-    deadline = time.monotonic() + READY_WITHIN_S
-    while not signals:
-        for node in running.values():
-            if node.process.poll() is not None:
-                raise click.ClickException(
-                    f"{node.name} {ended(node.process)}; see the lines above"
-                )
-        try:
-            if ask(address, 1.0):
-                return True
-        except OSError:  # it is not listening yet, or is waiting for the other nodes
-            pass
-        if time.monotonic() > deadline:
-            raise click.ClickException(f"no response from {address} within {READY_WITHIN_S:.0f} s")
-        time.sleep(PAUSE_S)
-    return False
-
-
-def watch(running: dict[int, Node], signals: list[int], launch: Callable[[int], Node]) -> None:
+def watch(nodes: Mapping[int, Node], signals: list[int]) -> None:
     """Until a stop signal comes, report every process that exits, and obey typed commands."""
-    nodes, typed = list(running), SimpleQueue[str]()
+    typed = SimpleQueue[str]()
     # A pipe or a file may be meant for another program, such as the script that has started us.
     is_interactive = os.isatty(0) and os.isatty(1) and not signals
     if is_interactive:
-        click.echo(f"type `kill {nodes[-1]}` or `start {nodes[-1]}` and Enter; Ctrl-C stops all")
+        click.echo(f"type `kill {max(nodes)}` or `start {max(nodes)}` and Enter; Ctrl-C stops all")
         if hasattr(signal, "SIGTTIN"):  # it would suspend a background job that tries to read
             signal.signal(signal.SIGTTIN, signal.SIG_IGN)
         Thread(target=read_terminal, args=(typed,), daemon=True).start()
     while not signals:
-        for number, node in list(running.items()):
-            if node.process.poll() is not None:
-                stop([running.pop(number)])  # closes its pipe
-                start = f"start {number}" if is_interactive else command_line(node.command)
-                warn(f"{node.name} {ended(node.process)}; start it again with `{start}`")
-        if not (running or is_interactive):
+        for number, node in nodes.items():
+            if node.process is not None and node.exit_code is not None:
+                start = f"start {number}" if is_interactive else node.restart_command
+                warn(f"{node.name} {ended(node.exit_code)}; start it again with `{start}`")
+                node.kill()  # closes its pipe
+        if not (is_interactive or any(node.process for node in nodes.values())):
             raise click.ClickException("all nodes have exited")
         if not typed.empty():
-            obey(typed.get(), nodes, running, launch)
+            obey(typed.get(), nodes)
         time.sleep(PAUSE_S)
 
 
@@ -405,40 +382,27 @@ def read_terminal(typed: SimpleQueue[str]) -> None:
         time.sleep(4 * PAUSE_S)
 
 
-def obey(
-    line: str, nodes: Sequence[int], running: dict[int, Node], launch: Callable[[int], Node]
-) -> None:
+def obey(line: str, nodes: Mapping[int, Node]) -> None:
     """Carry out `kill N` or `start N`."""
     match line.lower().split():
         case ["kill" | "start" as verb, word] if word in map(str, nodes):
-            number = int(word)
-            if (verb == "kill") != (number in running):
-                warn(f"node {number} is {'already' if number in running else 'not'} running")
-            elif verb == "kill":
-                running[number].process.kill()
-                running[number].process.wait()
+            node = nodes[int(word)]
+            if verb == "kill" and node.process is not None:
+                node.process.kill()  # `watch` reports its end
+                node.process.wait()
+            elif verb == "start" and node.process is None:
+                node.launch()
+                click.echo(node.line)
             else:
-                running[number] = launch(number)
-                click.echo(running[number].line)
+                warn(f"node {word} is {'already' if node.process else 'not'} running")
         case [_, *_]:
-            warn(f"type `kill N` or `start N`, with N from {nodes[0]} to {nodes[-1]}, or Ctrl-C")
+            warn(f"type `kill N` or `start N`, with N from {min(nodes)} to {max(nodes)}, or Ctrl-C")
 
 
-def ended(process: subprocess.Popen[bytes]) -> str:
-    code = process.returncode
+def ended(code: int) -> str:
     return f"was killed by {signal.Signals(-code).name}" if code < 0 else f"exited with code {code}"
 
 
 def stop(nodes: Sequence[Node]) -> None:
-    """Stop these processes, and kill those that do not stop in time."""
-    for node in nodes:
-        assert node.process.stdin is not None
-        node.process.stdin.close()
-    deadline = time.monotonic() + STOPPED_WITHIN_S
-    for node in nodes:
-        try:
-            node.process.wait(max(0.0, deadline - time.monotonic()))
-        except subprocess.TimeoutExpired:
-            warn(f"{node.name} did not stop within {STOPPED_WITHIN_S:.0f} s; killing it")
-            node.process.kill()
-            node.process.wait()
+    for node in stop_together(nodes, STOPPED_WITHIN_S):
+        warn(f"{node.name} did not stop within {STOPPED_WITHIN_S:.0f} s; killing it")

@@ -97,7 +97,7 @@ def test_a_full_disk_ends_the_broker_and_loses_nothing_that_was_acknowledged(
 ) -> None:
     server = Minikafka(tmp_path)
     server.start()
-    process = server._process
+    process = server.process
     assert process is not None
     acknowledged: list[bytes] = []
     try:

@@ -28,10 +28,10 @@ from tests.cli.watching import (
 
 
 class Ours(MinikafkaNode):
-    def start(self):
+    def launch(self):
         if self.directory.name == "1":
             format_only_controller(self.file)
-        super().start()
+        super().launch()
 
     def command(self):
         self.metrics = f"127.0.0.1:{free_port()}"

@@ -36,7 +36,7 @@ LOGIN = {
 @pytest.fixture(scope="module", params=[Minikafka, ApacheKafka], ids=["ours", "apache"])
 def address(request, tmp_path_factory):
     class Secured(request.param):
-        def _responds(self):
+        def is_ready(self):
             """Only ApiVersions is answered without a login."""
             try:
                 return bool(ask(self.address, 1))

@@ -74,7 +74,7 @@ class Cluster:
             server = self.nodes[id] = kind(
                 folder / str(id), ports[id - 1], properties_text(configs)
             )
-            server._responds = lambda: True  # its check knows no TLS, and clients wait anyway
+            server.is_ready = lambda: True  # its check knows no TLS, and clients wait anyway
             stack.callback(server.kill)
             file = server.directory / "server.properties"
             file.parent.mkdir(exist_ok=True)

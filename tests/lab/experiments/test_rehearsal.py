@@ -193,7 +193,7 @@ def test_a_cluster_that_cannot_list_fenced_brokers_is_copied_too(monkeypatch):
 
 def test_the_chapters_cluster_starts_with_all_brokers_and_ends_with_its_variable():
     cluster = RealCluster()
-    processes = list(cluster._processes.values())
+    processes = [node.process for node in cluster._cluster.nodes.values()]
     with mk.Admin(cluster.address) as admin:
         admin.create_topics([mk.NewTopic("a", replicas=[[1], [2], [3]])])  # none may be fenced
     del cluster

@@ -15,9 +15,12 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from minikafka.engine.admin import Admin
-from minikafka.engine.launch.child import start_child
-from minikafka.engine.launch.node_config import HOST, properties
-from minikafka.engine.launch.ports import free_ports
+from minikafka.engine.launch.processes import (
+    AttachedNode,
+    LocalCluster,
+    node_command,
+    stop_together,
+)
 
 
 class RealCluster:
@@ -28,31 +31,23 @@ class RealCluster:
     """
 
     def __init__(self) -> None:
-        free = free_ports(6)
-        ports, quorum = dict(enumerate(free[:3], 1)), dict(enumerate(free[3:], 1))
-        self.address = ",".join(f"{HOST}:{port}" for port in ports.values())
         self._folder = TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True)
-        self._processes: dict[int, subprocess.Popen[bytes]] = {}
-        weakref.finalize(self, _kill, self._processes, *ports)  # a cell may run again
-        for node in ports:
-            text = properties(node, ports, quorum, Path(self._folder.name, str(node)), {})
-            Path(self._folder.name, f"{node}.properties").write_text(text, encoding="utf-8")
-        self.start(*ports)
+        self._cluster = LocalCluster(Path(self._folder.name), [_node] * 3)
+        weakref.finalize(self, self._cluster.kill)  # a cell may run again
+        self._cluster.start()
+        self.address = self._cluster.address
+        self._await_unfenced({1, 2, 3})
+
+    def _stopped(self) -> tuple[int, ...]:
+        return tuple(id for id, node in self._cluster.nodes.items() if node.process is None)
 
     def start(self, *nodes: int) -> None:
         """Start or restart these nodes, or else all that do not run. Waits until they are ready."""
-        nodes = nodes or tuple(node for node in (1, 2, 3) if node not in self._processes)
-        self.kill(*nodes)
-        with TemporaryFile() as log:
-            for node in nodes:
-                config = Path(self._folder.name, f"{node}.properties")
-                command = "minikafka", "broker", "--attached", "--config", str(config)
-                self._processes[node] = start_child("-m", *command, stderr=log)
-            if not all(self._processes[node].stdout.readline() for node in nodes):  # type: ignore[union-attr]
-                self.kill(*nodes)
-                log.seek(0)
-                raise RuntimeError(log.read().decode(errors="replace"))
-        if len(self._processes) > 1:  # without a majority, no controller can unfence a broker
+        nodes = nodes or self._stopped()
+        if nodes:
+            self.kill(*nodes)
+            self._cluster.start(nodes)
+        if len(self._stopped()) < 2:  # without a majority, no controller can unfence a broker
             self._await_unfenced(set(nodes))
 
     def _await_unfenced(self, nodes: set[int]) -> None:
@@ -66,21 +61,29 @@ class RealCluster:
 
     def stop(self, node: int) -> None:
         """A clean shutdown, as after SIGTERM. The end of its input tells a node to do that."""
-        with suppress(KeyError, subprocess.TimeoutExpired):
-            self._processes[node].communicate(timeout=60)
-        self.kill(node)
+        stop_together(self._find(node), timeout_s=60)
 
     def kill(self, *nodes: int) -> None:
         """End these nodes at once, as a crash does. Their data stays."""
+        for node in self._find(*nodes):
+            node.kill()
+
+    def _find(self, *nodes: int) -> list[AttachedNode]:
         for node in nodes:
             if node not in (1, 2, 3):
                 raise ValueError(f"the nodes are 1, 2 and 3, not {node!r}")
-        _kill(self._processes, *nodes)
+        return [self._cluster.nodes[node] for node in nodes]
 
     def close(self) -> None:
         """End all nodes, and delete their data."""
-        self.kill(*self._processes)
+        self._cluster.kill()
         self._folder.cleanup()
+
+
+def _node(directory: Path, port: int, text: str) -> AttachedNode:
+    file = directory / "server.properties"
+    file.write_text(text, encoding="utf-8")
+    return AttachedNode(node_command(file), directory / "output.txt")
 
 
 def still_of(watch: Any) -> object:
@@ -91,12 +94,6 @@ def still_of(watch: Any) -> object:
     with suppress(ImportError):  # a still picture needs QuickJS
         return Diagram(still("cluster_watch", width=692, view=watch.view))
     return watch.alarms
-
-
-def _kill(processes: dict[int, subprocess.Popen[bytes]], *nodes: int) -> None:
-    for node in processes.keys() & nodes:
-        with processes.pop(node) as process:
-            process.kill()
 
 
 @contextmanager
