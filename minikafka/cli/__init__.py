@@ -17,7 +17,9 @@ lines.py         reads lines in the encoding that a file declares
 records.py       print the records in a topic or a file
 chaos.py         test a simulated cluster with random faults
 lab.py           open the course
-experiments.py   simulate, fuzz and benchmark
+sim.py           run a scenario in the simulator
+fuzz.py          test a broker with malformed requests
+bench.py         run the benchmarks
 """
 
 import sys

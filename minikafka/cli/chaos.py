@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import as_json, in_words, progress
+from minikafka.cli.common import as_json, progress, show
 
 if TYPE_CHECKING:
     from minikafka.lab.chaos.schedules import Fault, Setup
@@ -118,7 +118,7 @@ def chaos(
                 click.echo(f"  replay with: {command} --seeds {seed}", err=True)
             advance()
     row = {"seeds": len(seeds), "failed": failed}
-    click.echo(json.dumps(row) if json_ else in_words(row))
+    show([row], json_)
     if failed:
         raise click.ClickException(f"{failed} of {len(seeds)} seeds failed")
 

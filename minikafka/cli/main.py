@@ -175,7 +175,7 @@ _SECTIONS = {
         "records": ["consume", "dump-log"],
         "groups": ["groups"],
         "watch": ["watch"],
-        "experiments": ["sim"],
+        "sim": ["sim"],
     },
     "To manage a cluster": {
         "storage": ["storage"],
@@ -186,7 +186,7 @@ _SECTIONS = {
         "rehearse": ["rehearse"],
     },
     "To move data": {"connect": ["connect"], "mirror": ["mirror"], "rest": ["rest"]},
-    "To work on minikafka itself": {"experiments": ["bench", "fuzz"], "chaos": ["chaos"]},
+    "To work on minikafka itself": {"bench": ["bench"], "fuzz": ["fuzz"], "chaos": ["chaos"]},
 }
 """The headings of `--help`. Under each are files, with the commands that they define."""
 _FILE_OF = {name: file for files in _SECTIONS.values() for file in files for name in files[file]}

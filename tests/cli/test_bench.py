@@ -137,6 +137,6 @@ def test_a_measurement_that_fails_is_told_in_a_line(
 
 @pytest.mark.parametrize("command", ["bench broker", "bench failover", "fuzz --live"])
 def test_a_command_that_needs_linux_says_so(command, call, monkeypatch) -> None:
-    monkeypatch.setattr("minikafka.cli.experiments.IS_LINUX", False)
+    monkeypatch.setattr("minikafka.cli.bench.IS_LINUX", False)
     assert call(*command.split()) == (1, "", f"minikafka: `minikafka {command}` needs Linux\n")
     assert call(*command.split(), "--help").code == 0

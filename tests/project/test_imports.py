@@ -33,6 +33,7 @@ BY_NAME = {
     "wire/messages/__init__.py": "the messages",
     "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
+    "cli/bench.py": "the benchmarks",
     "cli/main.py": "the commands",
     "bench/apart.py": "the function that a child process runs",
     "viz/token_imports.py": "the story that a token names",

@@ -16,7 +16,7 @@ from types import ModuleType
 import pytest
 from click.testing import CliRunner
 
-from minikafka.cli.experiments import sim
+from minikafka.cli.sim import sim
 from minikafka.viz.replay import MAX_ACTS, Take, failover, find, replay
 
 SOURCE = """
