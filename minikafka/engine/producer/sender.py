@@ -39,6 +39,7 @@ from minikafka.engine.producer.accumulator import (
     Record,
 )
 from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.producer.obstacles import report_obstacles
 from minikafka.engine.producer.partitioner import KeylessChooser, StickyPartition
 from minikafka.node import MS, NEVER
 from minikafka.record.batch import HEADER_BYTES
@@ -259,39 +260,7 @@ class SenderNode(ClientNode):
         if (self.producer is not None or self._has_id(now)) and busy:
             self._send_due(now)
         if self.trace is not None:
-            self._report_obstacles(now)
-
-    def _report_obstacles(self, now: int) -> None:
-        """Tell the trace what would keep each partition's next batch from leaving."""
-        for (topic, index), queue in self.accumulator.busy.items():
-            if queue.backlog and (obstacle := self._obstacle(now, queue)) != queue.obstacle:
-                queue.obstacle = obstacle
-                self.add_report("batches_wait", topic=topic, partition=index, obstacle=obstacle)
-
-    def _obstacle(self, now: int, queue: PartitionQueue) -> str:
-        """Unlike `leader_of` and `ready`, this only looks, and asks for nothing."""
-        needs_id = self.producer is None and self.config.enable_idempotence
-        if not (needs_id or queue.refused) and now < queue.due_at() < NEVER:
-            return "linger"
-        topic, index = queue.key
-        info = self.metadata.topics.get(topic)
-        partition = info.partitions.get(index) if info else None
-        if partition is None or partition.leader not in self.metadata.brokers:
-            return "leader"
-        connections = self.connections.by_address
-        connection = connections.get((self.metadata.brokers[partition.leader], ""))
-        if connection is not None and connection.versions is None and connection.attempts:
-            return "broker"
-        if needs_id:
-            return "producer id"
-        if connection is None or connection.versions is None:
-            return "connection"
-        if connection.throttled_until > now:
-            return "quota"
-        if len(connection.in_flight) >= self.config.max_in_flight_requests_per_connection:
-            return "requests in flight"
-        is_blocked = self.accumulator.head(queue, now, self.producer) is None
-        return "earlier batch" if is_blocked or queue.awaits_other_leader(partition.leader) else ""
+            report_obstacles(self, now)
 
     def _maybe_skip_backoff(self, queue: PartitionQueue) -> None:
         """Skip the backoff if the leader has changed since the last attempt (KIP-951)."""
