@@ -190,7 +190,7 @@ def test_nothing_is_lost(seeds, tmp_path):
         history.subscribed = {TOPIC}
         for tp, partition in zip(PARTITIONS, described(), strict=True):
             for node in partition.replicas:
-                files = sorted((tmp_path / f"{node}/data/{TOPIC}-{tp[1]}").glob("*.log"))
+                files = sorted((cluster.nodes[node].data / f"{TOPIC}-{tp[1]}").glob("*.log"))
                 data = b"".join(each.read_bytes() for each in files)
                 history.replicas[tp][f"broker-{node}"] = {
                     record.offset: (record.key, record.value)

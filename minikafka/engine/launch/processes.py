@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -194,8 +193,9 @@ class LocalCluster(Generic[Server]):
             if not self._retries_left:
                 raise
             self._retries_left -= 1
-            for node in self.nodes:  # the stored cluster id was derived from the old ports
-                shutil.rmtree(self._directory / str(node))
+            # The old files have a cluster id that was derived from the old ports. They stay,
+            # because Windows may refuse to delete the files of a process that was just killed.
+            self._directory /= "retry"
             self._create_nodes()
             self.start(nodes)
         self._retries_left = 0
