@@ -11,9 +11,10 @@ that moment. For example, a message is delivered because it was sent, and a resp
 the request was delivered. The arrows of a space-time diagram, and the reasons for a state change,
 follow from this one field.
 
-A program's own calls, such as `send` and `poll`, are in a second list, `calls` (calls.py). A third
-one, `reports`, has what a node knows beyond its events, such as why a batch has to wait. Neither
-are events, because acts and tokens name a message by its event id, which a new event would change.
+A program's own calls, such as `send` and `poll`, are in a second list, `calls`
+(support/call_entries.py). A third one, `reports`, has what a node knows beyond its events, such as
+why a batch has to wait. Neither are events, because acts and tokens name a message by its event id,
+which a new event would change.
 
 Recording has to be fast, so an event is a tuple with the message or the fields themselves, and
 becomes text only when it is read (`to_json`, `__str__`). The message and the fields must not be

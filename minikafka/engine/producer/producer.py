@@ -23,7 +23,6 @@ from sys import gettrace
 from typing import TYPE_CHECKING, Any, cast
 from weakref import ref
 
-from minikafka.calls import send_fields
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
@@ -52,6 +51,7 @@ from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import size_upper_bound
 from minikafka.record.records import Header
 from minikafka.ruleset import RuleError, Rules
+from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
