@@ -28,8 +28,7 @@ a constant (network.py).
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
 from heapq import heappop
 from importlib import import_module
 from random import Random
@@ -64,6 +63,7 @@ from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.transport import Transport
 from minikafka.support.dates import Calendar
+from minikafka.support.garbage import without_collections
 from minikafka.support.numeric import int_if_whole, plain
 from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 
@@ -92,39 +92,6 @@ MAX_START_MS = 300_000
 
 LONG_WAIT_US = 3_600_000 * MS
 LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it a timeout_ms"
-
-YOUNG_OBJECTS = 300_000
-"""More objects than a usual run keeps. A longer run is still collected, which bounds its memory."""
-
-
-@contextmanager
-def without_collections() -> Iterator[None]:
-    """Reading a trace leaves little garbage, but each collection would scan the whole trace."""
-    was_collecting = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_collecting:
-            gc.enable()
-
-
-@contextmanager
-def collecting_rarely() -> Iterator[None]:
-    """Keep Python's garbage collector from scanning a simulation that is still in use.
-
-    Most objects of a simulation live until it ends, and the collector would scan them once in each
-    generation. One collection after the run frees as much. As a decorator, this also outlasts the
-    function's variables. Only the outermost block changes the threshold, so threads may overlap.
-    """
-    before = gc.get_threshold()[0]
-    if is_raised := 0 < before < YOUNG_OBJECTS:  # 0 means that the program wants no collections
-        gc.set_threshold(YOUNG_OBJECTS)
-    try:
-        yield
-    finally:
-        if is_raised:
-            gc.set_threshold(before)
 
 
 class Copy(NamedTuple):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "minikafka"

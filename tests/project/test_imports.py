@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 
 PACKAGE = Path(__file__).parents[2] / "minikafka"
 

@@ -15,7 +15,7 @@ from functools import lru_cache
 from traceback import walk_stack
 from types import CodeType, FrameType
 
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 from minikafka.support.origins import package_of
 
 ONLY_WAITS = re.compile(

@@ -14,7 +14,8 @@ from minikafka.simulator.account import account_of
 from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
-from minikafka.simulator.simulator import Simulator, without_collections
+from minikafka.simulator.simulator import Simulator
+from minikafka.support.garbage import without_collections
 from minikafka.trace import Event
 from minikafka.viz.render.shapes import number
 from minikafka.viz.shared.colour_assignment import Colours

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import traitlets
 
 from minikafka.simulator.listening.lock import exclusive
-from minikafka.simulator.simulator import without_collections
+from minikafka.support.garbage import without_collections
 from minikafka.viz.render import javascript
 from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import Missing, Run, paragraph

@@ -14,7 +14,7 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Channel, Request
 from minikafka.simulator.listening import connections, listener, lock
-from minikafka.simulator.simulator import without_collections
+from minikafka.support.garbage import without_collections
 from minikafka.wire.connection import ClientConnection
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic

@@ -62,7 +62,8 @@ from minikafka.simulator.replay.stories import (
     play,
     with_settings,
 )
-from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.simulator.simulator import Simulator
+from minikafka.support.garbage import collecting_rarely
 from minikafka.support.numeric import plain_scalar
 from minikafka.trace import Event
 from minikafka.wire.errors import KafkaError

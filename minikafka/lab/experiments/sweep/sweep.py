@@ -32,7 +32,8 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.acts import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, notes_on, play
-from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.simulator.simulator import Simulator
+from minikafka.support.garbage import collecting_rarely
 from minikafka.support.numeric import plain_scalar
 
 

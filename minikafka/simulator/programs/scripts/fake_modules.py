@@ -23,7 +23,7 @@ from typing import Any
 
 from minikafka.simulator.programs.scripts.threads import current_strand
 from minikafka.simulator.programs.sqlite_locks import has_transaction
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 from minikafka.support.origins import SCRIPT_MARK, is_users, variables_of
 
 CONSTANTS = str, bytes, int, float, bool, tuple, type(None)

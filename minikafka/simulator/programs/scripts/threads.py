@@ -33,7 +33,7 @@ from minikafka.simulator.programs.aio.patches import Patch
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger
 from minikafka.simulator.programs.deaths import is_kafka_error
 from minikafka.simulator.programs.sqlite_locks import opener
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 
 SWITCHES_AT_ONCE, LONGEST_REST_S = 200, 0.25
 """After so many switches at one instant, the threads rest. So a busy loop cannot stop the clock."""

@@ -20,7 +20,8 @@ import traitlets
 
 from minikafka.simulator.replay.acts import FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts
-from minikafka.simulator.simulator import Simulator, collecting_rarely
+from minikafka.simulator.simulator import Simulator
+from minikafka.support.garbage import collecting_rarely
 from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks

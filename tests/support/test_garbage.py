@@ -1,7 +1,7 @@
 import ast
 import gc
 
-from minikafka.simulator.syntax import parse
+from minikafka.support.garbage import parse
 
 
 class Garbage:
