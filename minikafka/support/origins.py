@@ -40,6 +40,11 @@ def is_users(variables: Mapping[str, Any]) -> bool:
     return bool(place) and not is_installed(place)
 
 
+def users_modules() -> list[dict[str, Any]]:
+    """The global variables of each of the user's modules."""
+    return [*filter(is_users, map(variables_of, [*sys.modules.values()]))]
+
+
 def package_of(variables: Mapping[str, Any]) -> str:
     """For the global variables of `kafka.errors`, this is "kafka"."""
     return str(variables.get("__name__", "")).partition(".")[0]

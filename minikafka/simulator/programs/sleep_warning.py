@@ -13,7 +13,7 @@ from functools import lru_cache, partial
 from inspect import unwrap
 from typing import Any
 
-from minikafka.support.origins import is_users, variables_of
+from minikafka.support.origins import users_modules
 from minikafka.trace import warn_caller
 
 Name = tuple[dict[str, Any], str]
@@ -35,7 +35,10 @@ def sleep(seconds: float, /) -> None:
 
 
 class SleepWatch:
-    """A context manager for each step of one program. It leaves a test's own mock in place."""
+    """A context manager for each step of one program.
+
+    It leaves a mock in place, even one that the program has set. `Patches` would remove that one.
+    """
 
     def __init__(self, program: Any) -> None:
         while isinstance(program, partial):
@@ -67,5 +70,4 @@ def _names_in(variables: dict[str, Any]) -> list[Name]:
 @lru_cache(maxsize=1)
 def _users_names(module_count: int) -> list[Name]:
     """The argument makes this look again after an import."""
-    modules = filter(is_users, map(variables_of, [*sys.modules.values()]))
-    return [name for variables in modules for name in _names_in(variables)]
+    return [name for variables in users_modules() for name in _names_in(variables)]

@@ -230,6 +230,17 @@ def test_time_sleep_in_a_program_gets_one_warning_and_no_virtual_time(sim, work)
     assert time.sleep is nap is real
 
 
+def test_a_programs_own_mock_of_time_sleep_outlasts_its_step(sim):
+    async def program(app):
+        with patch("time.sleep") as mock:
+            await app.sleep(1)
+            return time.sleep is mock
+
+    process = sim.process(program)
+    sim.run(10)
+    assert process.result and time.sleep is nap
+
+
 def test_a_mock_of_time_sleep_stays_in_place(sim):
     async def program(app):
         time.sleep(1)

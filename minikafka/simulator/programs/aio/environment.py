@@ -39,7 +39,7 @@ from minikafka.simulator.programs.aio.patches import Patch, Patches
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger, watching
 from minikafka.simulator.programs.process import muted
 from minikafka.support.extras import needs
-from minikafka.support.origins import is_users, variables_of
+from minikafka.support.origins import users_modules
 
 with needs("simulated asyncio code", "lab"):
     import time_machine
@@ -264,7 +264,7 @@ def _changes_for(main: Any) -> list[Patch]:
         vars(os),
         vars(signal),
         getattr(unwrap(main), "__globals__", {}),  # in a worker, it is not in any module
-        *filter(is_users, map(variables_of, [*sys.modules.values()])),
+        *users_modules(),
         *(vars(sys.modules[it]) for it in clients if it in sys.modules),
     ]
     changes = [*_library_changes()]
