@@ -12,7 +12,8 @@ import re
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ import pytest
 
 from minikafka.lab.course import notebook_copies
 from minikafka.lab.course.build_kafka.kafka import our_code
+from tests import waiting
 
 ROOT = Path(__file__).parent.parent.parent
 INSIDE = re.compile(r"((https?|wss?)://(127\.0\.0\.1|localhost)[:/]|data:|blob:|about:)")
@@ -426,11 +428,7 @@ def in_sight(page: Any, selector: str) -> bool:
     return box is not None and -box["height"] < box["y"] < page.viewport_size["height"]
 
 
-def wait_until(holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 20
-    while not holds():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+wait_until = partial(waiting.wait_until, within_s=20)
 
 
 def test_shift_enter_leaves_a_first_view_on_the_screen(browser: Any, lab: str) -> None:

@@ -14,8 +14,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine.properties import read_properties
+from tests.waiting import wait_until
 
-from .watching import eventually, shows
+from .watching import shows
 
 PAGE = (Path(__file__).parents[2] / "docs/class-cluster.md").read_text(encoding="utf-8")
 FEED, TRESPASS, JOIN = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
@@ -52,7 +53,7 @@ class Terminal:
 
     def wait_for(self, pattern, count=1):
         """Wait until the screen has this many matches, and return them."""
-        eventually(lambda: self.text, lambda text: len(re.findall(pattern, text)) >= count, 180)
+        wait_until(lambda: self.text, lambda text: len(re.findall(pattern, text)) >= count, 180)
         return re.findall(pattern, self.text)
 
     def interrupt(self):
@@ -114,7 +115,7 @@ def do_the_activity(folder, size, page, look=lambda moment: None):
             def is_settled(found):
                 return (len(found), sum(map(len, found.values()))) == (count, size)
 
-            return eventually(shares, is_settled, 180)
+            return wait_until(shares, is_settled, 180)
 
         def orders(screens):
             return [int(n) for each in screens for n in re.findall(r"order (\d+)\n", each.text)]
@@ -123,8 +124,8 @@ def do_the_activity(folder, size, page, look=lambda moment: None):
             """Every member gets an order that is newer than all so far, and none is missing."""
             newest = max(orders(everybody), default=0) + size
             for screen in members:
-                eventually(lambda at=screen: max(orders([at]), default=0) > newest)
-            eventually(lambda: set(range(newest)) - set(orders(everybody)), lambda lost: not lost)
+                wait_until(lambda at=screen: max(orders([at]), default=0) > newest)
+            wait_until(lambda: set(range(newest)) - set(orders(everybody)), lambda lost: not lost)
 
         (projector,) = cluster.wait_for("minikafka watch .*")
         page.goto(run(f"{projector} --listen 127.0.0.1:0").wait_for(r"ready at (\S+)\n")[0])
@@ -150,7 +151,7 @@ def do_the_activity(folder, size, page, look=lambda moment: None):
         cluster.wait_for(f"broker {victim} was killed by SIGKILL; .* `start {victim}`")
         shows(page, f"broker {victim}: fenced", "OfflinePartitionsCount 0")
         await_orders()
-        eventually(shares, lambda found: found == before)
+        wait_until(shares, lambda found: found == before)
         look("4-killed")
 
         cluster.type(f"start {victim}\n")

@@ -12,6 +12,7 @@ import minikafka as mk
 from minikafka.cli.reach import ask
 from minikafka.engine.properties import read_properties
 from tests.cli.conftest import call  # noqa: F401
+from tests.waiting import wait_until
 
 from .classroom import (
     BASE,
@@ -28,7 +29,6 @@ from .classroom import (
     needs_linux,
     teacher,
 )
-from .watching import eventually
 
 ONE = "--brokers 1"
 
@@ -44,7 +44,7 @@ def denied(kind):
 def read(configs, topic):
     with mk.Consumer(configs, auto_offset_reset="earliest") as consumer:
         consumer.assign([(topic, 0)])
-        return [record.value for record in eventually(lambda: consumer.poll(1_000))]
+        return [record.value for record in wait_until(lambda: consumer.poll(1_000))]
 
 
 @pytest.mark.soak

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
-from time import monotonic, sleep
 
 import pytest
 
@@ -14,6 +13,7 @@ from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.log.checkpoint import read_meta_properties
 from minikafka.testing.cluster import cluster_drivers
 from minikafka.testing.faults import Rules
+from tests.waiting import wait_until
 
 from .conftest import Call
 
@@ -84,18 +84,11 @@ def halved(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         admin.reassign_partitions(
             {(name, index): each for name, at in places.items() for index, each in enumerate(at)}
         )
-        until(lambda: not admin.list_reassignments())
+        wait_until(lambda: not admin.list_reassignments(), within_s=120)
         admin.alter_consumer_group_offsets("b", {("t", 0): 0, ("t", 1): 0})
         drivers[1].close()
-        until(lambda: admin.describe_topics(["t"])["t"].partitions[1].leader < 0)
+        wait_until(lambda: admin.describe_topics(["t"])["t"].partitions[1].leader < 0, within_s=120)
         yield first.address
-
-
-def until(is_so) -> None:
-    deadline = monotonic() + 120
-    while not is_so():
-        assert monotonic() < deadline
-        sleep(0.02)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import tarfile
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
@@ -28,6 +27,7 @@ from minikafka.engine.config import ConfigError
 from minikafka.engine.consumer.consumer import Consumer
 from tests.compat.make_data import COUNT, values
 from tests.interop import transactions
+from tests.waiting import wait_until
 
 from .conftest import Call
 from .test_broker import Started
@@ -106,10 +106,7 @@ def test_dedicated_controllers_end_with_the_process_that_started_them(tmp_path: 
             assert len(admin.describe_topics(["t"])["t"].partitions[0].replicas) == 2
         running.kill()
     pids = [int(line[3]) for line in lines[:3]]
-    deadline = time.monotonic() + SECONDS
-    while any(map(is_running, pids)):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_until(lambda: not any(map(is_running, pids)))
     assert [each.name for each in (tmp_path / "3" / "data").glob("*-0")] == ["__cluster_metadata-0"]
 
 
@@ -122,8 +119,7 @@ def test_one_broker_can_be_the_only_controller_and_offline_partitions_are_shown(
             with Admin(first[4]) as admin:
                 admin.create_topics([NewTopic("t", 2, 1)])
                 os.kill(int(second[3]), signal.SIGKILL)
-                while len(admin.describe_cluster().brokers) > 1:
-                    time.sleep(0.05)
+                wait_until(lambda: len(admin.describe_cluster().brokers) <= 1)
             rows = call("offsets", "t", "-b", first[4], "--json").output.splitlines()
             assert {json.loads(row)["end"] for row in rows} == {0, None}
         finally:
@@ -141,11 +137,7 @@ def steer(call: Call, server: str) -> None:
         assert (done.code, done.errors) == (0, "")
         return [json.loads(line) for line in done.output.splitlines()]
 
-    def wait_until(is_so):  # the broker that responds may not have the newest metadata yet
-        deadline = time.monotonic() + SECONDS
-        while not is_so():
-            assert time.monotonic() < deadline
-
+    # The checks below wait, because the broker that responds may not have the newest metadata.
     def throttles(*command):
         return {each["value"] for each in rows(*command) if "throttled" in each["config"]}
 
@@ -301,8 +293,7 @@ def test_a_formatted_directory_makes_one_node_a_cluster_that_others_can_join(
     text = (BROKER + COMMON + MAP).replace("{broker}", str(port + 2))
     two = Started("--config", write(tmp_path, "broker", text, port))
     with Admin(f"localhost:{port}") as admin:
-        while len(admin.describe_cluster().brokers) < 2:
-            time.sleep(0.05)
+        wait_until(lambda: len(admin.describe_cluster().brokers) >= 2)
         assert admin.describe_cluster().cluster_id == cluster_id
     two.end()
     one.end()
@@ -327,11 +318,9 @@ def test_a_stand_alone_broker_becomes_the_first_node_of_a_cluster(tmp_path: Path
     assert "not belong to a stand-alone broker" in storage("convert", "-c", combined).stderr
     nodes = [Started("--config", file) for file in (combined, broker)]
     with Admin(f"localhost:{port}") as admin:
-        while len(admin.describe_cluster().brokers) < 2:
-            time.sleep(0.05)
+        wait_until(lambda: len(admin.describe_cluster().brokers) >= 2)
         admin.reassign_partitions({("orders", 0): [2], ("orders", 1): [2]})
-        while admin.list_reassignments():
-            time.sleep(0.05)
+        wait_until(lambda: not admin.list_reassignments())
         assert {each.leader for each in admin.describe_topics(["orders"])["orders"].partitions} == {
             2
         }

@@ -13,8 +13,9 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster
 from minikafka.engine import alarms
+from tests.waiting import wait_until
 
-from .watching import eventually, kill_the_controller_under_a_page, scrape, shows, watching
+from .watching import kill_the_controller_under_a_page, scrape, shows, watching
 
 pytest.importorskip("starlette", reason="needs the rest extra")
 
@@ -68,7 +69,7 @@ def test_a_projector_shows_the_whole_class(browser):
             with urlopen(f"{url}/view", timeout=30) as response:
                 return json.load(response)
 
-        view = eventually(real_view, lambda view: view["brokers"])
+        view = wait_until(real_view, lambda view: view["brokers"])
 
         def project(shown, width, height):
             """The font size of each text that is visible without scrolling."""
@@ -116,14 +117,14 @@ def test_the_widget_follows_the_cluster_until_it_is_closed():
     with mk.local_broker() as broker, mk.Admin(broker.address) as admin:
         widget = ClusterWatch(broker.address, filter="ord")
         admin.create_topics([mk.NewTopic("orders"), mk.NewTopic("notes")])
-        eventually(lambda: "orders-0: leader 1, ISR 1, HW 0" in widget.text())
+        wait_until(lambda: "orders-0: leader 1, ISR 1, HW 0" in widget.text())
         assert "notes" not in widget.svg()
         assert widget.alarms["ActiveControllerCount"] == 1
         widget.close()
-        eventually(lambda: repr(widget) not in [each.name for each in threading.enumerate()])
+        wait_until(lambda: repr(widget) not in [each.name for each in threading.enumerate()])
         widget.open()
         widget.query = {"at_ms": None, "text": "", "rows": 8}
-        eventually(lambda: "notes-0" in widget.text())
+        wait_until(lambda: "notes-0" in widget.text())
         widget.close()
 
 

@@ -3,11 +3,11 @@
 import re
 import subprocess
 import sys
-import time
 from contextlib import contextmanager
 from urllib.request import urlopen
 
 import minikafka as mk
+from tests.waiting import wait_until
 
 MARKUP = '<img src=x onerror="document.title=1">'
 
@@ -30,18 +30,10 @@ def scrape(url):
     return {name: float(value) for name, value in found}
 
 
-def eventually(read, is_wanted=bool, within_s=60):
-    deadline = time.monotonic() + within_s
-    while not is_wanted(value := read()):
-        assert time.monotonic() < deadline, value
-        time.sleep(0.05)
-    return value
-
-
 def shows(page, *texts):
     """Wait until the picture's description has all these texts, and return it."""
     picture = page.locator(".mk-picture svg")
-    return eventually(
+    return wait_until(
         lambda: picture.get_attribute("aria-label") or "",
         lambda said: all(text in said for text in texts),
     )
@@ -63,7 +55,7 @@ def kill_the_controller_under_a_page(cluster, page, look=lambda moment: None):
     with watching(cluster.nodes[active].address) as url:
         with member:
             member.subscribe(["orders"])
-            eventually(lambda: member.poll(timeout_ms=100))
+            wait_until(lambda: member.poll(timeout_ms=100))
             page.goto(url)
             healthy = "UnderReplicatedPartitions 0", f"active controller: {active}", "HW 10"
             shows(page, *healthy, "lag 18; till has orders-0 orders-1 orders-2", MARKUP)
@@ -75,7 +67,7 @@ def kill_the_controller_under_a_page(cluster, page, look=lambda moment: None):
         page.keyboard.press("End")
 
         cluster.nodes[active].kill()
-        eventually(lambda: shows(page), lambda said: f"broker {active}: leads" not in said)
+        wait_until(lambda: shows(page), lambda said: f"broker {active}: leads" not in said)
         look("killed")
         failed = f"broker {active}: fenced", "OfflinePartitionsCount 1", "ActiveControllerCount 1"
         shows(page, *failed, "UnderReplicatedPartitions 6", "ConsumerLag 36")
@@ -83,7 +75,7 @@ def kill_the_controller_under_a_page(cluster, page, look=lambda moment: None):
         look("failed")
 
         page.get_by_label("Filter by topic or group").fill("NOTES")
-        said = eventually(lambda: shows(page), lambda said: "orders" not in said)
+        said = wait_until(lambda: shows(page), lambda said: "orders" not in said)
         assert said.splitlines()[5].endswith("HW unknown, offline")
         page.get_by_label("Filter by topic or group").fill("")
         page.get_by_label("Time").evaluate(

@@ -9,6 +9,7 @@ from minikafka.bench import connect
 from minikafka.bench.servers import Minikafka
 from tests.connect.apache import POSTGRES, apache_worker
 from tests.connect.databases import postgres_server
+from tests.waiting import wait_until
 
 
 class Pair:
@@ -33,8 +34,9 @@ class Pair:
         finally:
             for name, worker in zip(names, self.workers, strict=True):
                 worker.request("DELETE", f"/connectors/{name}")
-            while db("SELECT 1 FROM pg_replication_slots WHERE active"):
-                time.sleep(0.1)
+            wait_until(
+                lambda: not db("SELECT 1 FROM pg_replication_slots WHERE active"), within_s=300
+            )
 
     def _reach(self, db, names, numbers):
         """Write markers until both connectors have sent one of them as a change."""

@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from types import SimpleNamespace
@@ -15,6 +14,7 @@ from kafka_connect import KafkaConnect
 import minikafka as mk
 from minikafka.cli.main import run
 from minikafka.connect import Worker
+from tests.waiting import wait_until
 
 PLUGIN = """
 from minikafka.engine.config import Config, password, string
@@ -33,13 +33,6 @@ class Leaky(Source):
         raise OSError(f"{url} refuses {pin} of length {len(pin)}")
 """
 SINK = {"connector.class": "FileStreamSink", "topics": "lines", "file": "other.txt"}
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 @contextmanager
@@ -90,8 +83,8 @@ def worker(tmp_path_factory):
 @pytest.mark.slow
 def test_the_connector_files_copy_a_file(worker):
     out = worker.folder / "out.txt"
-    eventually(lambda: out.exists() and out.read_text(encoding="utf-8") == "one\n둘\n")
-    eventually(lambda: worker.ask("GET", "/connectors/in/offsets").json()["offsets"])
+    wait_until(lambda: out.exists() and out.read_text(encoding="utf-8") == "one\n둘\n")
+    wait_until(lambda: worker.ask("GET", "/connectors/in/offsets").json()["offsets"])
     (stored,) = worker.ask("GET", "/connectors/in/offsets").json()["offsets"]
     assert (stored["partition"], stored["offset"]["position"]) == ({"filename": "in.txt"}, 8)
     assert "no effect: plugin.path" in (worker.folder / "log").read_text(encoding="utf-8")
@@ -102,7 +95,7 @@ def test_kafka_connect_py(worker):
     client = KafkaConnect(worker.url)
 
     def wait_for(state):
-        eventually(lambda: client.get_connector_status("py")["connector"]["state"] == state)
+        wait_until(lambda: client.get_connector_status("py")["connector"]["state"] == state)
 
     assert client.get_cluster_info()["kafka_cluster_id"]
     assert client.create_connector({"name": "py", "config": SINK})["type"] == "sink"
@@ -112,7 +105,7 @@ def test_kafka_connect_py(worker):
     assert client.get_connector_config("py") == SINK | {"name": "py"}
     assert client.list_connector_tasks("py")[0]["id"] == {"connector": "py", "task": 0}
     assert client.get_connector_task_status("py", 0)["worker_id"] in worker.url
-    eventually(lambda: client.list_connector_topics("py") == {"py": {"topics": ["lines"]}})
+    wait_until(lambda: client.list_connector_topics("py") == {"py": {"topics": ["lines"]}})
     client.update_connector("py", SINK | {"file": "third.txt"})
     assert client.restart_connector("py", include_tasks=True)["tasks"][0]["state"] == "RESTARTING"
     client.restart_connector_task("py", 0)
@@ -177,7 +170,7 @@ def test_passwords_are_neither_returned_nor_logged(worker):
     path, validate = "/connectors/leaky", "/connector-plugins/Leaky/config/validate"
 
     def fails_with(text):
-        eventually(lambda: text in worker.ask("GET", f"{path}/status").text)
+        wait_until(lambda: text in worker.ask("GET", f"{path}/status").text)
 
     responses = [worker.ask("PUT", f"{path}/config", config | {"dialect.name": "x"})]
     fails_with("x://ann:[hidden]@db refuses [hidden] of length 10")
@@ -236,12 +229,12 @@ def test_kafkas_quickstart_starts_only_its_connectors(worker, tmp_path):
         return worker.ask("GET", "/connectors", url=url).json()
 
     with command(None, tmp_path, *arguments) as url:
-        eventually(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\n")
+        wait_until(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\n")
         assert names(url) == ["local-file-sink", "local-file-source"]
         assert worker.ask("PUT", "/connectors/added/config", SINK, url=url).status_code == 201
     (tmp_path / "test.txt").write_text("foo\nbar\nmore\n", encoding="utf-8")
     with command(None, tmp_path, "--config", *arguments) as url:
-        eventually(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\nmore\n")
+        wait_until(lambda: copy.read_text(encoding="utf-8") == "foo\nbar\nmore\n")
         assert names(url) == ["local-file-sink", "local-file-source"]
     with command(None, tmp_path, *arguments[:2]) as url:
         assert names(url) == ["local-file-source"]

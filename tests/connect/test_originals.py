@@ -17,9 +17,9 @@ from minikafka.connect.transforms import TRANSFORMS
 from minikafka.engine.config import ConfigError
 from tests.connect import apache, cases, judge
 from tests.connect.databases import postgres_server
-from tests.connect.test_command import eventually
 from tests.connect.test_converters import chain
 from tests.connect.test_settings import CAPTURE, JDBC, SOURCE
+from tests.waiting import wait_until
 
 HINT = "Apache Kafka's worker with the original connector, which works on a minikafka broker"
 
@@ -207,9 +207,9 @@ def test_the_recipe_for_apaches_worker_with_debezium(tmp_path):
         ):
             try:
                 consumer.assign([("shop.public.users", 0)])
-                eventually(lambda: has_arrived(1))
+                wait_until(lambda: has_arrived(1))
                 database("UPDATE users SET name = 'Bo'")
-                eventually(lambda: has_arrived(2))
+                wait_until(lambda: has_arrived(2))
             finally:
                 worker.kill()
     assert [(each["op"], each["after"]) for each in changes] == [

@@ -16,8 +16,8 @@ import pytest
 from minikafka import Admin
 from minikafka.bench.cluster_servers import Cluster
 from minikafka.bench.servers import java
-from tests.engine.broker.judge import wait_until
 from tests.engine.group.world import consumer_times
+from tests.waiting import wait_until
 
 from .calls import HERE
 from .test_groups import Group, Stage

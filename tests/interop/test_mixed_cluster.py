@@ -11,7 +11,6 @@ fetch it.
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -35,6 +34,7 @@ from minikafka.bench.traffic import (
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.producer.producer import Producer
 from minikafka.wire.errors import KafkaError
+from tests.waiting import wait_until
 
 from .transactions import read
 
@@ -82,11 +82,7 @@ def cluster(
         mixed.kill()
 
 
-def until(is_so: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not is_so():
-        assert time.monotonic() < deadline, "waited in vain"
-        time.sleep(0.05)
+until = partial(wait_until, within_s=PATIENCE_S)
 
 
 def has_snapshot(cluster: Cluster, node: int) -> bool:

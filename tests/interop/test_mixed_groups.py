@@ -7,9 +7,8 @@ that assigns the partitions.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from importlib import import_module
 from threading import Event, Thread
 from typing import Any, ClassVar
@@ -20,6 +19,7 @@ from minikafka.bench.servers import Minikafka
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer
+from tests.waiting import wait_until
 
 PARTITIONS = 8
 PATIENCE_S = 60
@@ -170,13 +170,6 @@ def address(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield server.address
 
 
-def wait_until(is_so: Callable[[], bool], what: Callable[[], Any]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not is_so():
-        assert time.monotonic() < deadline, what()
-        time.sleep(0.02)
-
-
 def share(members: list[Member]) -> dict[str, set[int]]:
     """Wait until each partition has one reader, and the shares differ by at most one."""
 
@@ -188,7 +181,7 @@ def share(members: list[Member]) -> dict[str, set[int]]:
         every = set().union(*partitions().values())
         return sum(counts) == len(every) == PARTITIONS and max(counts) - min(counts) <= 1
 
-    wait_until(is_fair, partitions)
+    wait_until(is_fair, explain=partitions)
     return partitions()
 
 
@@ -204,7 +197,7 @@ def check_reading(address: str, topic: str, members: list[Member]) -> None:
     def read() -> list[tuple[int, int]]:
         return sorted(one for member in members for one in member.read[before[member] :])
 
-    wait_until(lambda: len(read()) >= len(expected), read)
+    wait_until(lambda: len(read()) >= len(expected), explain=read)
     assert read() == expected
     readers: dict[str, set[int]] = defaultdict(set)
     for member in members:

@@ -16,7 +16,7 @@ from minikafka.bench.cluster_servers import Cluster
 from minikafka.bench.servers import Server
 from minikafka.engine.admin import Admin
 from tests.cli.test_broker import Started
-from tests.engine.broker.judge import wait_until
+from tests.waiting import wait_until
 
 from .conftest import ours_first
 from .listening import Listening, unaddressed

@@ -19,7 +19,7 @@ from minikafka.engine.log.recovery import open_log
 from minikafka.record.batch import batches
 from tests.cli.conftest import Call, Done
 from tests.cli.conftest import call as call
-from tests.engine.broker.judge import wait_until
+from tests.waiting import wait_until
 
 from . import transactions as clients
 from .conftest import needs_process, only_on, ours_first

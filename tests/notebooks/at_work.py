@@ -2,7 +2,6 @@
 
 import json
 import linecache
-import time
 from contextlib import contextmanager
 from itertools import dropwhile
 from pathlib import Path
@@ -13,6 +12,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import ApacheNode, Cluster
 from minikafka.bench.servers import Unavailable, kafka_libraries
+from tests.waiting import wait_until
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
 PRINTING = ["01", "02", "05", "06", "09"]
@@ -44,13 +44,6 @@ def run(code, names, monkeypatch):
     exec(compile(code, "<cell>", "exec"), names)
 
 
-def wait_until(is_done):
-    deadline = time.monotonic() + 90
-    while not is_done():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-
-
 @contextmanager
 def apache_kafka(folder, brokers=1, on_start=lambda address: None, **configs):
     try:
@@ -62,7 +55,7 @@ def apache_kafka(folder, brokers=1, on_start=lambda address: None, **configs):
     with Cluster(folder, [ApacheNode] * brokers, **texts) as cluster:
         on_start(cluster.address)
         with mk.Admin(cluster.address) as admin:  # a node answers before the others have joined
-            wait_until(lambda: len(admin.describe_cluster().brokers) == brokers)
+            wait_until(lambda: len(admin.describe_cluster().brokers) == brokers, within_s=90)
         yield cluster
 
 
@@ -72,7 +65,9 @@ def wait_for_topic(cluster, topic):
 
     for node in cluster.nodes.values():
         settings = {"bootstrap.servers": node.address}
-        wait_until(lambda it=settings: topic in AdminClient(it).list_topics(timeout=60).topics)
+        wait_until(
+            lambda it=settings: topic in AdminClient(it).list_topics(timeout=60).topics, within_s=90
+        )
     log_of(cluster.address, topic)  # its leader is ready
 
 

@@ -7,7 +7,8 @@ import pytest
 import minikafka as mk
 from minikafka.bench.servers import run_tool
 from minikafka.lab import real_process
-from tests.notebooks.at_work import apache_kafka, log_of, wait_for_topic, wait_until
+from tests.notebooks.at_work import apache_kafka, log_of, wait_for_topic
+from tests.waiting import wait_until
 
 client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 pytestmark = pytest.mark.slow
@@ -114,6 +115,6 @@ def test_08_which_option_lists_a_partition_without_a_spare_copy(cluster):
     assert listed("--at-min-isr-partitions") == ["two"]
     assert listed("--under-min-isr-partitions") == ["one"]
     cluster.nodes[3].stop()
-    wait_until(lambda: listed("--under-replicated-partitions") == ["three"])
+    wait_until(lambda: listed("--under-replicated-partitions") == ["three"], within_s=90)
     cluster.nodes[3].start()
-    wait_until(lambda: listed("--under-replicated-partitions") == [])
+    wait_until(lambda: listed("--under-replicated-partitions") == [], within_s=90)

@@ -9,7 +9,8 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import real_brokers, real_process
-from tests.notebooks.at_work import apache_kafka, cells_at_work, wait_until
+from tests.notebooks.at_work import apache_kafka, cells_at_work
+from tests.waiting import wait_until
 
 client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 pytestmark = [pytest.mark.slow, pytest.mark.sample(where=lambda address: address == "minikafka")]
@@ -62,7 +63,7 @@ class Billing:
         instances = [self.start(name, **settings) for name in "AB"]
         time.sleep(1)
         self.admin.create_topics([mk.NewTopic("orders", 2)])
-        wait_until(lambda: self.shares() == {"A": 1, "B": 1})
+        wait_until(lambda: self.shares() == {"A": 1, "B": 1}, within_s=90)
         return instances
 
     def shares(self):
@@ -92,20 +93,20 @@ def test_a_busy_member_is_replaced_without_a_pause_or_a_duplicate(billing):
     for number, codec in enumerate(["gzip", "snappy", "lz4", "zstd"]):
         orders += [f"{codec}-{it}" for it in range(100)]
         billing.sell([it.ljust(200) for it in orders[-100:]], number % 2, compression_type=codec)
-    wait_until(lambda: "B snappy-9" in billing.bills())
+    wait_until(lambda: "B snappy-9" in billing.bills(), within_s=90)
     os.kill(b.pid, signal.SIGTERM)
     assert b.wait(30) == 0
     assert "B" not in billing.shares(), "the group waits for its session timeout"
     billing.start("C")
-    wait_until(lambda: billing.shares() == {"A": 1, "C": 1})
-    wait_until(lambda: {it[2:] for it in billing.bills()} == set(orders))
+    wait_until(lambda: billing.shares() == {"A": 1, "C": 1}, within_s=90)
+    wait_until(lambda: {it[2:] for it in billing.bills()} == set(orders), within_s=90)
     assert len(billing.bills()) == len(orders) and a.poll() is None
 
 
 def test_the_next_owner_begins_at_the_order_that_has_failed(billing):
     a, _ = billing.start_two()
     billing.sell(["tea", "cake", "soup", "pie"])
-    wait_until(lambda: "B pie" in billing.bills())
+    wait_until(lambda: "B pie" in billing.bills(), within_s=90)
     assert billing.bills() == ["A tea", "A cake", "B soup", "B pie"] and a.wait(30) == 1
 
 
@@ -113,7 +114,7 @@ def test_work_that_is_too_slow_ends_the_loop_with_its_reason(billing, capsys):
     a, _ = billing.start_two(**IMPATIENT)
     billing.sell(["slow", "cake"])
     assert a.wait(60) == 1
-    wait_until(lambda: billing.bills() == ["A slow", "B slow"])
+    wait_until(lambda: billing.bills() == ["A slow", "B slow"], within_s=90)
     billing.stack.close()
     assert "RuntimeError: KafkaError{code=_MAX_POLL_EXCEEDED" in capsys.readouterr().out
 
@@ -122,7 +123,7 @@ def test_work_that_is_too_slow_ends_the_loop_with_its_reason(billing, capsys):
 def test_a_higher_limit_lets_the_slow_order_pass(billing):
     billing.start_two(**IMPATIENT | {"max.poll.interval.ms": 20_000})
     billing.sell(["slow", "cake"])
-    wait_until(lambda: len(billing.bills()) == 2)
+    wait_until(lambda: len(billing.bills()) == 2, within_s=90)
     assert billing.bills() == ["A slow", "A cake"]
 
 
@@ -132,7 +133,7 @@ def test_the_partition_of_a_killed_member_waits_for_the_session_timeout(billing)
     a.kill()
     killed = time.monotonic()
     billing.sell(["tea"])
-    wait_until(lambda: billing.bills() == ["B tea"])
+    wait_until(lambda: billing.bills() == ["B tea"], within_s=90)
     assert time.monotonic() - killed > 5
 
 
@@ -161,7 +162,7 @@ def test_a_paused_member_can_work_for_longer_than_the_limit(billing, newcomer):
         if newcomer == "A":
             with pytest.raises(client.KafkaException, match="_STATE"):
                 member.store_offsets(tea)
-            wait_until(lambda: billing.bills() == ["A tea", "A cake"])
+            wait_until(lambda: billing.bills() == ["A tea", "A cake"], within_s=90)
             other.terminate()
             other.wait(30)
             billing.sell(["pie"])
@@ -186,7 +187,7 @@ def test_the_newer_protocols_pause_after_incremental_assign(billing, protocol):
     settings = {"bootstrap.servers": billing.address, "auto.offset.reset": "earliest"}
     with client.Consumer(settings | protocol | {"group.id": "billing"}) as member:
         member.subscribe(["orders"], on_assign=on_assign)
-        wait_until(lambda: member.poll(0.1) or member.assignment())
+        wait_until(lambda: member.poll(0.1) or member.assignment(), within_s=90)
         assert member.poll(2) is None
         member.resume(member.assignment())
         assert member.poll(60).value() == b"tea"

@@ -15,14 +15,8 @@ import pytest
 import minikafka as mk
 from minikafka import viz
 from minikafka.lab import real_process
-from tests.notebooks.at_work import (
-    DRAWING,
-    apache_kafka,
-    cells_at_work,
-    log_of,
-    wait_for_topic,
-    wait_until,
-)
+from tests.notebooks.at_work import DRAWING, apache_kafka, cells_at_work, log_of, wait_for_topic
+from tests.waiting import wait_until
 
 pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 pytestmark = pytest.mark.slow
@@ -184,10 +178,10 @@ class ApacheSimulator:
 
     def run_until(self, *_):
         if self.network.is_lossy:
-            wait_until(lambda: self.network.has_lost)
+            wait_until(lambda: self.network.has_lost, within_s=90)
             return
         segment = self.folder / "1/data/orders-0" / f"{0:020}.log"
-        wait_until(lambda: b"cake" in segment.read_bytes())
+        wait_until(lambda: b"cake" in segment.read_bytes(), within_s=90)
         time.sleep(2)  # for the acknowledgement, if one comes
 
     def run(self, ms):

@@ -8,9 +8,9 @@ import signal
 import socket
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -22,6 +22,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.runtime.clock import Clock
 from minikafka.engine.runtime.system import OWN_GROUP, raise_descriptor_limit
+from tests.waiting import wait_until
 
 MINIKAFKA = [sys.executable, "-m", "minikafka"]
 AWKWARD = "user 민수, tom"
@@ -39,11 +40,7 @@ def run(*arguments: str, sent: bytes = b"", encoding: str = "cp1252") -> tuple[i
     return done.returncode, done.stdout, done.stderr.decode(encoding)
 
 
-def until(is_done: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not is_done():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+until = partial(wait_until, within_s=PATIENCE_S)
 
 
 def read_all(address: str, topic: str) -> list[mk.ConsumerRecord]:

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from minikafka.bench.servers import ApacheKafka, Minikafka, free_port
-from tests.connect.test_command import eventually
+from tests.waiting import wait_until
 
 LINES_PER_ROUND = 20_000
 
@@ -34,7 +34,7 @@ def test_every_line_arrives_in_order(shared, kind, tmp_path):
         began, awaited = time.monotonic(), new[-1 if round == 3 else 0]
         with subprocess.Popen(command, cwd=tmp_path) as worker:
             try:
-                eventually(lambda: awaited in target.read_bytes())  # noqa: B023
+                wait_until(lambda: awaited in target.read_bytes())  # noqa: B023
             finally:
                 worker.kill()
         print(f"{kind.name}, round {round}: {time.monotonic() - began:.1f} s")

@@ -13,6 +13,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,6 +22,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster, MinikafkaNode
 from minikafka.bench.watch import cpu_s
+from tests import waiting
 
 WRITES = 2_000
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, 0)
@@ -126,11 +128,7 @@ class Run:
         return sum(re.fullmatch(r"t\d+-\d+", name) is not None for name in names)
 
 
-def wait_until(holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < deadline
-        time.sleep(0.5)
+wait_until = partial(waiting.wait_until, within_s=120, pause_s=0.5)
 
 
 def play(run: Run, producer: mk.Producer, count: int) -> None:

@@ -12,6 +12,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.lab import rehearse
+from tests.waiting import wait_until
 
 TOPICS = [
     mk.NewTopic("sound", replicas=[[1, 2, 3], [3, 1, 2]]),
@@ -54,8 +55,7 @@ def observe(cluster, topic, partition):
 def test_a_real_failure_has_the_predicted_outcome(kind, case, tmp_path):
     with Cluster(tmp_path, [partial(in_rack, kind, rack) for rack in "aab"]) as cluster:
         with mk.Admin(cluster.address) as admin:
-            while len(admin.describe_cluster().brokers) < 3:
-                time.sleep(0.2)
+            wait_until(lambda: len(admin.describe_cluster().brokers) >= 3, within_s=300)
             admin.create_topics(TOPICS)
         probes = {
             (t.name, n): observe(cluster, t.name, n) for t in TOPICS for n in range(len(t.replicas))

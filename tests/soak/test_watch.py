@@ -18,13 +18,8 @@ from minikafka.bench.watch import Watch
 from minikafka.cli.nodes import format_only_controller
 from minikafka.engine import alarms
 from minikafka.engine.watch.watcher import Watcher
-from tests.cli.watching import (
-    eventually,
-    kill_the_controller_under_a_page,
-    scrape,
-    shows,
-    watching,
-)
+from tests.cli.watching import kill_the_controller_under_a_page, scrape, shows, watching
+from tests.waiting import wait_until
 
 
 class Ours(MinikafkaNode):
@@ -85,8 +80,8 @@ def test_the_same_failures_raise_the_same_alarms(kind, tmp_path):
                 is_at_most = found[4] <= numbers[4] and found[5] <= numbers[5]
                 return is_at_most and (found[:4], found[6]) == (numbers[:4], numbers[6])
 
-            found = eventually(read, is_wanted)
-            eventually(watcher.view, lambda view: tuple(view["alarms"].values())[:4] == numbers[:4])
+            found = wait_until(read, is_wanted)
+            wait_until(watcher.view, lambda view: tuple(view["alarms"].values())[:4] == numbers[:4])
             print(kind.__name__, found, "watch:", *watcher.view()["alarms"].values())
 
         def create(name, replicas, **configs):

@@ -2,7 +2,6 @@
 
 import io
 import json
-import time
 
 import pytest
 
@@ -10,6 +9,7 @@ import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable
 from minikafka.cli.reach import ask
 from tests.cli.conftest import call  # noqa: F401
+from tests.waiting import wait_until
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -69,10 +69,7 @@ def as_admin(address, call, tmp_path):  # noqa: F811
 
 def soon(read, wanted):
     """A broker applies a change a moment after the controller."""
-    deadline = time.monotonic() + 20
-    while (found := read()) != wanted and time.monotonic() < deadline:
-        time.sleep(0.02)
-    assert found == wanted
+    wait_until(read, lambda found: found == wanted, within_s=20)
 
 
 def test_acls_are_created_filtered_and_deleted(admin):

@@ -19,6 +19,7 @@ from kafka_bridge_client import KafkaBridgeConsumer, KafkaBridgeProducer
 
 import minikafka as mk
 from minikafka.cli.web import formats, rest
+from tests.waiting import wait_until
 
 NAMES = (f"name-{n}" for n in count())
 
@@ -364,10 +365,7 @@ def test_limits_and_a_broker_that_creates_no_topics(start, monkeypatch):
         base = create().json()["base_uri"]
         assert code(create()) == 429
         monkeypatch.setattr(rest, "now_s", lambda: float("inf"))
-        for _ in range(2_000):
-            if create().ok:
-                break
-            time.sleep(0.03)
+        wait_until(lambda: create().ok)
         assert code(requests.get(f"{base}/subscription")) == 40403
 
 

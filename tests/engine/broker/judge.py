@@ -113,14 +113,6 @@ def comparable(value: Any) -> Any:
     return value
 
 
-def wait_until(done: Callable[[], bool]) -> None:
-    """Wait for Kafka's broker, which learns of changes slightly later than its controller."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not done():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
 def soon(judge: Judge, body: Any, version: int) -> None:
     """Like `both`, for a request whose response is still changing: Kafka's broker lags behind
     its controller by a short, unspecified time.

@@ -66,8 +66,9 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
     OffsetForLeaderTopic,
 )
 from minikafka.wire.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
+from tests.waiting import wait_until
 
-from .judge import TIMEOUT_MS, Judge, both, led, make_topic, soon, wait_until
+from .judge import TIMEOUT_MS, Judge, both, led, make_topic, soon
 from .talk import batch_of, produce_request
 
 

@@ -31,8 +31,9 @@ from minikafka.wire.messages.list_offsets import (
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.wire.messages.produce import ProduceRequest, TopicProduceData
 from minikafka.wire.types import ZERO_UUID
+from tests.waiting import wait_until
 
-from .judge import TIMEOUT_MS, Judge, Peer, both, comparable, make_topic, wait_until
+from .judge import TIMEOUT_MS, Judge, Peer, both, comparable, make_topic
 from .talk import fetch_request, produce_request
 from .test_admin_against_apache_kafka import deletion
 

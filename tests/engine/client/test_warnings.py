@@ -7,7 +7,7 @@ import os
 import signal
 import socket
 import time
-from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -24,6 +24,7 @@ from minikafka.engine.runtime.tcp import Driver, Sockets
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -38,11 +39,7 @@ def serve(data: Path, listen: str) -> Driver:
     return driver
 
 
-def soon(is_true: Callable[[], object], seconds: float = 120) -> None:
-    deadline = time.monotonic() + seconds
-    while not is_true():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.01)
+soon = partial(wait_until, within_s=120)
 
 
 def test_a_broker_dies_and_comes_back(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

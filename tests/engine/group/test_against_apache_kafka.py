@@ -28,8 +28,9 @@ from minikafka.wire.messages.offset_commit import (
 )
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
-from tests.engine.broker.judge import Peer, wait_until
+from tests.engine.broker.judge import Peer
 from tests.engine.broker.talk import Conversation
+from tests.waiting import wait_until
 
 SEGMENT = "__consumer_offsets-0/00000000000000000000.log"
 SUBSCRIPTION = b"\0\0\0\0\0\1\0\1t\xff\xff\xff\xff"

@@ -24,7 +24,8 @@ from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequestTopic,
 )
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
-from tests.engine.broker.judge import Peer, comparable, wait_until
+from tests.engine.broker.judge import Peer, comparable
+from tests.waiting import wait_until
 
 Shared = Callable[[type[Server]], Server]
 

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import struct
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
@@ -18,6 +17,7 @@ from minikafka.engine.runtime.tcp import Driver
 from minikafka.node import MS
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from tests.waiting import wait_until
 
 from .test_tcp import Raw
 
@@ -103,20 +103,12 @@ def ask(broker: Driver, size: int) -> int:
         return raw.answer().correlation_id
 
 
-def wait(is_done: Callable[[], object]) -> None:
-    for _ in range(6_000):
-        if is_done():
-            return
-        time.sleep(0.01)
-    raise AssertionError("it never happened")
-
-
 def test_large_senders_take_turns(broker: Driver, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stream, "STALL_US", 600_000 * MS)  # no help from closing connections
     sizes = [3 * MB] * 6 + [MB, 6 * MB]
     with ThreadPoolExecutor(len(sizes)) as pool:
         assert list(pool.map(lambda size: ask(broker, size), sizes)) == [1] * len(sizes)
-    wait(lambda: broker.network._memory.budget.free_bytes == 4 * MB)
+    wait_until(lambda: broker.network._memory.budget.free_bytes == 4 * MB)
 
 
 @pytest.mark.parametrize("how", ["half sent", "behind a fetch"])
@@ -134,14 +126,14 @@ def test_a_stalled_request_is_closed_when_another_needs_its_memory(
         topic = FetchTopic(topic="empty", partitions=[FetchPartition(partition_max_bytes=MB)])
         fetch = FetchRequest(max_wait_ms=600_000, min_bytes=1, topics=[topic])
         stalled.sock.sendall(stalled.frame(body=fetch, version=11) + large(stalled, 3 * MB))
-    wait(lambda: broker.network._memory.budget.free_bytes < MB)
+    wait_until(lambda: broker.network._memory.budget.free_bytes < MB)
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(ask, broker, 2 * MB)
-        wait(lambda: broker.network._memory.starved)
+        wait_until(lambda: broker.network._memory.starved)
         assert ask(broker, 100) == ask(broker, MB // 2) == 1 and not waiting.done()
         readers = [each.reader for each in broker.network.connections.copy().values()]
         first = max(readers, key=lambda reader: reader.held_bytes)
-        wait(lambda: first._filled >= 3 * MB)
+        wait_until(lambda: first._filled >= 3 * MB)
         first._progress = -600_000 * MS, 3 * MB  # ten minutes pass for it alone
         assert waiting.result() == 1
     assert stalled.sock.recv(1) == b""
@@ -153,13 +145,13 @@ def test_freed_memory_goes_to_the_smallest_request(
     monkeypatch.setattr(stream, "STALL_US", 600_000 * MS)
     holder, *others = [Raw(broker) for _ in range(5)]
     holder.sock.sendall(struct.pack(">i", 4 * MB) + bytes(4 * MB - 1))
-    wait(lambda: broker.network._memory.budget.free_bytes == 0)
+    wait_until(lambda: broker.network._memory.budget.free_bytes == 0)
     for other in others:
         other.sock.sendall(struct.pack(">i", 2 * MB) + bytes(FIRST_FRAME_BYTES + 1))
-    wait(lambda: len(broker.network._memory.starved) == 4)
+    wait_until(lambda: len(broker.network._memory.starved) == 4)
     with ThreadPoolExecutor() as pool:
         waiting = pool.submit(ask, broker, MB)
-        wait(lambda: len(broker.network._memory.starved) == 5)
+        wait_until(lambda: len(broker.network._memory.starved) == 5)
         holder.sock.close()
         assert waiting.result() == 1
     for other in others:
@@ -199,4 +191,4 @@ def test_a_memory_error_closes_only_its_connection(
     with pytest.raises(ConnectionError):
         ask(broker, 3 * MB)
     assert ask(broker, MB) == 1
-    wait(lambda: broker.network._memory.budget.free_bytes == 4 * MB)
+    wait_until(lambda: broker.network._memory.budget.free_bytes == 4 * MB)

@@ -46,6 +46,7 @@ from minikafka.wire.messages.produce import (
     ProduceRequest,
     TopicProduceData,
 )
+from tests.waiting import wait_until
 
 
 class Server(Node):
@@ -286,7 +287,7 @@ def test_one_address_cannot_have_all_the_connections() -> None:
         assert third.recv(1) == b""
         third.close()
         first.sock.close()
-        until(lambda: broker.connection_count == 1)
+        wait_until(lambda: broker.connection_count == 1)
         fourth = Raw(broker)
         fourth.sock.sendall(fourth.frame())
         assert fourth.answer().correlation_id == 1
@@ -316,8 +317,8 @@ def test_who_is_slowed_down_loses_nothing_by_hanging_up(half: bool) -> None:
         else:
             raw.sock.close()
         node = broker.node
-        until(lambda: node.statistics().partitions[0].log_end_offset == 8)  # type: ignore[attr-defined]
-        until(lambda: not broker.connection_count)
+        wait_until(lambda: node.statistics().partitions[0].log_end_offset == 8)  # type: ignore[attr-defined]
+        wait_until(lambda: not broker.connection_count)
         raw.sock.close()
 
 
@@ -342,7 +343,7 @@ def test_a_mute_holds_no_connection_that_has_ended(how: str) -> None:
             elif behind:
                 continue  # what was sent before the end is still to be served
             raw.sock.close()
-            until(lambda: not broker.connection_count)
+            wait_until(lambda: not broker.connection_count)
             assert len(broker.node.mutes) == 0  # type: ignore[attr-defined]
 
 
@@ -423,7 +424,7 @@ def test_a_connection_is_not_silent_that_has_just_been_answered(
     raw.sock.sendall(raw.frame())
     assert raw.answer().correlation_id == 1
     assert raw.sock.recv(1) == b""
-    until(lambda: bool(node.closed_at))
+    wait_until(lambda: bool(node.closed_at))
     assert node.closed_at - node.answered_at >= 200_000, "its time begins with the answer"
 
 
@@ -628,19 +629,12 @@ def test_who_is_gone_while_its_requests_wait_is_let_go_of(how: str) -> None:
         fetch = FetchRequest(max_wait_ms=60_000, min_bytes=1, topics=wanted)
         raw.sock.sendall(raw.frame(body=fetch, version=12))
         raw.sock.sendall(raw.frame() * 3)
-        until(lambda: any(channel.waiting for channel in broker.network.connections))
+        wait_until(lambda: any(channel.waiting for channel in broker.network.connections))
         if how == "reset":
             raw.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         raw.sock.close()
-        until(lambda: not broker.network.connections)
+        wait_until(lambda: not broker.network.connections)
         assert broker.node.statistics().parked_requests == 0  # type: ignore[attr-defined]
-
-
-def until(done: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not done():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 def test_what_happens_a_thousand_times_is_told_once_a_minute(

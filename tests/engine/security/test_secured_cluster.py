@@ -13,6 +13,7 @@ from minikafka.bench.servers import free_ports, run_tool
 from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import jaas_text
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -92,8 +93,7 @@ class Cluster:
 
 def survives_kills(cluster):
     with mk.Admin(cluster.address, **cluster.root) as admin:
-        while len(admin.describe_cluster().brokers) < 3:
-            time.sleep(0.1)
+        wait_until(lambda: len(admin.describe_cluster().brokers) >= 3, within_s=300)
         admin.create_topics([mk.NewTopic("orders", 3, 3)])
         sent = []
         with mk.Producer(cluster.address, transactional_id="till", **cluster.root) as producer:

@@ -7,7 +7,8 @@ import pytest
 
 from minikafka.wire import messages as m
 from tests.engine.broker.conftest import judge as judge
-from tests.engine.broker.judge import make_topic, wait_until
+from tests.engine.broker.judge import make_topic
+from tests.waiting import wait_until
 
 from .writer import Writer, name_of
 

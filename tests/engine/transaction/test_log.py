@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from minikafka.wire import messages as m
-from tests.engine.broker.judge import wait_until
 from tests.engine.broker.talk import Conversation
+from tests.waiting import wait_until
 
 from .writer import Writer
 
