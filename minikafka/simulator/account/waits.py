@@ -7,24 +7,23 @@ everything does not count. Neither does one whose reason the trace does not show
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.node import MS, NEVER
+from minikafka.simulator.account import wait_words as words
 from minikafka.simulator.account.clients import Client, Clients, is_library, short_names
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.history import Key, Log
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.sends import Send
+from minikafka.simulator.account.wait_words import Words
 from minikafka.wire.errors import ErrorCode
 
 if TYPE_CHECKING:
     from minikafka.simulator.account import Account
 
-TENSES = re.compile(r"<(\w+)\|([\w ]+)>")
-WAITS = "<waits|was waiting> for"
 JUST_US = 100 * MS
 FOUND_NOTHING = ("empty", "commit", "latest", "aborted")
 """The kinds of wait in which nothing is in a consumer's way."""
@@ -92,17 +91,16 @@ class Waits:
 
     def _producers(self, now: int) -> Iterator[Wait]:
         counts = Counter((send.producer, send.topic, _state_of(send, now)) for send in self._sends)
-        for (who, topic, words), count in counts.items():
+        for (who, topic, state), count in counts.items():
             records = "1 record" if count == 1 else f"{count:,} records"
-            if words:
-                sentence = f"{self.name(who)} {words.format(records)}."
+            if state:
+                sentence = f"{self.name(who)} {state.format(records)}."
                 yield Wait("record", sentence, topic, client=who)
 
 
 def _programs(sim: Any) -> Iterator[Wait]:
     for name, process in sim.processes.items():
-        is_new = [strand.coroutine for strand in process._run._strands] == [None]
-        if is_new and process.state == "running":
+        if process.state == "running" and not process.has_run:
             yield Wait("run", f"The program {name} has not run yet. It waits for sim.run().")
 
 
@@ -147,15 +145,22 @@ class Case:
             self._name = f"The new {self._name}"
         self.wait = next(self._reasons(), None)
 
-    def _say(self, kind: str, words: str, topic: str | None = None) -> Wait:
-        """The words follow the name. A verb is given in both tenses, as in "<is|was>"."""
+    def _in_tense(self, text: Words, **fields: object) -> str:
+        template = text.past if self.client.has_ended else text.present
+        return template.format(group=self.client.group, **fields)
+
+    def _say(
+        self, kind: str, text: Words | str, topic: str | None = None, **fields: object
+    ) -> Wait:
+        """The text follows the name. A string is the same in both tenses."""
         client = self.client
-        words = TENSES.sub(r"\2" if client.has_ended else r"\1", words)
+        if isinstance(text, Words):
+            text = self._in_tense(text, **fields)
         if kind in FOUND_NOTHING:
-            words = f"got nothing, because {words}"
+            text = f"got nothing, because {text}"
         elif client.has_ended:
-            words = f"{ENDINGS[client.hang_up]}. It {words}"
-        sentence = f"{self._name} {words}."
+            text = f"{ENDINGS[client.hang_up]}. It {text}"
+        sentence = f"{self._name} {text}."
         return Wait(kind, sentence, topic, client.group, client.has_ended, client.name)
 
     def _reasons(self) -> Iterator[Wait]:
@@ -195,14 +200,13 @@ class Case:
     def _unused(self) -> Iterator[Wait]:
         client = self.client
         if self._state == "slow":
-            why = "because it did not poll within max.poll.interval.ms"
-            yield self._say("slow", f"<has|had> left group {client.group}, {why}")
+            yield self._say("slow", words.SLOW)
         reports_polls = "group_protocol" in client.settings
         if not reports_polls or client.has_polled or (client.has_ended and client.has_asked):
             return
         is_spare = client.process and client.name not in self._waits.names  # it has a sibling
         if client.topics is not None or client.assigned:
-            yield self._say("unused", "<has|had> not called poll() yet")
+            yield self._say("unused", words.NO_POLL)
         elif not (client.has_asked or client.has_ended or is_spare):
             yield self._say("unused", "has no topic. It needs subscribe() or assign()")
 
@@ -219,48 +223,43 @@ class Case:
     def _missing(self) -> Iterator[Wait]:
         client = self.client
         if client.has_matched and client.topics == []:
-            yield self._say("missing", "<has|had> a pattern that <matches|matched> no topic")
+            yield self._say("missing", words.NO_MATCH)
         topics = client.topics if client.settings or client.starts else client.sizes
         firsts = [(topic, 0) for topic in topics or ()]
         for topic, index in firsts + (client.assigned or []):
             if self._is_missing(topic, index):
                 name = f"{topic}-{index}" if index else f"topic {topic}"
-                yield self._say("missing", f"{WAITS} {name}, which <does|did> not exist", topic)
+                yield self._say("missing", words.MISSING, topic, name=name)
 
     def _held_up(self) -> Iterator[Wait]:
         """A rebalance waits for each member of the last generation."""
         if not self.client.joins:
             return
         yield from self._unreachable(self.client.coordinator)
-        group = self._group.name
-        rebalance = f"{WAITS} a rebalance of group {group}"
         other = self._group.awaited.at(self._now)
         if other == self.client.name:
-            why = "which an earlier consumer of that name <holds|held> up"
-            yield self._say("rebalance", f"{rebalance}, {why}")
+            yield self._say("rebalance", words.SAME_NAME)
         elif other:
-            yield self._say(
-                "rebalance", f"{rebalance}, {self._until(other, '<joins|joined> again')}"
-            )
-        elif self._clients.group_states[group][-2:] == ["Empty", "PreparingRebalance"]:
-            why = "because a new group waits for group.initial.rebalance.delay.ms"
-            yield self._say("rebalance", f"<has|had> not joined group {group} yet, {why}")
+            event = self._awaited_event(other, words.JOINS_AGAIN)
+            yield self._say("rebalance", words.REBALANCE, event=event)
+        elif self._clients.group_states[self._group.name][-2:] == ["Empty", "PreparingRebalance"]:
+            yield self._say("rebalance", words.NEW_GROUP)
 
-    def _until(self, who: str, deed: str) -> str:
+    def _awaited_event(self, who: str, deed: Words) -> str:
         """A program that is in `poll` acts as soon as it hears of a rebalance."""
         other = self._clients.by_name[who]
         name = self._waits.name(who)
         outage = self._clients.outages.get(who)
         if outage == "down" or other.hang_up:
-            return f"until the session of {name} <expires|expired>"
+            return self._in_tense(words.EXPIRES, name=name)
         is_back = self._group.states[who].at(self._now) in ("joining", "member")
         if is_back and self._group.owned_by(who, self._now, "dead"):
-            return f"until the session of the old {name} <expires|expired>"
+            return self._in_tense(words.EXPIRES, name=f"the old {name}")
         is_healthy = not outage and not self._is_cut(other, self.client.coordinator)
         has_heard = ErrorCode.REBALANCE_IN_PROGRESS in other.errors.get("Heartbeat", ())
         if is_healthy and other.phase == "STABLE" and (has_heard or not other.process):
-            return f"until {name} <calls|called> poll() and {deed}"
-        return f"until {name} {deed}"
+            return f"{name} {self._in_tense(words.POLLS)} and {self._in_tense(deed)}"
+        return f"{name} {self._in_tense(deed)}"
 
     def _without_partition(self) -> Iterator[Wait]:
         client = self.client
@@ -270,28 +269,23 @@ class Case:
             return
         if group.owned_by(client.name, self._now):
             return
-        lacks = f"<has|had> no partition in group {group.name}"
         owners = [owner.at(self._now) for owner in group.owners.values()]
         shares = Counter(owner.name for owner in owners if owner.hold)
         for other, count in shares.items():
             granted = self._clients.by_name[other].granted
             if (other, "dead") in owners or (granted is not None and granted < count):
-                yield self._say(
-                    "rebalance", f"{lacks}, {self._until(other, '<gives|gave> one up')}"
-                )
+                event = self._awaited_event(other, words.GIVES_ONE_UP)
+                yield self._say("rebalance", words.NO_PARTITION_UNTIL, event=event)
         firsts = {f"{topic}-0" for topic in client.topics or ()}
         wants_them = client.topics is None or firsts & group.owners.keys()
         if wants_them and len(shares) == len(owners) > 0:
-            why = f"because group {group.name} <has|had> more members than partitions"
-            yield self._say("spare", f"<has|had> no partition, {why}")
+            yield self._say("spare", words.SPARE)
         if self._state == "joining":
-            words = f"<has|had> joined group {group.name}, but takes partitions only in poll()"
-            yield self._say("rebalance", words)
+            yield self._say("rebalance", words.JOINED)
         yield from self._unreachable(client.coordinator)
         if self._clients.group_states[group.name][-1] in ("Assigning", "Reconciling"):
-            why = "because partitions move only with the members’ heartbeats"
-            yield self._say("rebalance", f"{lacks} yet, {why}")
-        yield self._say("rebalance", lacks)
+            yield self._say("rebalance", words.RECONCILING)
+        yield self._say("rebalance", words.NO_PARTITION)
 
     def _keys(self) -> list[Key]:
         """The partitions that it reads, or wants to read before it has ever had any."""
@@ -311,26 +305,23 @@ class Case:
         client = self.client
         partition = self._history.partitions[key]
         topic = partition.topic
+        name = partition.name
         if key in client.paused:
-            yield self._say("paused", f"<has|had> paused {partition.name}", topic)
+            yield self._say("paused", words.PAUSED, topic, name=name)
         if key in client.unplaced:
-            words = f"<has|had> no position in {partition.name} (auto.offset.reset = none)"
-            yield self._say("position", words, topic)
+            yield self._say("position", words.NO_POSITION, topic, name=name)
         yield from self._unreachable(partition.leader.at(self._now), topic)
         if ErrorCode.UNSTABLE_OFFSET_COMMIT in client.errors.get("OffsetFetch", ()):
-            words = f"{WAITS} an open transaction with offsets of group {client.group} to end"
-            yield self._say("transaction", words, topic)
+            yield self._say("transaction", words.UNSTABLE_COMMIT, topic)
         if key not in client.offsets:
             return
         log = partition.log_at(self._now)
         stable = log.stable_at(self._now)
         watermark = log.high_watermark.at(self._now)
         if self._is_read_committed and stable <= client.offsets[key] < watermark:
-            words = f"{WAITS} the transaction at offset {stable} of {partition.name} to end"
-            yield self._say("transaction", words, topic)
+            yield self._say("transaction", words.OPEN_TRANSACTION, topic, name=name, offset=stable)
         if not self.has_read and watermark <= client.starts[key][1] < log.end.at(self._now):
-            words = f"{WAITS} the high watermark of {partition.name} to pass offset {watermark}"
-            yield self._say("watermark", words, topic)
+            yield self._say("watermark", words.WATERMARK, topic, name=name, offset=watermark)
 
     @property
     def _is_read_committed(self) -> bool:
@@ -338,9 +329,9 @@ class Case:
 
     def _unreachable(self, broker: str, topic: str | None = None) -> Iterator[Wait]:
         if state := self._clients.outages.get(broker):
-            yield self._say("broker", f"{WAITS} {broker}, which <is|was> {state}", topic)
+            yield self._say("broker", words.OUTAGE, topic, name=broker, state=state)
         elif self._is_cut(self.client, broker):
-            yield self._say("broker", f"{WAITS} {broker}, from which it <is|was> cut off", topic)
+            yield self._say("broker", words.CUT_OFF, topic, name=broker)
 
     def _is_cut(self, client: Client, broker: str) -> bool:
         place = client.process or client.name
@@ -350,12 +341,12 @@ class Case:
         client = self.client
         yield from self._unreachable(client.coordinator)
         if client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
-            yield self._say("rebalance", f"<is|was> still joining group {client.group}")
+            yield self._say("rebalance", words.JOINING)
         until_us = self._history.time_of(client.began) + JUST_US
         is_new = self._clients.time_us < until_us
         reports_polls = "group_protocol" in client.settings
         if is_new and not client.starts and (client.has_polled or not reports_polls):
-            wait = self._say("unused", "<has|had> not had the time to fetch yet")
+            wait = self._say("unused", words.NO_TIME)
             yield wait._replace(until_us=until_us)
 
     def _found_nothing(self, keys: list[Key]) -> Iterator[Wait]:
@@ -369,23 +360,22 @@ class Case:
             if found == "readable" or client.offsets[key] < offset:
                 return
             if found == "aborted":
-                words = f"read_committed skips the aborted records in {partition.name}"
-                waits.append(self._say("aborted", words, partition.topic))
+                why = f"read_committed skips the aborted records in {partition.name}"
+                waits.append(self._say("aborted", why, partition.topic))
             elif offset and partition.commits[client.group or ""].at(moment) == offset:
-                words = f"no record <follows|followed> the commit of group {client.group}"
-                waits.append(self._say("commit", words, partition.topic))
+                waits.append(self._say("commit", words.AT_COMMIT, partition.topic))
             elif (
                 key in client.asked_ends and 0 <= partition.log_at(moment).start.at(moment) < offset
             ):
-                words = "it began at the end of the log"
+                why = "it began at the end of the log"
                 if client.settings.get("auto_offset_reset") == "latest":
-                    words += " (auto.offset.reset = latest)"
-                waits.append(self._say("latest", words, partition.topic))
+                    why += " (auto.offset.reset = latest)"
+                waits.append(self._say("latest", why, partition.topic))
         yield from waits
         if not any(client.starts[key][1] for key in keys):
             (topic, index), *others = keys
-            subject = "its partitions <are|were>" if others else f"{topic}-{index} <is|was>"
-            yield self._say("empty", f"{subject} empty", topic)
+            text = words.ALL_EMPTY if others else words.EMPTY
+            yield self._say("empty", text, topic, name=f"{topic}-{index}")
 
     def _records_from(self, log: Log, offset: int) -> str:
         """Returns "readable" if the consumer may read one, or else "aborted", or "" for none."""

@@ -128,6 +128,11 @@ class Process:
         return self._run.state == "paused"
 
     @property
+    def has_run(self) -> bool:
+        """Whether any of the program's code has run since its latest start."""
+        return self._run.has_run
+
+    @property
     def _uses_asyncio(self) -> bool:
         return isinstance(self.program, AsyncioProgram) or bool(self._run._asyncio_hosts)
 
@@ -282,6 +287,7 @@ class _Run:
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
         self._strands = [_Strand(_Wait(self, never, sim.now), None)]
+        self.has_run = False
         self._is_checking = False  # whether a check is in the heap or in progress
         self._calls = self._calls_at = 0
         self.steps, self.steps_left = (0, 0), 0  # the latest ms with steps, and their count
@@ -439,6 +445,7 @@ class _Run:
         sim = self._sim
         if strand.coroutine is None:
             strand.coroutine = self._app.run(self._process.program)
+            self.has_run = True
         if not strand.has_started:
             strand.has_started, answer = True, None
         sim.running, pushed = self, sim.pushed
