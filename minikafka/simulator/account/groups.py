@@ -19,7 +19,7 @@ from typing import Any
 
 from minikafka.node import Request, Response
 from minikafka.simulator.account.entries import Entries
-from minikafka.simulator.account.history import Timeline, in_order
+from minikafka.simulator.account.history import NOT_YET, Timeline, in_order
 from minikafka.simulator.account.members import Change, Group, Member, Owner
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
@@ -48,7 +48,8 @@ class Groups:
         self._generations: dict[Group, list[str]] = {}  # the member ids in the latest one
         self._awaited: dict[str, dict[str, str]] = defaultdict(dict)  # names, by group and id
         self._processes: dict[str, str] = {}  # by node
-        self._faults: dict[tuple[str, str], int] = {}  # since when a link is cut, or a node paused
+        self._cuts: dict[tuple[str, str], int] = {}  # since when a link is cut
+        self._is_paused: dict[str, Timeline[bool]] = defaultdict(lambda: Timeline(False))
         for moment, (_, node, kind, _, what) in enumerate(entries.events):
             if isinstance(what, dict):
                 self._on_event(moment, node, kind, what)
@@ -82,6 +83,7 @@ class Groups:
         if group_id not in members:
             group = self.by_name.setdefault(group_id, Group(group_id))
             members[group_id] = Member(group, client)
+            group.is_paused[client] = self._is_paused[client]
         return members[group_id]
 
     # --- messages ---
@@ -203,13 +205,15 @@ class Groups:
                 self._remove(moment, node, what["member"], what["why"])
             case "started":
                 self._processes[node] = what.get("process", node)
-                self._faults.pop((node, ""), None)
+                self._is_paused[node].set(moment, False)
             case "killed" | "crashed" | "stopped":
                 self._on_exit(moment, node, kind)
-            case "cut" | "paused":
-                self._faults.setdefault((node, what.get("to", "")), moment)
-            case "healed" | "resumed":
-                self._faults.pop((node, what.get("to", "")), None)
+            case "paused" | "resumed":
+                self._is_paused[node].set(moment, kind == "paused")
+            case "cut":
+                self._cuts.setdefault((node, what.get("to", "")), moment)
+            case "healed":
+                self._cuts.pop((node, what.get("to", "")), None)
             case "partitions_created" | "topic_deleted":
                 for group in self.by_name.values():
                     self._on_topic_changed(moment, group, kind, what)
@@ -290,7 +294,8 @@ class Groups:
 
     def _note_fault(self, member: Member, coordinator: str) -> None:
         """A pause or a cut ends a member only in hindsight, when the group has removed it."""
-        paused = self._faults.get((member.name, ""), 0)
+        is_paused = self._is_paused[member.name]
+        paused = is_paused.since(NOT_YET) if is_paused.last else 0
         cut = self._cut_since(member, coordinator)
         if paused > member.changed:
             member.end(paused, "paused")
@@ -308,7 +313,7 @@ class Groups:
     def _cut_since(self, member: Member, broker: str) -> int:
         """The clients of a process share their links."""
         place = self._processes.get(member.name, member.name)
-        return self._faults.get((place, broker)) or self._faults.get((broker, place), 0)
+        return self._cuts.get((place, broker)) or self._cuts.get((broker, place), 0)
 
 
 class Outcomes:

@@ -11,7 +11,7 @@ consumers of one script share a node, so they count as one member, which has all
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from minikafka.simulator.account.history import NOT_YET, Timeline
@@ -51,6 +51,8 @@ class Group:
         self.generation = Timeline(0)
         self.awaited = Timeline("")  # a member of the last generation that has not joined again
         self.states: dict[str, Timeline[str]] = {}  # "joining", "member", or one of ENDS
+        self.is_paused: dict[str, Timeline[bool]] = {}
+        """The coordinator learns of a pause only if it outlasts the member's session."""
         self.owners: dict[str, Timeline[Owner]] = {}
         self.changes: list[Change] = []  # of the kinds "revoke", "assign" and CAUSES
         self.details: list[Change] = []
@@ -85,6 +87,26 @@ class Group:
             if hold == "read":
                 readers[name] = who
         return readers
+
+    def holders(self, partition: str) -> Timeline[Owner]:
+        """A partition's owners. One that is paused keeps the partition, but does not read it."""
+        owners = self.owners[partition]
+        moments = {moment for moment, _ in owners}
+        moments.update(moment for each in self.is_paused.values() for moment, _ in each)
+        holders = Timeline(Owner())
+        for moment in sorted(moments):
+            who, hold = owners.at(moment)
+            if hold == "read" and self.is_paused[who].at(moment):
+                hold = "dead"
+            holders.set(moment, Owner(who, hold))
+        return holders
+
+    def unnoticed_pauses(self) -> Iterator[tuple[int, str]]:
+        """When a member was paused without being removed for it, and which one."""
+        for who, state in self.states.items():
+            for moment, is_paused in self.is_paused[who]:
+                if is_paused and state.at(moment) == "member":
+                    yield moment, who
 
 
 class Member:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -30,6 +30,9 @@ from minikafka.wire.messages.join_group import JoinGroupRequest
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 from minikafka.wire.topics import partitions_of
 from minikafka.wire.types import uuid_text
+
+Place = tuple[Batch | None, int]
+"""A record's batch and offset. After a truncation, the offset alone may be another record's."""
 
 
 @dataclass(slots=True, eq=False)
@@ -213,6 +216,22 @@ class Reads:
         for library in self._libraries[node].values():
             library.offsets.clear()
             library.groups.clear()
+
+
+def by_record(reads: Iterable[Read]) -> dict[Place, list[Read]]:
+    found = defaultdict(list)
+    for read in reads:
+        found[read.batch, read.offset].append(read)
+    return found
+
+
+def polled(reads: Iterable[Read]) -> list[Read]:
+    return [read for read in reads if read.is_polled]
+
+
+def repeats_in(reads: Iterable[Read]) -> list[list[Read]]:
+    """The reads of each record that a program has got more than once."""
+    return [same for same in by_record(polled(reads)).values() if len(same) > 1]
 
 
 def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple, TypedDict
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
-from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition, Timeline
-from minikafka.simulator.account.members import ENDS, Change, Group, Owner
-from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition
+from minikafka.simulator.account.members import ENDS, Change, Group
+from minikafka.simulator.account.reads import Read, polled
 from minikafka.viz.views.offsets.logs import Logs
-from minikafka.viz.views.offsets.reading import Reading, polled
+from minikafka.viz.views.offsets.reading import Reading
 from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
@@ -85,12 +84,7 @@ class Plot:
         ]
         moments = group.rebalances()
         self.rebalances = [run.history.time_of(moment) for moment in moments if moment > run.before]
-        self.is_paused = {who: Timeline(False) for who in group.states}
-        """The group itself learns of a pause only if it outlasts the member's session."""
-        for moment, event in run.events_so_far("paused", "resumed", "started"):
-            if event.node in self.is_paused:
-                self.is_paused[event.node].set(moment, event.kind == "paused")
-        self.holders = {name: self._holders(name) for name in group.owners}
+        self.holders = {name: group.holders(name) for name in group.owners}
 
     @property
     def protocol(self) -> str:
@@ -203,23 +197,3 @@ class Plot:
         formed = first_moment(self.group.generation, default=0)
         taken = first_moment(self.group.owners[partition])
         return max(created, formed) if formed < created < taken or taken == NOT_YET else None
-
-    def _holders(self, partition: str) -> Timeline[Owner]:
-        """A partition's owners. One that is paused keeps the partition, but does not read it."""
-        owners = self.group.owners[partition]
-        moments = {moment for moment, _ in owners}
-        moments.update(moment for each in self.is_paused.values() for moment, _ in each)
-        holders = Timeline(Owner())
-        for moment in sorted(moments):
-            who, hold = owners.at(moment)
-            if hold == "read" and self.is_paused[who].at(moment):
-                hold = "dead"
-            holders.set(moment, Owner(who, hold))
-        return holders
-
-    def unnoticed_pauses(self) -> Iterator[tuple[int, str]]:
-        """When a member was paused without being removed for it, and which one."""
-        for who, changes in self.is_paused.items():
-            for moment, is_paused in changes:
-                if is_paused and self.group.states[who].at(moment) == "member":
-                    yield moment, who

@@ -254,7 +254,7 @@ class Sentences:
     def _pauses(self) -> str:
         """Those since the group's last change."""
         since = max(self.plot.run.before, *map(moment_of, self.group.changes))
-        clients = {who for moment, who in self.plot.unnoticed_pauses() if moment > since}
+        clients = {who for moment, who in self.plot.group.unnoticed_pauses() if moment > since}
         if not clients:
             return ""
         verb = "were" if len(clients) > 1 else "was"

@@ -181,7 +181,7 @@ class Story:
             if state in ("left", "silent") and who not in self.owners:
                 state = "was idle"
             owned = self.group.owned_by(who, moment)
-            if state == "member" and self.plot.is_paused[who].at(moment):
+            if state == "member" and self.plot.group.is_paused[who].at(moment):
                 state = "paused"
                 owned = []
             members.append([self.logs.name(who), state, len(owned), self.colours[who]])

@@ -65,7 +65,7 @@ def _events(plot: Plot) -> Iterator[Event]:
             elif kind == "removed" and plot.group.states[who].at(moment) not in ENDS:
                 name = f"old {name}"
             yield Event(time=run.history.time_of(moment), kind=reason, who=name)
-    for moment, who in plot.unnoticed_pauses():
+    for moment, who in plot.group.unnoticed_pauses():
         yield Event(time=run.history.time_of(moment), kind="paused", who=plot.logs.name(who))
     for seek in plot.seeks:
         yield Event(

@@ -30,9 +30,6 @@ MOST_EXACT = 120  # and those of a longer one for their order, so stripes.py poo
 POOLS = 20  # in the longest log
 MOST_STEPS = 8
 
-Place = tuple[Batch | None, int]
-"""A record's batch and offset. After a truncation, the offset alone may be another record's."""
-
 
 class Stored(NamedTuple):
     """An offset of a log."""

@@ -5,19 +5,15 @@ A fetch proves no read, because a library may drop its records, or its program m
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection
 
 from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, Partition, Timeline
-from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.reads import Read, by_record, polled
 from minikafka.viz.views.offsets.cursors import Cursor
-from minikafka.viz.views.offsets.logs import Logs, Place, Stored
+from minikafka.viz.views.offsets.logs import Logs, Stored
 from minikafka.viz.views.offsets.stripes import Look, Marks
 from minikafka.viz.views.run import moment_of
-
-
-def polled(reads: list[Read]) -> list[Read]:
-    return [read for read in reads if read.is_polled]
 
 
 class Reading:
@@ -36,13 +32,11 @@ class Reading:
                     self._cursors[-1].set(moment, cursor)
         offsets = (cursor.next for timeline in self._cursors for _, cursor in timeline)
         self._lowest = min((each for each in offsets if each != ABSENT), default=NOT_YET)
-        self.reads: dict[Place, list[Read]] = defaultdict(list)
         own = [*logs.reads[partition, group or "", ""]]
         for who in clients:
             reads = logs.reads[partition, "", who]
             own += (read for read in reads if logs.is_in(group, who, read.moment))
-        for read in sorted(own, key=moment_of):
-            self.reads[read.batch, read.offset].append(read)
+        self.reads = by_record(sorted(own, key=moment_of))
 
     def _position(self, moment: int) -> int:
         """Where reading goes on: at a consumer's cursor, or else at the committed offset."""

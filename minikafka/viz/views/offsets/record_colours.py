@@ -6,10 +6,11 @@ from collections import Counter
 from collections.abc import Iterator
 
 from minikafka.simulator.account.history import NOT_YET, Partition
+from minikafka.simulator.account.reads import Place
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.views.offsets.duplicates import Sent
-from minikafka.viz.views.offsets.logs import Place, Stored
+from minikafka.viz.views.offsets.logs import Stored
 from minikafka.viz.views.offsets.stripes import Look
 from minikafka.viz.views.run import Run
 

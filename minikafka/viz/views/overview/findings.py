@@ -9,7 +9,7 @@ import json
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import chain, pairwise
 from operator import itemgetter
 from typing import NamedTuple
 
@@ -17,6 +17,7 @@ from minikafka.node import MS
 from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.outages import Outages
+from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.views.offsets.logs import Logs, stored_in
@@ -100,8 +101,7 @@ class Findings:
             batches = counted(len({write.kept[0] for write in writes}), "batch")
             yield Finding(f"{records} written in {batches}.", self._batching())
         for reader in self.readers:
-            reads = (it for polls in reader.polls.values() for poll in polls for it in poll)
-            count = len({(read.batch, read.offset) for read in reads})
+            count = len(by_record(chain(*reader.reads.values())))
             yield self._about_reader(reader, f"has {reader.verb} {counted(count, 'record')}")
         if not writes:
             voters = {event.node for event in self.run.trace.of("quorum_role")}
@@ -228,7 +228,7 @@ class Findings:
         """After an abort, reading the input again is what exactly once requires."""
         aborts = sorted(send.write.opened for send in self.sends if send.write and is_undone(send))
         for reader in self.readers:
-            repeats = [reads for each in reader.cursors for reads in reader.repeats_in(each)]
+            repeats = [reads for each in reader.cursors for reads in repeats_in(reader.reads[each])]
             if not repeats:
                 continue
             words = f"read {counted(len(repeats), 'record')} again"
@@ -243,7 +243,7 @@ class Findings:
     def _lags(self) -> Iterator[Finding]:
         for reader in self.readers:
             moment, peak = reader.peak
-            had_read = any(polls[0][0].moment < moment for polls in reader.polls.values() if polls)
+            had_read = any(reads[0].moment < moment for reads in reader.reads.values() if reads)
             if peak < MANY or not (had_read or reader.lag.last >= MANY):  # it has only begun late
                 continue
             words = f"has a lag of {reader.lag.last:,}" if reader.lag.last else "has no lag"

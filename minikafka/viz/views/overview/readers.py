@@ -20,7 +20,7 @@ from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, Log, Par
 from minikafka.simulator.account.reads import Read
 from minikafka.viz.views.offsets.cursors import STOPPED, Cursor
 from minikafka.viz.views.offsets.logs import Logs, Stored
-from minikafka.viz.views.offsets.reading import Reading, polled
+from minikafka.viz.views.offsets.reading import Reading
 from minikafka.viz.views.run import first_moment
 
 END = NOT_YET - 1
@@ -37,7 +37,7 @@ class Reader:
         self.name = group or logs.name(node)
         self.began = logs.run.last  # its lag is known from then on
         self.cursors: dict[Partition, Timeline[tuple[str, Cursor]]] = {}  # with their consumers
-        self.polls: dict[Partition, list[list[Read]]] = defaultdict(list)
+        self.reads: dict[Partition, list[Read]] = defaultdict(list)
 
     def follow(self, partition: Partition, moment: int, node: str, cursor: Cursor) -> None:
         """The first position also holds before, because its records have waited for the reader."""
@@ -65,14 +65,6 @@ class Reader:
             return 0
         log = partition.log_at(moment)
         return max(0, log.high_watermark.at(moment) - max(position, log.start.at(moment)))
-
-    def repeats_in(self, partition: Partition) -> list[list[Read]]:
-        """The reads of each record that it has read more than once."""
-        by_record = defaultdict(list)
-        for poll in self.polls[partition]:
-            for read in polled(poll):
-                by_record[read.batch, read.offset].append(read)
-        return [reads for reads in by_record.values() if len(reads) > 1]
 
     def missed_in(self, partition: Partition, records: list[Stored]) -> Counter[str]:
         """How many of the log's records `Offsets` marks as skipped or expired."""
@@ -158,7 +150,7 @@ def readers_of(logs: Logs) -> list[Reader]:
     for poll in run.account.reads.polls:
         read = poll[0]
         if read.partition in logs.cursors:
-            reader_of(read.consumer, read.moment, read.partition).polls[read.partition].append(poll)
+            reader_of(read.consumer, read.moment, read.partition).reads[read.partition] += poll
     for reader in readers.values():
         if logs.unrecorded.issuperset(reader.consumers_of(run.partitions)):
             commits = (first_moment(each.commits[reader.group or ""]) for each in reader.cursors)

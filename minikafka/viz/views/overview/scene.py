@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from itertools import chain, groupby
+from itertools import groupby
 from operator import attrgetter
 from typing import TypedDict
 
 from minikafka.simulator.account.history import ABSENT, Log, Partition
+from minikafka.simulator.account.reads import repeats_in
 from minikafka.viz.shared.colour_assignment import Colours
 from minikafka.viz.views.overview.faults import Fault, faults_of, spoken
 from minikafka.viz.views.overview.findings import Findings, partitions_of
@@ -146,7 +147,7 @@ def _bar(findings: Findings, partition: Partition, readers: list[Reader]) -> Bar
 def _strip(reader: Reader, partition: Partition, last: int, colours: Colours) -> Strip:
     log = partition.log_at(last)
     spans: list[tuple[int, int, int]] = []
-    for read in chain.from_iterable(reader.polls[partition]):
+    for read in reader.reads[partition]:
         if log.batch_with(read.offset, last) is not read.batch:
             continue  # it is lost, or its topic has been deleted
         colour = colours.of_reader(read.consumer)
@@ -164,7 +165,7 @@ def _strip(reader: Reader, partition: Partition, last: int, colours: Colours) ->
         position=cursor.next if cursor.is_reading else ABSENT,
         colour=colours.of_reader(node),
         lag=reader.lag_in(partition, last),
-        repeats=len(reader.repeats_in(partition)),
+        repeats=len(repeats_in(reader.reads[partition])),
         spans=spans,
     )
 
