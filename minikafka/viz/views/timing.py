@@ -25,14 +25,13 @@ from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
-from minikafka.viz.views.view import FirstView, of_instrument
+from minikafka.viz.views.view import StoryView, of_instrument
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
 MOST_NAMES = 2
 MOST_PILES = 100
 MOST_DOTS = 300
 DEATHS = ("crashed", "killed", "stopped")
-ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 PADDING = re.compile(r"(?<=.)(\D)\1*…\1+$")
 
 
@@ -54,8 +53,8 @@ class _Story(Microscope):
         super().__init__(**options)
 
 
-class TimedView(FirstView, instrument=Microscope):
-    """A subclass draws a reader's run, or calls `_play`. Its scene has "since" and "until"."""
+class TimedView(StoryView, instrument=Microscope):
+    """A subclass's built-in story calls `_play`. Its scene has "since" and "until"."""
 
     shown = ("scene",)
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)

@@ -1,4 +1,4 @@
-"""The base class of the eight views. A view draws any run, with one sentence for each step.
+"""The base classes of the eight views. A view draws any run, with one sentence for each step.
 
     Simulator ─► Run (run.py) ─► a view's `_read` ─► its traits ─► its drawing (view.js)
 
@@ -12,13 +12,14 @@ The overview (overview/) is a view without an instrument.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import wraps
+from functools import cached_property, wraps
 from inspect import isfunction
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 import traitlets
 
 from minikafka.simulator.listening.lock import exclusive
+from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
 from minikafka.viz.render import javascript
 from minikafka.viz.render.static import still_svg
@@ -28,6 +29,8 @@ from minikafka.viz.widgets.sharing import share
 
 FRAME = ("settings", "note", "missing", "is_built_in")
 """The traits that every drawing gets."""
+ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"
+ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 
 
 class FirstView(Widget):
@@ -144,7 +147,42 @@ class FirstView(Widget):
         self.greeted = self.greeting
 
 
-class ClickedView(FirstView):
+class Part(NamedTuple):
+    """The arguments with which a reader chooses a part of a run."""
+
+    topic: str | None
+    partition: int | None
+    since_ms: float | None
+    until_ms: float | None
+    group: str | None = None
+    client: str | None = None
+
+
+class StoryView(FirstView):
+    """Draws a part of the reader's run, or else plays a built-in story with these `options`.
+
+    Each subclass lists its arguments in its own constructor, so that `help` shows them.
+    """
+
+    _play_story: Callable[..., None]  # a subclass's method, which takes the options
+
+    def __init__(self, sim: Simulator | None, part: Part, title: str, **options: Any) -> None:
+        super().__init__(title=title, is_built_in=sim is None)
+        self._part = part
+        if sim is None:
+            refuse(ONLY_OWN_RUN, **part._asdict())
+            self._play_story(**options)
+        else:
+            refuse(ONLY_BUILT_IN, **options)
+            self._draw(Run(sim, part.topic, part.partition, part.since_ms, part.until_ms))
+
+    @cached_property
+    def sim(self) -> Simulator:
+        """The simulator of the run in the picture. A built-in story sets it."""
+        return self._drawn.sim
+
+
+class ClickedView(StoryView):
     """A view whose buttons need the kernel: `ask` in view.js calls its `act`."""
 
     request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
@@ -177,12 +215,3 @@ def refuse(why: str, **given: object) -> None:
     for name, value in given.items():
         if value is not None:
             raise TypeError(f"{name}= {why}")
-
-
-def refuse_part(topic: object, partition: object, since_ms: object, until_ms: object) -> None:
-    """A built-in story is always drawn whole."""
-    why = "chooses a part of your own run, so pass its simulator first"
-    refuse(why, topic=topic, partition=partition, since_ms=since_ms, until_ms=until_ms)
-
-
-ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"

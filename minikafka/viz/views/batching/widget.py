@@ -29,14 +29,8 @@ from minikafka.viz.views.batching.scene import (
 )
 from minikafka.viz.views.batching.senders import Sender, is_in_trouble, senders_of
 from minikafka.viz.views.run import Run, counted, duration, first_few, paragraph, settings_text
-from minikafka.viz.views.timing import (
-    ONLY_OWN_RUN,
-    TIMES_MS,
-    Choice,
-    ChosenArrivals,
-    TimedView,
-)
-from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
+from minikafka.viz.views.timing import TIMES_MS, Choice, ChosenArrivals, TimedView
+from minikafka.viz.views.view import ONLY_BUILT_IN, Part, refuse
 
 VALUE_BYTES = 91
 RECORD_BYTES = 100
@@ -80,16 +74,10 @@ class Batching(TimedView, files="batching"):
         kafka: Any = None,
         title: str = "When does a batch leave?",
     ) -> None:
-        super().__init__(title=title, is_built_in=sim is None)
-        self._topic = topic
-        self._client = client
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, producer=producer, kafka=kafka)
-            self.sim = sim
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse(ONLY_OWN_RUN, client=client)
-        refuse_part(topic, partition, since_ms, until_ms)
+        part = Part(topic, partition, since_ms, until_ms, client=client)
+        super().__init__(sim, part, title, producer=producer, kafka=kafka)
+
+    def _play_story(self, producer: Any, kafka: Any) -> None:
         if producer is not None and kafka is not None:
             raise TypeError("pass either producer= or kafka=, not both")
         sizes = {count: HEADER_BYTES + count * RECORD_BYTES for count in (2, 3, 4, 5, 8)}
@@ -120,8 +108,8 @@ class Batching(TimedView, files="batching"):
 
     def _read(self, run: Run) -> dict[str, Any]:
         producers = {send.producer for send in run.account.writes.sends}
-        choice = Choice(run, self._client, "linger_ms", producers)
-        senders = senders_of(run, self._topic, choice.nodes)
+        choice = Choice(run, self._part.client, "linger_ms", producers)
+        senders = senders_of(run, self._part.topic, choice.nodes)
         sender = max((each for each in senders if each.node in choice.nodes), key=Sender.interest)
         drawn = _worth_drawing(run, sender)
         scene = scene_of(run, sender, drawn, is_built_in=self.is_built_in)

@@ -14,7 +14,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run, duration
-from minikafka.viz.views.view import ONLY_BUILT_IN, FirstView, refuse, refuse_part
+from minikafka.viz.views.view import Part, StoryView, refuse
 
 OPENING_MS = 2_900
 CRASH_MS = 3_000
@@ -24,7 +24,7 @@ NO_PARTITION = (
 )
 
 
-class Election(FirstView, instrument=Theatre, files="election"):
+class Election(StoryView, instrument=Theatre, files="election"):
     """The controllers elect their leader, step by step.
 
         Election()
@@ -56,17 +56,17 @@ class Election(FirstView, instrument=Theatre, files="election"):
         kafka: Any = None,
         title: str = "Who leads now?",
     ) -> None:
+        refuse(NO_PARTITION, topic=topic, partition=partition)
+        part = Part(topic, partition, since_ms, until_ms)
+        super().__init__(sim, part, title, at_ms=at_ms, acts=acts, seed=seed, kafka=kafka)
+
+    def _play_story(
+        self, at_ms: float | None, acts: Sequence[str | Act] | None, seed: int | None, kafka: Any
+    ) -> None:
         def tiny_election(sim: Simulator) -> None:
             kafka.cluster(sim, brokers=3)
             sim.run(25_000)
 
-        refuse(NO_PARTITION, topic=topic, partition=partition)
-        super().__init__(title=title, is_built_in=sim is None)
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, at_ms=at_ms, acts=acts, seed=seed, kafka=kafka)
-            self._draw(Run(sim, since_ms=since_ms, until_ms=until_ms))
-            return
-        refuse_part(topic, partition, since_ms, until_ms)
         tiny_election.__qualname__ = "tiny_election"  # the token shows this name
         self._theatre = partial(
             Theatre,

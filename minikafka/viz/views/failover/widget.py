@@ -11,8 +11,8 @@ import traitlets
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replica_logs.partition import HARMS, Replicas
 from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
-from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
+from minikafka.viz.views.run import Missing
+from minikafka.viz.views.view import Part
 
 ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
@@ -60,12 +60,12 @@ class Failover(ThreeLogs, files="failover"):
         usual = (
             "The leader fails. Which orders survive?" if sim is None else "Which records survive?"
         )
-        super().__init__(title=usual if title is None else title, is_built_in=sim is None)
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, kafka=kafka, acks=acks, fault=fault)
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse_part(topic, partition, since_ms, until_ms)
+        part = Part(topic, partition, since_ms, until_ms)
+        super().__init__(
+            sim, part, usual if title is None else title, kafka=kafka, acks=acks, fault=fault
+        )
+
+    def _play_story(self, kafka: Any, acks: int | str | None, fault: str | None) -> None:
         self.acks = 1 if acks is None else acks
         self.fault = fault or ""
         self._play(_plans(kafka), kafka)

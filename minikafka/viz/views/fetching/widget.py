@@ -9,8 +9,8 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.shared.shortened_timeouts import SHORTENED
 from minikafka.viz.views.fetching.story import Story
 from minikafka.viz.views.run import Run, counted, paragraph
-from minikafka.viz.views.timing import ONLY_OWN_RUN, ChosenArrivals, TimedView
-from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
+from minikafka.viz.views.timing import ChosenArrivals, TimedView
+from minikafka.viz.views.view import Part
 
 VALUE_BYTES = 130
 """Each record travels in a batch of its own, which then has 200 bytes."""
@@ -52,15 +52,10 @@ class Fetching(TimedView, files="fetching"):
         kafka: Any = None,
         title: str = "When does a fetch return?",
     ) -> None:
-        super().__init__(title=title, is_built_in=sim is None)
-        self._client = client
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, kafka=kafka)
-            self.sim = sim
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse(ONLY_OWN_RUN, client=client)
-        refuse_part(topic, partition, since_ms, until_ms)
+        part = Part(topic, partition, since_ms, until_ms, client=client)
+        super().__init__(sim, part, title, kafka=kafka)
+
+    def _play_story(self, kafka: Any) -> None:
         arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
         knobs = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
         self.settings = f"{SHORTENED} fetch.max.wait.ms (Kafka: 500 ms)."
@@ -73,6 +68,6 @@ class Fetching(TimedView, files="fetching"):
         return f"Fetching({records} in {counted(total['fetches'], 'fetch')})"
 
     def _read(self, run: Run) -> dict[str, Any]:
-        story = Story(run, self._client, is_built_in=self.is_built_in)
+        story = Story(run, self._part.client, is_built_in=self.is_built_in)
         note = paragraph(*story.notes())
         return {"scene": story.scene(), "settings": story.settings(), "note": note}

@@ -14,7 +14,7 @@ from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, 
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, FirstView, of_instrument, refuse, refuse_part
+from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView, of_instrument
 from minikafka.viz.views.waiting import waits_in
 
 ACT_MS = 2_500
@@ -32,7 +32,7 @@ SCENES = {
 """What a button can do, and how many members the group has before that."""
 
 
-class Groups(FirstView, instrument=GroupView, files="groups"):
+class Groups(StoryView, instrument=GroupView, files="groups"):
     """A consumer group on its logs: who reads each partition, and where the next owner begins.
 
         view = Groups()
@@ -69,20 +69,10 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
         kafka: Any = None,
         title: str = "Who takes over a partition?",
     ) -> None:
-        super().__init__(title=title, is_built_in=sim is None)
-        self._group = group
-        self._client = client
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, kafka=kafka)
-            self.sim = sim
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse_part(topic, partition, since_ms, until_ms)
-        refuse(
-            "chooses a part of your own run, so pass its simulator first",
-            group=group,
-            client=client,
-        )
+        part = Part(topic, partition, since_ms, until_ms, group, client)
+        super().__init__(sim, part, title, kafka=kafka)
+
+    def _play_story(self, kafka: Any) -> None:
         self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
         self.settings = self._scripts[self.scene].timeouts(["eager"])
         scenes = {}
@@ -117,7 +107,7 @@ class Groups(FirstView, instrument=GroupView, files="groups"):
     def _read(self, run: Run) -> dict[str, Any]:
         if self.is_built_in:
             return {"film": Story(run, waits=[]).film}
-        story = Story(run, waits_in(run, "groups"), self._group, self._client)
+        story = Story(run, waits_in(run, "groups"), self._part.group, self._part.client)
         return {"film": story.film, "note": story.note, "settings": story.say.settings()}
 
     def _make_instrument(self) -> GroupView:

@@ -14,7 +14,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
 from minikafka.viz.views.offsets.story import Film, Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, ClickedView, refuse, refuse_part
+from minikafka.viz.views.view import ClickedView, Part
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
 LOG = ("orders", 0)
@@ -106,20 +106,10 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         kafka: Any = None,
         title: str = "Where is each reader?",
     ) -> None:
-        super().__init__(title=title, is_built_in=sim is None)
-        self._group = group
-        self._client = client
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, kafka=kafka)
-            self.sim = sim
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse_part(topic, partition, since_ms, until_ms)
-        refuse(
-            "chooses a part of your own run, so pass its simulator first",
-            group=group,
-            client=client,
-        )
+        part = Part(topic, partition, since_ms, until_ms, group, client)
+        super().__init__(sim, part, title, kafka=kafka)
+
+    def _play_story(self, kafka: Any) -> None:
         sim = Simulator(seed=7)
         self.sim = sim
         self._clients = _Clients(sim) if kafka is None else _TinyClients(sim, kafka)
@@ -163,7 +153,7 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         return None
 
     def _read(self, run: Run) -> dict[str, Any]:
-        story = Story(run, self._group, self._client)
+        story = Story(run, self._part.group, self._part.client)
         traits = {"film": story.film, "note": story.note}
         if self.is_built_in:
             traits["log"] = self._note_act(story.film)

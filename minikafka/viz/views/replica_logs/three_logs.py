@@ -30,7 +30,7 @@ from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.scene import Excerpt
 from minikafka.viz.views.run import Missing, Run, paragraph
-from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.view import StoryView
 from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
@@ -99,7 +99,7 @@ class _Repertory(Theatre):
         self.play(acts)
 
 
-class ThreeLogs(FirstView, instrument=Theatre):
+class ThreeLogs(StoryView, instrument=Theatre):
     """A view of one partition's replicas. A subclass chooses the partition and the records."""
 
     runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)

@@ -10,8 +10,8 @@ import traitlets
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
-from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, refuse, refuse_part
+from minikafka.viz.views.run import Missing
+from minikafka.viz.views.view import Part
 
 DELAYS_MS = (20, 50, 100, 200)
 TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
@@ -49,12 +49,12 @@ class Replication(ThreeLogs, files="replication"):
         title: str | None = None,
     ) -> None:
         usual = "When is an order safe?" if sim is None else "When is a record safe?"
-        super().__init__(title=usual if title is None else title, is_built_in=sim is None)
-        if sim is not None:
-            refuse(ONLY_BUILT_IN, kafka=kafka, delay_ms=delay_ms)
-            self._draw(Run(sim, topic, partition, since_ms, until_ms))
-            return
-        refuse_part(topic, partition, since_ms, until_ms)
+        part = Part(topic, partition, since_ms, until_ms)
+        super().__init__(
+            sim, part, usual if title is None else title, kafka=kafka, delay_ms=delay_ms
+        )
+
+    def _play_story(self, kafka: Any, delay_ms: int | None) -> None:
         self.delay_ms = DELAYS_MS[0] if delay_ms is None else delay_ms
         plans = {}
         for slow_ms in DELAYS_MS:

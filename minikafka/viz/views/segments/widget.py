@@ -27,7 +27,7 @@ from minikafka.viz.views.segments.files import (
     walk,
 )
 from minikafka.viz.views.segments.ruler import Ruler, Rulers
-from minikafka.viz.views.view import ONLY_BUILT_IN, ClickedView, refuse, refuse_part
+from minikafka.viz.views.view import ClickedView, Part
 from minikafka.viz.views.waiting import empty_text
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
@@ -77,6 +77,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
     offset = traitlets.Int(None, min=0, allow_none=True).tag(sync=True)
     last = traitlets.Enum(["find", "append", "no room"], "find").tag(sync=True)
     """What the reader has done last."""
+    _is_tiny = False  # whether a tiny Kafka plays the built-in story
 
     def __init__(
         self,
@@ -89,18 +90,8 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         kafka: Any = None,
         title: str = "Where is a record on the disk?",
     ) -> None:
-        super().__init__(title=title, is_built_in=sim is None)
-        self._is_tiny = kafka is not None
-        if sim is None:
-            refuse_part(topic, partition, since_ms, until_ms)
-            sim = self._begin_story(kafka)
-            self.offset = 20
-        else:
-            refuse(ONLY_BUILT_IN, kafka=kafka)
-        self.sim = sim
-        self._draw(Run(sim, topic, partition, since_ms, until_ms))
-        if self.is_built_in:
-            self._open_instrument()
+        part = Part(topic, partition, since_ms, until_ms)
+        super().__init__(sim, part, title, kafka=kafka)
 
     def act(self, what: str) -> None:
         """Append a record to the built-in story, if the picture has room. Raises ValueError."""
@@ -188,8 +179,10 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         return browser
 
     # --- the built-in story ---
-    def _begin_story(self, kafka: Any) -> Simulator:
+    def _play_story(self, kafka: Any) -> None:
         sim = Simulator(seed=7)
+        self.sim = sim
+        self._is_tiny = kafka is not None
         if kafka is None:
             self._broker: Any = sim.broker()
             configs = {"internal.segment.bytes": str(SEGMENT_BYTES)}
@@ -206,7 +199,9 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         self._sought = 0  # the offset of the current search
         for _ in range(FIRST_RECORDS):
             self._append()
-        return sim
+        self.offset = 20
+        self._draw(Run(sim))
+        self._open_instrument()
 
     def _append(self) -> None:
         if self._is_tiny:
