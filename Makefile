@@ -98,7 +98,7 @@ soak: ready
 
 format:
 	npm ci --prefix tools/javascript --ignore-scripts --no-audit --no-fund
-	tools/javascript/node_modules/.bin/prettier --log-level warn --write 'minikafka/viz/**/*.js'
+	tools/javascript/node_modules/.bin/prettier --log-level warn --write '{minikafka/viz,tools/drawings}/**/*.js'
 
 notebooks: ready
 	$(BIN)/python tools/notebooks.py $(ARGS)

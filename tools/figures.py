@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from pathlib import Path
 
-from drawings import libraries, readme, speed, tuning
+from drawings import language, libraries, readme, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
@@ -229,7 +229,7 @@ def figures() -> dict[str, str]:
     story = a_day_of_orders()
     landing = max(i for i, kind in enumerate(story.moments.kind) if kind == "append")
     pictures = as_it_happens(lost)
-    language = still("language", width=WIDTH - 2 * MARGIN)
+    symbols = language.picture(WIDTH - 2 * MARGIN)
     faster = speed.chart(stored(speed.NAME), WIDTH - 2 * MARGIN)
     clients = libraries.chart(stored(libraries.NAME), WIDTH - 2 * MARGIN)
     tuned = tuning.chart(stored(tuning.NAME), WIDTH - 2 * MARGIN)
@@ -257,8 +257,8 @@ def figures() -> dict[str, str]:
         "trade-dark.svg": svg(traded, DARK),
         "tuning.svg": svg(tuned, LIGHT),
         "tuning-dark.svg": svg(tuned, DARK),
-        "visual-language.svg": svg(language, LIGHT),
-        "visual-language-dark.svg": svg(language, DARK),
+        "visual-language.svg": svg(symbols, LIGHT),
+        "visual-language-dark.svg": svg(symbols, DARK),
     }
 
 

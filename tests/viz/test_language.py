@@ -9,8 +9,10 @@ import pytest
 
 pytest.importorskip("quickjs", reason="needs the lab extra")
 
+from drawings import language
+
 from minikafka.viz.render import theme
-from minikafka.viz.render.javascript import WIDGETS, still
+from minikafka.viz.render.javascript import WIDGETS
 
 from .widths import text_width
 
@@ -26,15 +28,15 @@ def test_its_tokens_are_those_of_the_theme() -> None:
 def test_every_sign_is_drawn_in_the_picture() -> None:
     """language.js uses everything in glyphs.js, so the page shows the whole language."""
     glyphs = (WIDGETS / "glyphs.js").read_text(encoding="utf-8")
-    language = (WIDGETS / "language.js").read_text(encoding="utf-8")
+    figure = language.SOURCE.read_text(encoding="utf-8")
     signs = set(re.findall(r"^(?:export )?function (\w+)\(p,", glyphs, re.MULTILINE)) - {"callOuts"}
-    drawn = signs - {"arrowHead"}  # only with the line that it ends
-    assert {sign for sign in drawn if f"{sign}(p" not in language} == set()
+    drawn = signs - {"arrowHead", "heartbeat"}  # these are parts of a line and of a broker
+    assert {sign for sign in drawn if f"{sign}(p" not in figure} == set()
 
 
 @pytest.mark.parametrize("width", [420, 690, 832, 1130])
 def test_no_words_leave_their_cell(width: int) -> None:
-    picture = still("language", width=width)
+    picture = language.picture(width)
     rects = [shape.attributes for shape in picture.shapes if shape.tag == "rect"]
     cells = [rect for rect in rects if float(rect["height"]) > 100]
     inside = {float(cell["x"]) + float(cell["width"]) for cell in cells}

@@ -2,6 +2,7 @@
 
 speed.py, libraries.py, tuning.py   charts of the measurements in minikafka/bench/measured/
 states.py                           a state machine, drawn from its table of transitions
+language.py, language.js            every symbol of the visual language
 readme.py                           the README's examples, and the views that they draw
 moving.py                           pictures of successive moments as an animation
 """

@@ -50,7 +50,10 @@ def style_sheet(widget: str) -> str:
 
 def still(widget: str, **arguments: Any) -> Picture:
     """Call the widget's `still` function and return its picture. Raises quickjs.JSException."""
-    drawn = run(widget, "still", **arguments)
+    return picture_of(run(widget, "still", **arguments))
+
+
+def picture_of(drawn: dict[str, Any]) -> Picture:
     shapes = [Shape(shape["tag"], shape["attributes"], shape["text"]) for shape in drawn["shapes"]]
     anchors = {name: (x, y) for name, (x, y) in drawn["anchors"].items()}
     return Picture(drawn["width"], drawn["height"], drawn["label"], shapes, anchors)

@@ -57,7 +57,7 @@ def modules_of(name: str, folder: Path = VIZ) -> dict[str, Module]:
     def visit(name: str, importers: tuple[str, ...]) -> None:
         if name in importers:
             raise ImportError(f"these modules import each other: {' → '.join([*importers, name])}")
-        module = _read(files_in(folder)[f"{name}.js"])
+        module = read_module(files_in(folder)[f"{name}.js"])
         for source, wanted in module.imports:
             if source not in found:
                 visit(source, (*importers, name))
@@ -76,7 +76,7 @@ def files_in(folder: Path = VIZ) -> dict[str, Path]:
 
 
 @cache
-def _read(path: Path) -> Module:
+def read_module(path: Path) -> Module:
     imports: list[tuple[str, str]] = []
 
     def as_constants(statement: re.Match[str]) -> str:

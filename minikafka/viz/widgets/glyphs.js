@@ -4,7 +4,7 @@
 //     circles decide         crown  ribbon  ballot  ring  diamond      committed post with a flag
 //     arrows move            arrow  tag  cross  cut                    read      pointer from below
 //
-// LANGUAGE.md explains the symbols, and widgets/language.js draws its picture. Each function takes the
+// LANGUAGE.md explains the symbols, and tools/drawings/language.js draws its picture. Each function takes the
 // picture, then a position in the picture's units.
 
 import { textWidth } from "./drawing.js";
@@ -156,8 +156,10 @@ export function ruler(p, x0, x1, y) {
 export function brokerBox(p, x, y, w, h, name) {
   p.rect(x, y, w, h, { rx: 6, fill: "surface", stroke: "ink-2", stroke_width: 1.8 });
   p.text(x + 8, y + 16, name, "ink", 11, { bold: 1 });
-  const right = x + w - 6,
-    line = y + h - 11;
+  heartbeat(p, x + w - 6, y + h - 11);
+}
+
+export function heartbeat(p, right, line) {
   p.path(
     [
       "M",

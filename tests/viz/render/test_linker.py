@@ -101,9 +101,8 @@ def test_checker_finds_nothing(command: str) -> None:
     needs("node", "npm")
     program, *options = command.split()
     path = installed_for_node(TOOLS) / ".bin" / program
-    done = subprocess.run(
-        [path, *options, *VIZ.rglob("*.js")], cwd=ROOT, capture_output=True, text=True
-    )
+    files = [*VIZ.rglob("*.js"), *ROOT.glob("tools/drawings/*.js")]
+    done = subprocess.run([path, *options, *files], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

@@ -217,7 +217,6 @@ export class Sheet {
       y0 = top + 15,
       y1 = y0 + 36;
     this.folderEnd = y1;
-    this.yFolder = y0;
     if (!segments.length) {
       freeSlot(p, 0, y0, Math.min(200, this.width - 2), 36);
       p.text(10, y0 + 22, "no .log file here", "ink-2", 11);

@@ -11,6 +11,7 @@ import {
   cut,
   DEAD,
   freeSlot,
+  heartbeat,
   hexagon,
   inFlight,
   ribbon,
@@ -376,31 +377,7 @@ export function drawBroker(p, state, layout, broker, isSelected) {
     used = textWidth(name, 14, true) + 18;
   p.text(x + 10, y + 19, name, "ink", 14, { bold: 1 });
   if (status.length) p.text(x + used, y + 19, fitting(status, w - used - 8, 11, true), "lost-text", 11, { bold: 1 });
-  else if (!layout.isNarrow) {
-    const right = x + w - 9,
-      line = y + 14;
-    p.path(
-      [
-        "M",
-        right - 22,
-        line,
-        "H",
-        right - 16,
-        "L",
-        right - 13,
-        line + 5,
-        "L",
-        right - 9,
-        line - 6,
-        "L",
-        right - 5,
-        line,
-        "H",
-        right,
-      ],
-      { stroke: "ink-2", stroke_width: 1.3 },
-    );
-  }
+  else if (!layout.isNarrow) heartbeat(p, x + w - 9, y + 14);
   layout.shown.forEach((partition, i) => {
     const found = state.partitions.find(each => each.name === partition);
     p.line(x + 8, y + HEAD_TALL + i * layout.logTall - 1, x + w - 8, y + HEAD_TALL + i * layout.logTall - 1, {

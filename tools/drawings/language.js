@@ -4,7 +4,7 @@
 //     signs ▭▭▭▭▭▭      one cell for each
 //           ▭▭▭▭▭▭
 
-import { Picture, wrapped } from "./drawing.js";
+import { Picture, wrapped } from "../../minikafka/viz/widgets/drawing.js";
 import {
   badge,
   ballot,
@@ -40,7 +40,7 @@ import {
   transactionBox,
   transactionSign,
   whoLook,
-} from "./glyphs.js";
+} from "../../minikafka/viz/widgets/glyphs.js";
 
 const IDEAS = [
   ["Written", "write", "producers, open batches, new writes", "a nib: points out or down"],
