@@ -25,7 +25,7 @@ from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
-from minikafka.viz.views.view import StoryView, of_instrument
+from minikafka.viz.views.view import StoryView
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
 MOST_NAMES = 2
@@ -58,7 +58,6 @@ class TimedView(StoryView, instrument=Microscope):
 
     shown = ("scene",)
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    runs = of_instrument("runs")
     _axis_ms: ClassVar[int]  # of the built-in story
 
     def _play(self, producer: Any, kafka: Any, **options: Any) -> None:

@@ -5,8 +5,7 @@
 Without a simulator, a view plays a built-in story, and reads that run in the same way.
 
 **more** opens an instrument, which is made only then. The view shares the instrument's traits, so
-the browser has one model for both. The view also has the instrument's attributes and methods.
-The overview (overview/) is a view without an instrument.
+the browser has one model for both. The overview (overview/) is a view without an instrument.
 """
 
 from __future__ import annotations
@@ -18,6 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 import traitlets
 
+from minikafka.compat.view_attributes import VIEW_ATTRIBUTES
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
@@ -36,8 +36,8 @@ ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 class FirstView(Widget):
     """A simple picture in front of an instrument. `shown` names the traits that it draws.
 
-    A subclass names the class of its built-in story's instrument (`instrument=LogStrip`), and has
-    `_read` and `_make_instrument`.
+    A subclass has `_read` and `_make_instrument`. With `instrument=LogStrip`, it also has those
+    attributes of its instrument that earlier releases have promised.
     """
 
     shown: ClassVar[tuple[str, ...]]
@@ -59,11 +59,11 @@ class FirstView(Widget):
 
         def __getattr__(self, name: str) -> Any: ...
 
-    def __init_subclass__(cls, *, instrument: type[Widget] = Widget, **more: Any) -> None:
-        own = dir(cls)
-        for name in dir(instrument):
-            if name not in own and not name.startswith("_"):
-                setattr(cls, name, of_instrument(name, getattr(instrument, name)))
+    def __init_subclass__(cls, *, instrument: type[Widget] | None = None, **more: Any) -> None:
+        names = VIEW_ATTRIBUTES.get(instrument.files, "") if instrument else ""
+        for name in names.split():
+            if not hasattr(cls, name):
+                setattr(cls, name, _of_instrument(name, getattr(instrument, name, None)))
         super().__init_subclass__(**more)
 
     def __init__(self, *, is_built_in: bool = False, **traits: Any) -> None:
@@ -192,7 +192,7 @@ class ClickedView(StoryView):
         self.act(self.request["act"])
 
 
-def of_instrument(name: str, member: object = None) -> Any:
+def _of_instrument(name: str, member: object) -> Any:
     """A method or an attribute of a view that stands for this `member` of its instrument."""
 
     def read(view: FirstView) -> Any:

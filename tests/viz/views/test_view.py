@@ -7,7 +7,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
-from minikafka import viz
+from minikafka import tiny, viz
 from minikafka.simulator.account.texts import text_of
 from tests.viz.javascript import evaluated
 from tests.viz.views.helpers import show as show
@@ -67,6 +67,27 @@ def test_a_wrong_argument_is_named(view):
         view(mk.Simulator(), since_ms=5)
     with pytest.raises(ValueError, match="until_ms must be a number"):
         view(mk.Simulator(), until_ms="5 s")
+
+
+@each_view
+def test_an_argument_for_the_other_kind_of_run_is_refused(view):
+    with pytest.raises(TypeError, match="until_ms= chooses a part of your own run"):
+        view(until_ms=5)
+    with pytest.raises(TypeError, match="kafka= changes the built-in story"):
+        view(mk.Simulator(), kafka=tiny)
+
+
+def test_a_new_attribute_of_an_instrument_does_not_appear_on_its_view(monkeypatch):
+    monkeypatch.setattr(viz.LogStrip, "brand_new", 7, raising=False)
+
+    class Later(viz.Offsets, instrument=viz.LogStrip):
+        pass
+
+    view = Later()
+    view.more = True
+    assert view._made.brand_new == 7
+    assert not hasattr(view, "brand_new")
+    assert view.story == view._made.story
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, 
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story
 from minikafka.viz.views.run import Run
-from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView, of_instrument
+from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView
 from minikafka.viz.views.waiting import waits_in
 
 ACT_MS = 2_500
@@ -54,7 +54,6 @@ class Groups(StoryView, instrument=GroupView, files="groups"):
     """The `film` of each scene. `scenes` has their stories for **more**."""
     scenes: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     scene = traitlets.Enum([*SCENES], "join C").tag(sync=True)
-    costs = of_instrument("costs")
 
     def __init__(
         self,
