@@ -1,4 +1,4 @@
-"""Measure the first views in JupyterLab: `python tools/view_speed.py [Offsets …]`.
+"""Measure the views in JupyterLab: `python tools/view_speed.py [Offsets …]`.
 
 Each control is used five times. The answer is the time from that to the frame after the sentence
 or the picture has changed. The frames are those that the picture draws while it moves.
@@ -14,7 +14,7 @@ from statistics import median
 from minikafka import viz
 from minikafka.bench.lab import in_jupyterlab
 from minikafka.viz.render.chromium import chromium
-from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.view import View
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"
@@ -76,14 +76,14 @@ SLIDE = """slider => new Promise(done => {
 })"""
 
 
-def is_first_view(name: str) -> bool:
+def is_view(name: str) -> bool:
     view = getattr(viz, name)
-    return isinstance(view, type) and issubclass(view, FirstView) and view is not viz.Overview
+    return isinstance(view, type) and issubclass(view, View) and view is not viz.Overview
 
 
 def main(names: list[str]) -> None:
     with chromium() as browser:
-        for name in names or filter(is_first_view, viz.__all__):
+        for name in names or filter(is_view, viz.__all__):
             with in_jupyterlab(browser, f"from minikafka.viz import {name}\n{name}()") as tab:
                 tab.set_default_timeout(120_000)  # a film waits for its reader
                 tab.wait_for_timeout(3_000)  # JupyterLab is still starting

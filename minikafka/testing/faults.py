@@ -39,7 +39,7 @@ REASON = "fault injected by a test"
 NO_PRODUCER_ID = -1
 
 
-class Batch(NamedTuple):
+class SentBatch(NamedTuple):
     """A batch in a Produce request: its topic and its sender."""
 
     topic: str
@@ -56,10 +56,10 @@ class Rule(NamedTuple):
     loses_request: bool = False
     loses_response: bool = False
     delay_ms: float = 0
-    refuses: Callable[[Batch], bool] | None = None
+    refuses: Callable[[SentBatch], bool] | None = None
     error: ErrorCode = ErrorCode.NONE  # for rejected batches
 
-    def matches(self, request: Request, batches: list[Batch]) -> bool:
+    def matches(self, request: Request, batches: list[SentBatch]) -> bool:
         return (
             self.api == request.body.NAME
             and self.client_id in (None, request.client_id)
@@ -83,7 +83,7 @@ class Rules:
             self.counts.append(0)
             return len(self.counts) - 1
 
-    def take(self, request: Request, batches: list[Batch]) -> Rule | None:
+    def take(self, request: Request, batches: list[SentBatch]) -> Rule | None:
         """Return the oldest rule that matches this request, and increment its count."""
         with self._lock:
             for number, rule in self._active.items():
@@ -107,7 +107,7 @@ class FaultyBroker(Broker):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self.clients: dict[Channel, str | None] = {}  # open connections, with their client ids
-        self.seen_batches: set[Batch] = set()
+        self.seen_batches: set[SentBatch] = set()
         # The faults to apply to the responses of in-progress requests.
         self._matched: dict[Channel, Rule] = {}
         self._refused: dict[Channel, list[TopicProduceResponse]] = {}
@@ -159,14 +159,14 @@ class FaultyBroker(Broker):
             self.timers.cancel(self._delayed.pop(channel)[0])
 
     # --- requests -----------------------------------------------------------------------------
-    def _batches(self, request: Request) -> list[Batch]:
+    def _batches(self, request: Request) -> list[SentBatch]:
         if type(request.body) is not ProduceRequest:
             return []
         batches = []
         for topic in request.body.topic_data:
             name = self.image.topics_by_id.get(topic.topic_id, topic).name
             for data in topic.partition_data:
-                batches.append(Batch(name, request.client_id, _producer_id(data.records)))
+                batches.append(SentBatch(name, request.client_id, _producer_id(data.records)))
         return batches
 
     def _refuse(self, request: Request, is_refused: list[bool], error: ErrorCode) -> Request:

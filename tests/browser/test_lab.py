@@ -136,7 +136,7 @@ def strip(session: Session) -> Any:
 
 
 def log_strip(session: Session) -> Any:
-    """The log strip behind the first view of offsets, on the screen."""
+    """The log strip behind the view of offsets, on the screen."""
     strip = session.page.locator(".mk-strip")
     if not strip.count():  # JupyterLab draws only the cells near the screen
         session.page.evaluate(SHOW, "Offsets(")
@@ -431,7 +431,7 @@ def in_sight(page: Any, selector: str) -> bool:
 wait_until = partial(waiting.wait_until, within_s=20)
 
 
-def test_shift_enter_leaves_a_first_view_on_the_screen(browser: Any, lab: str) -> None:
+def test_shift_enter_leaves_a_view_on_the_screen(browser: Any, lab: str) -> None:
     page = browser.new_page(viewport={"width": 1280, "height": 720})
     page.goto(lab.format(path="04_the_producer.ipynb"))
     page.get_by_text("Python 3 (ipykernel) | Idle").wait_for(timeout=60_000)

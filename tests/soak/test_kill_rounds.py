@@ -15,7 +15,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster
-from minikafka.lab.chaos.history import History
+from minikafka.lab.chaos.history import ClientHistory
 from minikafka.record.batch import batches
 from minikafka.record.records import decode
 from minikafka.wire.errors import KafkaError
@@ -30,7 +30,7 @@ class Clients:
 
     def __init__(self, address):
         self.configs = {"bootstrap.servers": address, "log_level": 2}
-        self.history, self.lock = History(), Lock()
+        self.history, self.lock = ClientHistory(), Lock()
         self.stop_writing, self.stop_reading = Event(), Event()
         self.failures = []
 

@@ -26,7 +26,7 @@ ADVANCE = """async ms => {
 class Opened:
     """The page of a widget; `wrong` collects errors and requests to anywhere but the page.
 
-    With `more`, the widget's details are opened. A first view stays as it is.
+    With `more`, the widget's details are opened. A view stays as it is.
     """
 
     def __init__(self, browser: Any, file: str, *, more: bool = True, **options: Any) -> None:

@@ -19,7 +19,7 @@ from pygments.token import Comment, Keyword, Number, String
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.shapes import Picture, Shape
 from minikafka.viz.render.theme import MONO
-from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.view import View
 
 README = Path(__file__).parents[2] / "README.md"
 CODE_WIDTH, GAP, VIEW_WIDTH, TOP, HEIGHT = 402, 28, 402, 34, 450
@@ -39,12 +39,12 @@ def example(last_line: str) -> str:
     return str(code)
 
 
-def view_of(code: str) -> FirstView:
+def view_of(code: str) -> View:
     """Run the code as a notebook would, and return the value of its last line."""
     statements, _, last = code.rpartition("\n")
     names: dict[str, Any] = {}
     exec(statements, names)
-    view: FirstView = eval(last, names)
+    view: View = eval(last, names)
     return view
 
 
@@ -83,7 +83,7 @@ def preview() -> Picture:
     return picture
 
 
-def positions(view: FirstView) -> list[tuple[float, int]]:
+def positions(view: View) -> list[tuple[float, int]]:
     """Positions in the view's film, each with the number of frames for which it stays."""
     found: list[tuple[float, int]] = []
     steps = run(view.files, "filmOf", **view._shown)["steps"]

@@ -34,7 +34,7 @@ Record = tuple[bytes | None, bytes | None]
 """A key and a value."""
 
 
-class History:
+class ClientHistory:
     """Record sends, polls and commits as they happen, then fill in the end state."""
 
     def __init__(self) -> None:

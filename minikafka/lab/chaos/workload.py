@@ -1,6 +1,6 @@
 """The clients of a chaos schedule: producers, and a group whose members come and go.
 
-Everything that they see goes into a `History`.
+Everything that they see goes into a `ClientHistory`.
 
 A schedule can begin with these settings:
 
@@ -36,7 +36,7 @@ from typing import Any
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.consumer.membership import SubscriptionPattern
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
-from minikafka.lab.chaos.history import History
+from minikafka.lab.chaos.history import ClientHistory
 from minikafka.lab.chaos.schedules import COMPACTED, SCRATCH, TOPIC, Fault, Setup
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -61,7 +61,7 @@ class Workload:
         self.setup = setup
         self.random = sim.random_for("clients")
         self.topics = setup.get("topics", TOPIC).split(",")
-        self.history = History()
+        self.history = ClientHistory()
         self.sent: dict[bytes, list[DeliveryFuture]] = {}  # by key
         self.committed = self.history.commits
         self.consumers: dict[str, Consumer] = {}  # the running ones

@@ -1,5 +1,5 @@
-// The controls of the first views, besides `button`. `value()` reads a control's value from the view, and
-// `choose(value)` changes it. FirstView calls each control's `show()` when it paints.
+// The controls of the views, besides `button`. `value()` reads a control's value from the view, and
+// `choose(value)` changes it. View calls each control's `show()` when it paints.
 
 import { button, element } from "../widgets/drawing.js";
 

@@ -1,6 +1,6 @@
 // A view: one picture, one sentence, and at most four controls. "more" shows an instrument instead.
 //
-// A view's module has two pure functions, and a subclass of FirstView. `state` holds the view's traits.
+// A view's module has two pure functions, and a subclass of View. `state` holds the view's traits.
 //
 //     filmOf(state)                           its steps, each with a sentence; see view.motion.js
 //     pictureOf(state, width, moment, film)   one frame. Every frame of a film has the same height
@@ -53,7 +53,7 @@ export function stillOf(view, state) {
 
 // A subclass has `buildControls()`, and may have `showControls()`, `onPointer(x, y, event)` and `onMotionEnd()`. These
 // serve only the built-in story. A change of one of the `traits` paints it again. `view` holds the two functions.
-export class FirstView {
+export class View {
   constructor(model, el, traits, view) {
     this.model = model;
     this.traits = [...traits, ...FRAME];
@@ -188,6 +188,8 @@ export class FirstView {
   }
 }
 
+export const FirstView = View; // its name up to 0.4.0
+
 // Shift+Enter scrolls to the next cell, which pushes a picture off the screen. If that has happened, scroll back.
 function showAfterRun(el) {
   if (el.closest(".widget-output")) return; // a slider has drawn it
@@ -196,10 +198,10 @@ function showAfterRun(el) {
   if (indexOf(active) === indexOf(el.closest(".jp-Cell")) + 1) el.scrollIntoView({ block: "nearest" });
 }
 
-// A view's default export. `First` is its subclass of FirstView, and `instruments` holds the default export of each
+// A view's default export. `Subclass` extends View, and `instruments` holds the default export of each
 // instrument under the name of its files.
-export function firstOrMore(First, instruments) {
-  const first = renderer((model, el) => new First(model, el));
+export function firstOrMore(Subclass, instruments) {
+  const first = renderer((model, el) => new Subclass(model, el));
 
   function render({ model, el }) {
     let shown, remove;

@@ -33,7 +33,7 @@ ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulat
 ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 
 
-class FirstView(Widget):
+class View(Widget):
     """A simple picture in front of an instrument. `shown` names the traits that it draws.
 
     A subclass has `_read` and `_make_instrument`. With `instrument=LogStrip`, it also has those
@@ -147,6 +147,9 @@ class FirstView(Widget):
         self.greeted = self.greeting
 
 
+FirstView = View  # its name up to 0.4.0
+
+
 class Part(NamedTuple):
     """The arguments with which a reader chooses a part of a run."""
 
@@ -158,7 +161,7 @@ class Part(NamedTuple):
     client: str | None = None
 
 
-class StoryView(FirstView):
+class StoryView(View):
     """Draws a part of the reader's run, or else plays a built-in story with these `options`.
 
     Each subclass lists its arguments in its own constructor, so that `help` shows them.
@@ -195,14 +198,14 @@ class ClickedView(StoryView):
 def _of_instrument(name: str, member: object) -> Any:
     """A method or an attribute of a view that stands for this `member` of its instrument."""
 
-    def read(view: FirstView) -> Any:
+    def read(view: View) -> Any:
         """The instrument's attribute of the same name."""
         return getattr(view._open_instrument(), name)
 
-    def write(view: FirstView, value: object) -> None:
+    def write(view: View, value: object) -> None:
         setattr(view._open_instrument(), name, value)
 
-    def call(view: FirstView, /, *arguments: object, **named: object) -> Any:
+    def call(view: View, /, *arguments: object, **named: object) -> Any:
         return read(view)(*arguments, **named)
 
     if isfunction(member):

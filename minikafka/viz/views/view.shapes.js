@@ -1,4 +1,4 @@
-// What the first views draw with: parts of a motion, and large shapes.
+// What the views draw with: parts of a motion, and large shapes.
 
 import { textWidth } from "../widgets/drawing.js";
 import { arrowHead, GROUNDS } from "../widgets/glyphs.js";

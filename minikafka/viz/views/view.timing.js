@@ -6,7 +6,7 @@ import microscope from "../instruments/microscope/microscope.js";
 import spaceTime from "../instruments/space_time/space_time.js";
 import { listOf } from "../instruments/theatre/theatre.state.js";
 import { slider } from "./view.controls.js";
-import { FirstView } from "./view.js";
+import { View } from "./view.js";
 import { between, duration, partOf, roundUp } from "./view.shapes.js";
 
 export const INSTRUMENTS = { microscope, space_time: spaceTime };
@@ -174,7 +174,7 @@ export function filmFrom(scene, events, summary) {
   return { key: "", steps: [...steps, { time: scene.until, sentence: summary, ms: 2000 }] };
 }
 
-export class TimedView extends FirstView {
+export class TimedView extends View {
   constructor(model, el, view) {
     super(model, el, ["scene", "knobs", "trouble"], view);
   }

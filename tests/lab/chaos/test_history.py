@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.lab.chaos.history import History
+from minikafka.lab.chaos.history import ClientHistory
 
 TP = "t", 0
 A, B, C = ((b"k", b"%d" % number) for number in range(3))
@@ -11,7 +11,7 @@ LOG = {0: A, 1: B, 2: C}
 
 def verdict(acknowledged=LOG, logs=(LOG, LOG), runs=([0, 1, 2],), read=LOG, commit=None, **end):
     """The names of the anomalies. Each run is one assignment; `commit` follows the first."""
-    history = History()
+    history = ClientHistory()
     for record in A, B, C:
         history.send("t", record)
     for offset, record in acknowledged.items():

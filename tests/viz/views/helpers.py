@@ -1,4 +1,4 @@
-"""What the tests of all first views share. Import the fixture `show` into a test file."""
+"""What the tests of all views share. Import the fixture `show` into a test file."""
 
 import re
 from itertools import combinations

@@ -1,5 +1,6 @@
 """What all eight views promise."""
 
+import re
 from functools import cache
 
 import pytest
@@ -9,6 +10,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.render.linker import VIZ, files_in
 from tests.viz.javascript import evaluated
 from tests.viz.views.helpers import show as show
 from tests.viz.views.helpers import steps_of
@@ -194,3 +196,17 @@ def test_a_view_says_that_it_counts_one_of_two_clusters():
                 producer.send("orders", b"tea")
     text = viz.Offsets(sim).text()
     assert "wrote 2 records" in text and "Only the first cluster’s logs" in text
+
+
+@pytest.mark.parametrize("base", ["View", "FirstView"])
+def test_the_smallest_view_works_with_both_names_of_its_base_class(base, tmp_path, monkeypatch):
+    page = (VIZ / "LANGUAGE.md").read_text(encoding="utf-8")
+    files = f"sizes_{base}"
+    page = re.sub(r"\bView\b", base, page).replace('"sizes"', repr(files))
+    sources = dict(re.findall(r"```(py|js)\n(.*?)```", page, re.DOTALL))
+    module = tmp_path / f"{files}.js"
+    module.write_text(sources["js"], encoding="utf-8")
+    monkeypatch.setitem(files_in(VIZ), module.name, module)
+    names = {"__name__": __name__}
+    exec(sources["py"], names)
+    assert names["Sizes"]().text() == "The longest log ends at offset 1."

@@ -17,7 +17,7 @@ from minikafka.viz.widgets.sharing import share
 with needs("a live chart", "lab"):
     from ipywidgets import HTML, Box, DOMWidget, HBox, Label, Output, VBox
 
-    from minikafka.viz.views.view import FirstView
+    from minikafka.viz.views.view import View
 
 PLOT_HEIGHT_PX = 360
 """The height that Jupyter gives a figure whose layout has none."""
@@ -126,7 +126,7 @@ class Stage(VBox):  # type: ignore[misc]
             line = self._keep((place, HTML), HTML)
             line.value = picture.value
             return line
-        if not isinstance(picture, FirstView):
+        if not isinstance(picture, View):
             if picture.comm is None:  # the function has kept it since an earlier call
                 cells.reopen(picture)
                 self._undo.append(partial(cells.close, picture))
@@ -151,7 +151,7 @@ class Stage(VBox):  # type: ignore[misc]
         return self._kept[key]
 
 
-def _screen(view: FirstView) -> Any:
+def _screen(view: View) -> Any:
     """A widget with a view's drawing code, and without a run of its own."""
     with unopened():
         return type(type(view).__name__, (Widget,), {}, files=view.files)()

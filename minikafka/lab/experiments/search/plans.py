@@ -40,7 +40,7 @@ class Aim(NamedTuple):
     awaits: Callable[[Event], bool] | None = None
 
 
-class Run(NamedTuple):
+class FinishedRun(NamedTuple):
     """A finished run. `error` is what its story has raised."""
 
     acts: tuple[Act, ...]
@@ -67,11 +67,11 @@ class Plan:
     stoppable: tuple[str, ...]  # the scripts with a handler for SIGTERM
     can_widen: bool
 
-    def play(self, acts: Sequence[Act]) -> Run:
+    def play(self, acts: Sequence[Act]) -> FinishedRun:
         """Play exactly these acts."""
-        return Run(tuple(acts), *replace(self.trial, acts=tuple(acts)).play())
+        return FinishedRun(tuple(acts), *replace(self.trial, acts=tuple(acts)).play())
 
-    def play_with_faults(self, aim: Aim | None = None, pause: Sequence[Act] = ()) -> Run:
+    def play_with_faults(self, aim: Aim | None = None, pause: Sequence[Act] = ()) -> FinishedRun:
         trial, acts = self.trial, [*self.trial.acts]
         faults = invent_for(trial.seed, [*trial.nodes], self.first_ms, self.last_ms, trial.programs)
         if aim:  # an earlier fault would keep the records from the program
@@ -88,7 +88,7 @@ class Plan:
             trial.story(sim, **settings)
 
         sim, harm, error = replace(trial, story=story).play()
-        return Run(tuple(acts), sim, harm, error)
+        return FinishedRun(tuple(acts), sim, harm, error)
 
     @closing_programs()
     def commits(self) -> list[Commit]:

@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 from minikafka.lab.experiments.findings.late_work import RESTART_MS
 from minikafka.lab.experiments.findings.traffic import Commit, is_arrival, is_commit, is_write
-from minikafka.lab.experiments.search.plans import Aim, Plan, Run
+from minikafka.lab.experiments.search.plans import Aim, FinishedRun, Plan
 from minikafka.lab.experiments.search.three_partitions import (
     THREE_PARTITIONS,
     may_need_one_partition,
@@ -40,7 +40,7 @@ TIMER_MS = 50
 """If a commit comes this long after its records, a timer may have sent it."""
 
 
-def at_a_step(plan: Plan, _: object) -> Run:
+def at_a_step(plan: Plan, _: object) -> FinishedRun:
     random, pair = Random(f"{plan.trial.seed}/strike"), plan.trial.seed // 2
     step = STEPS[pair % len(STEPS)] or random.randint(1, LAST_STEP)
     from_ms = random.randint(plan.first_ms, (plan.first_ms + plan.last_ms) // 2)
@@ -51,21 +51,21 @@ def at_a_step(plan: Plan, _: object) -> Run:
     return plan.play_with_faults(Aim(program, from_ms, plan.last_ms, step, is_arrival))
 
 
-def with_sigterm(plan: Plan, first: Run) -> Run | None:
+def with_sigterm(plan: Plan, first: FinishedRun) -> FinishedRun | None:
     kill = first.aimed_act
     if not kill or kill.program not in plan.stoppable:
         return None
     return plan.play([kill._replace(what="stop"), Act(plan.last_ms, "mend", program=kill.program)])
 
 
-def before_a_commit(plan: Plan, _: object) -> Run | None:
+def before_a_commit(plan: Plan, _: object) -> FinishedRun | None:
     if not (commit := _choose_commit(plan)):
         return None
     at_ms, step = commit.last_step
     return plan.play_with_faults(Aim(commit.program, at_ms, _repair_ms(plan, at_ms), step))
 
 
-def after_a_commit(plan: Plan, _: object, early_ms: int = 0) -> Run | None:
+def after_a_commit(plan: Plan, _: object, early_ms: int = 0) -> FinishedRun | None:
     """A commit that has left is stored, even if its sender dies.
 
     A timer's commit does harm only if it overtakes some work. So the program is paused until that
@@ -81,7 +81,7 @@ def after_a_commit(plan: Plan, _: object, early_ms: int = 0) -> Run | None:
     return plan.play_with_faults(aim, pause)._replace(commit=commit)
 
 
-def with_late_records(plan: Plan, first: Run) -> Run | None:
+def with_late_records(plan: Plan, first: FinishedRun) -> FinishedRun | None:
     """A pause also makes the program's own timers due, and one may store its work just in time."""
     commit = first.commit
     if not commit or not first.aimed_act or commit.sent_us // MS - commit.arrival_ms < TIMER_MS:
@@ -92,7 +92,7 @@ def with_late_records(plan: Plan, first: Run) -> Run | None:
     return plan.play([delay, *_restart(commit.program, commit_ms + 2)])
 
 
-def without_last_write(plan: Plan, first: Run) -> Run | None:
+def without_last_write(plan: Plan, first: FinishedRun) -> FinishedRun | None:
     """The write is delayed until the commit has left. A program that flushes has not committed."""
     kill, sim = first.aimed_act, first.sim
     if not kill:
@@ -114,7 +114,7 @@ def without_last_write(plan: Plan, first: Run) -> Run | None:
     return plan.play(sorted(acts, key=lambda act: act.at_ms))
 
 
-def with_three_partitions(strike: Strike, plan: Plan, _: object) -> Run | None:
+def with_three_partitions(strike: Strike, plan: Plan, _: object) -> FinishedRun | None:
     if not plan.can_widen:
         return None
     wide = replace(plan, trial=replace(plan.trial, acts=(THREE_PARTITIONS,)))
@@ -144,7 +144,7 @@ class Strike(NamedTuple):
 
     name: str
     sentence: str
-    play: Callable[[Plan, Any], Run | None]
+    play: Callable[[Plan, Any], FinishedRun | None]
 
 
 STRIKES = (
@@ -210,7 +210,7 @@ TURNS = {
 """What each seed tries. Seed 12 begins at the top again."""
 
 
-def runs_of(plan: Plan) -> Iterator[tuple[Strike, Run]]:
+def runs_of(plan: Plan) -> Iterator[tuple[Strike, FinishedRun]]:
     """The runs of a plan's seed. If its first strike does not apply, it gets random faults."""
     strike, *others = TURNS[plan.trial.seed % len(TURNS)]
     first = strike.play(plan, None) if plan.trial.programs else None

@@ -16,7 +16,7 @@ from minikafka.lab.experiments.findings.verdicts import (
     how_to_keep_one,
     lateness,
 )
-from minikafka.lab.experiments.search.plans import Plan, Run
+from minikafka.lab.experiments.search.plans import FinishedRun, Plan
 from minikafka.lab.experiments.search.program_faults import (
     AFTER_A_COMMIT,
     AT_A_STEP,
@@ -55,7 +55,7 @@ class Report(NamedTuple):
     notes: list[str]
 
     @classmethod
-    def of(cls, seed: int, strike: Strike, run: Run) -> Report:
+    def of(cls, seed: int, strike: Strike, run: FinishedRun) -> Report:
         lines = [line for each in run.sim.processes.values() for line in each.killed_at if line]
         notes = warnings_of(run.sim)
         return cls(seed, strike.name, run.acts, run.harm, run.error is not None, lines, notes)

@@ -37,7 +37,7 @@ PREVIEW_MS = 50
 """A preview continues this long after its act, so that the messages in flight arrive."""
 
 
-class Run(NamedTuple):
+class Fork(NamedTuple):
     """A node in the fork tree. It has a simulator and a scene for each theatre."""
 
     sims: Sequence[Simulator]
@@ -45,13 +45,13 @@ class Run(NamedTuple):
     encoded: str  # every fork sends all scenes, and a string is much faster to send than lists
 
     @classmethod
-    def played(cls, sides: Sequence[Forks], acts: Acts) -> Run:
+    def played(cls, sides: Sequence[Forks], acts: Acts) -> Fork:
         sims = [side.play(acts) for side in sides]
         decisions = [side.decisions[acts] for side in sides]
         return cls.of(sims, [*map(detailed_scene, sims, decisions)])
 
     @classmethod
-    def of(cls, sims: Sequence[Simulator], scenes: Sequence[Scene]) -> Run:
+    def of(cls, sims: Sequence[Simulator], scenes: Sequence[Scene]) -> Fork:
         encoded = json.dumps([each.to_json() for each in scenes], separators=(",", ":"))
         return cls(sims, scenes, encoded)
 
@@ -79,11 +79,11 @@ class Stage(Widget):
     asked = traitlets.Unicode().tag(sync=True)
     answered = traitlets.Unicode().tag(sync=True)
 
-    def __init__(self, take: Take, sides: Sequence[Forks], first: Run, **traits: Any) -> None:
+    def __init__(self, take: Take, sides: Sequence[Forks], first: Fork, **traits: Any) -> None:
         if traits["view"] not in VIEWS:
             raise ValueError(f"view must be one of {', '.join(VIEWS)}, not {traits['view']!r}")
         self._take, self._sides = take, sides
-        self._runs: dict[Acts, Run] = {(): first}  # a parent comes before its forks
+        self._runs: dict[Acts, Fork] = {(): first}  # a parent comes before its forks
         replaced = {name for sim in first.sims for name in sim.rules.replaced}
         super().__init__(replaced_rules=sorted(replaced), **traits)
         self.play(take.acts)
@@ -108,7 +108,7 @@ class Stage(Widget):
         for count in range(1, len(chosen) + 1):
             if (path := chosen[:count]) not in runs:
                 self._check(path[-1], runs[path[:-1]])
-                runs[path] = Run.played(self._sides, path)
+                runs[path] = Fork.played(self._sides, path)
         while len(runs) > max(MAX_FORKS, len(chosen) + 1):
             needed = {chosen, *(each[:-1] for each in runs)}
             del runs[removed := next(each for each in runs if each not in needed)]
@@ -127,14 +127,14 @@ class Stage(Widget):
         return list(self._runs)[self.fork]
 
     @property
-    def _run(self) -> Run:
+    def _run(self) -> Fork:
         return self._runs[self._acts]
 
     def _with(self, act: Act | str) -> Acts:
         (new,) = parse_acts([act])
         return (*(each for each in self._acts if each.at_ms <= new.at_ms), new)
 
-    def _check(self, act: Act, parent: Run) -> None:
+    def _check(self, act: Act, parent: Fork) -> None:
         if self.problem:
             raise ValueError(self.problem)
         check_acts([act], parent.sims)
@@ -152,7 +152,7 @@ class Stage(Widget):
         for new, old in zip(scenes, self._run.scenes, strict=True):
             new.producers, new.consumers, new.end = old.producers, old.consumers, old.end
             new.programs = {name: new.programs.get(name, []) for name in old.programs}
-        return Run.of((), scenes).encoded
+        return Fork.of((), scenes).encoded
 
     def _select(self, selected: Acts) -> None:
         """Send the tree of runs to the browser."""

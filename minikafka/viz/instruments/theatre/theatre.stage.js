@@ -2,7 +2,7 @@
 //
 //     click or key ─► select ─► menu ─► act "5000k3" ─► request ─► kernel ─► new scenes, response
 //
-// A View shows one run. A Stage plays one or two views. Its subclass calls `open`, and has
+// A TheatreView shows one run. A Stage plays one or two views. Its subclass calls `open`, and has
 // `arrange(scene, width, tallest)`, `reload(preview)`, `undo()` and `canUndo`.
 
 import { alarmRows, isRaised } from "../../widgets/alarms.js";
@@ -123,7 +123,7 @@ function programActs({ state, isAlive, isDead, hasCut, isCutOff }, name) {
   ].filter(Boolean);
 }
 
-class View {
+class TheatreView {
   constructor(redraw) {
     this.svg = document.createElementNS(SVG, "svg");
     this.svg.setAttribute("role", "img");
@@ -242,7 +242,7 @@ export class Stage extends Player {
     this.pending = null; // while the widget waits for the response: the timer that ends the wait
     this.isLive = canStartKernel(model) && !model.get("problem"); // otherwise, once a kernel has responded
     this.note = "";
-    this.views = scenes.map(() => new View(() => this.redraw()));
+    this.views = scenes.map(() => new TheatreView(() => this.redraw()));
     this.figure = this.views[0].figure; // all views have the same width
     this.hasMessages = scenes.length === 1; // a message exists in only one run
     this.bar = this.buildBar();

@@ -28,7 +28,7 @@ from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.scene import Price, scene
-from minikafka.viz.instruments.theatre.stage import Run, Stage, detailed_scene, scope_of
+from minikafka.viz.instruments.theatre.stage import Fork, Stage, detailed_scene, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, name_of
@@ -175,20 +175,20 @@ class Theatre(Stage, files="theatre"):
         time = min(self.at_ms * 1_000, story["end"])
         return {"story": story, "time": time, "partitions": self.partitions, "view": self.view}
 
-    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Run, str]:
+    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Fork, str]:
         return _open(source, take.seed, rules, take.network)
 
 
 class Auditorium(Theatre):
     """Shows a finished simulation. It cannot fork, so it never runs the reader's program again."""
 
-    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Run, str]:
+    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Fork, str]:
         problem = "A view only shows your run; use Theatre(sim) to break it."
         if _has_listened(source):
             problem = HAS_LISTENED
         elif source.recording.problem:
             problem = str(CannotFork(source.recording.problem))
-        return [], Run.of([source], [detailed_scene(source)]), problem
+        return [], Fork.of([source], [detailed_scene(source)]), problem
 
 
 def _has_listened(source: Simulator | Trace) -> bool:
@@ -198,7 +198,7 @@ def _has_listened(source: Simulator | Trace) -> bool:
 
 def _open(
     source: Story | Simulator | Trace, seed: int, rules: Rules, network: Link | str | None
-) -> tuple[list[Forks], Run, str]:
+) -> tuple[list[Forks], Fork, str]:
     """The forks of a source, its first run, and the reason if it cannot fork."""
     if isinstance(source, Trace):
         if rules is not None:
@@ -206,13 +206,13 @@ def _open(
         problem = "A trace cannot fork, because it has no program; use Theatre(sim) to break it."
         if _has_listened(source):
             problem = HAS_LISTENED
-        return [], Run.of((), [add_details(scene(source), source)]), problem
+        return [], Fork.of((), [add_details(scene(source), source)]), problem
     if isinstance(source, Simulator):
         try:
             forks = Forks(source, seed, rules)
         except CannotFork as error:
             problem = HAS_LISTENED if _has_listened(source) else str(error)
-            return [], Run.of([source], [detailed_scene(source)]), problem
-        return [forks], Run.of([source], [detailed_scene(source, forks.decisions[()])]), ""
+            return [], Fork.of([source], [detailed_scene(source)]), problem
+        return [forks], Fork.of([source], [detailed_scene(source, forks.decisions[()])]), ""
     forks = Forks(source, seed, rules, network)
-    return [forks], Run.played([forks], ()), ""
+    return [forks], Fork.played([forks], ()), ""

@@ -1,7 +1,7 @@
 // Two theatres with one playhead: the same story, seed and faults, and one different setting.
 //
-//     stories[0] ─► View A ┐ side by side, or one above the other
-//     stories[1] ─► View B ┘ in a narrow window
+//     stories[0] ─► TheatreView A ┐ side by side, or one above the other
+//     stories[1] ─► TheatreView B ┘ in a narrow window
 //
 // Each act applies to both runs: the kernel repeats them with one more act. The parts come from the
 // theatre (theatre.stage.js, theatre.tree.js).

@@ -24,7 +24,7 @@ from minikafka.simulator.replay.acts import Act, parse_acts
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.scene import Price
-from minikafka.viz.instruments.theatre.stage import Run, Stage, scope_of
+from minikafka.viz.instruments.theatre.stage import Fork, Stage, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.linker import files_in
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
@@ -93,7 +93,7 @@ class TwoTheatres(Stage, files="two_theatres"):
         super().__init__(
             take._replace(acts=(*take.acts, *parse_acts(acts))),
             forks,
-            Run.played(forks, ()),
+            Fork.played(forks, ()),
             names=[side.name for side in sides],
             scope=scope_of(story) if settings_in(take.story) == [a, b] else "nowhere",
             at_ms=take.at(at_ms or None).at_ms or 0,

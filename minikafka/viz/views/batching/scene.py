@@ -43,7 +43,7 @@ class Try(TypedDict):
     error: str
 
 
-class Batch(TypedDict):
+class DrawnBatch(TypedDict):
     reason: str
     obstacle: str
     closed: int | None
@@ -98,7 +98,7 @@ class Scene(TypedDict):
     strip: Strip | None  # if not all batches are drawn
     lanes: list[str]
     brokers: list[str]
-    batches: list[Batch]
+    batches: list[DrawnBatch]
     omitted: NotRequired[list[Omitted]]
     blocks: list[Block]
     outages: list[Outage]
@@ -234,13 +234,13 @@ def _absent_replicas(run: Run, write: Write, down: list[Outage]) -> Iterator[str
             yield outage["broker"]
 
 
-def _batch(run: Run, write: Write, lanes: list[Partition], *, is_named: bool) -> Batch:
+def _batch(run: Run, write: Write, lanes: list[Partition], *, is_named: bool) -> DrawnBatch:
     sends = sorted(write.sends, key=_entered_us) if write.is_foreign else write.sends
     if write.count > MOST_RECORDS:
         last = write.count - 1
         sends = [sends[step * last // (MOST_RECORDS - 1)] for step in range(MOST_RECORDS)]
     attempts = write.attempts[:-1][:MOST_BATCHES] + write.attempts[-1:]
-    batch = Batch(
+    batch = DrawnBatch(
         reason=_reason(run, write),
         obstacle=_obstacle(run, write),
         closed=_time(run, write.closed),

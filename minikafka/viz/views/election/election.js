@@ -6,7 +6,7 @@
 
 import { actOn, button, fitting, hasModifier, Picture, plural, textWidth } from "../../widgets/drawing.js";
 import { nodeWord, stepsOf, storyOf } from "./election.steps.js";
-import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
 import { between, CENTRED, duration, partOf, straightArrow } from "../view.shapes.js";
 import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
@@ -226,7 +226,7 @@ const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Election extends FirstView {
+class Election extends View {
   constructor(model, el) {
     super(model, el, ["quorum", "at_ms", "response"], VIEW);
     if (!this.isBuiltIn) return;

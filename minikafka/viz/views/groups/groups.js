@@ -1,7 +1,7 @@
-// The first view of the group view: a group's members, and the logs whose positions and commits they hand over.
+// A group's members, and the logs whose positions and commits they hand over.
 
 import { button, fitting, Picture, textWidth, thousands } from "../../widgets/drawing.js";
-import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
 import { between, CENTRED, clipped, shortNames, smooth } from "../view.shapes.js";
 import {
   axisOf,
@@ -169,7 +169,7 @@ const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Groups extends FirstView {
+class Groups extends View {
   constructor(model, el) {
     super(model, el, ["film", "films", "scene", "scenes"], VIEW);
   }

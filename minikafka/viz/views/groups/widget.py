@@ -1,4 +1,4 @@
-"""The first view of the group view: consumers come and go, and partitions change hands."""
+"""Consumers come and go, and partitions change hands."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-// The first view of the log strip: logs, the position of each reader, and the offsets that groups have committed.
+// Logs, the position of each reader, and the offsets that groups have committed.
 
 import { button, fitting, Picture, textWidth } from "../../widgets/drawing.js";
-import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
 import {
   CENTRED,
   clipped,
@@ -234,7 +234,7 @@ const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Offsets extends FirstView {
+class Offsets extends View {
   constructor(model, el) {
     super(model, el, ["film"], VIEW);
   }

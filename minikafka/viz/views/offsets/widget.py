@@ -1,4 +1,4 @@
-"""The first view of the log strip: logs, and the position of each reader."""
+"""Logs, and the position of each reader."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 import { element, flat, Picture, plural, shortened, textWidth, thousands, wrapped } from "../../widgets/drawing.js";
 import { renderer } from "../../widgets/frame.js";
 import { bracket, crown, DEAD, diamond, GROUNDS, whoLook } from "../../widgets/glyphs.js";
-import { FirstView } from "../view.js";
+import { View } from "../view.js";
 import { between, CENTRED, clipped, roundUp, shortNames, tickOf, unitOf } from "../view.shapes.js";
 
 const BARS_PX = 190;
@@ -214,7 +214,7 @@ export function still(state) {
   return { width, height: p.height + 6, shapes: flat(p.shapes), anchors: {}, label: filmOf(state).steps[0].sentence };
 }
 
-class Overview extends FirstView {
+class Overview extends View {
   constructor(model, el) {
     super(model, el, ["scene", "findings"], { filmOf, pictureOf });
     this.root.querySelectorAll(".mk-motion, .mk-more").forEach(button => button.remove());

@@ -14,14 +14,14 @@ from minikafka.viz.views.overview.findings import Findings
 from minikafka.viz.views.overview.readers import readers_of
 from minikafka.viz.views.overview.scene import scene_of
 from minikafka.viz.views.run import Run, counted, duration
-from minikafka.viz.views.view import FirstView
+from minikafka.viz.views.view import View
 
 MOST_FINDINGS = 3
 OF_CONNECT = ("connect-configs", "connect-offsets", "connect-status")
 """Connect's own topics are left out, like those of the brokers."""
 
 
-class Overview(FirstView, files="overview"):
+class Overview(View, files="overview"):
     """A whole run: its partitions, the lag over time, and up to three findings.
 
         sim = mk.Simulator(seed=7)

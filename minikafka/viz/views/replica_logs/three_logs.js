@@ -6,7 +6,7 @@
 //                      │ broker 3   tea       │
 
 import { fitting, Picture } from "../../widgets/drawing.js";
-import { FirstView } from "../view.js";
+import { View } from "../view.js";
 import { between, CENTRED, clipped, pointAlong, recordAt, shortNames, straightArrow } from "../view.shapes.js";
 import { crack, cross, crown, cut, DEAD, GROUNDS, tick } from "../../widgets/glyphs.js";
 import { drawBar } from "./three_logs.bars.js";
@@ -257,7 +257,7 @@ export class ThreeLogs extends Picture {
 }
 
 // Its `view` also has `runOf(state)`, which returns the chosen run.
-export class ThreeLogsView extends FirstView {
+export class ThreeLogsView extends View {
   // "more" must show the chosen run without a kernel too.
   choose(changes) {
     this.save({ ...changes, ...this.view.runOf({ ...this.state, ...changes }).theatre });

@@ -21,8 +21,8 @@ from minikafka.simulator.account.sends import Write
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre import stage
 from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz.instruments.theatre.stage import Fork
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.shared.shortened_timeouts import shortened
@@ -93,7 +93,7 @@ class _Repertory(Theatre):
         """Show this run, in place of the runs that are there."""
         if story not in self._roots:
             sides = [Forks(story, self._take.seed)]
-            self._roots[story] = sides, stage.Run.played(sides, ())
+            self._roots[story] = sides, Fork.played(sides, ())
         self._sides, root = self._roots[story]
         self._runs = {(): root}
         self.play(acts)

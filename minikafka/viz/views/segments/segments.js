@@ -1,9 +1,9 @@
-// The first view of the segment browser: files fill and roll, and a search jumps by the index and then walks.
+// Files fill and roll, and a search jumps by the index and then walks.
 
 import { button, element, fileName, fitting, Picture, plural } from "../../widgets/drawing.js";
 import { sizeText, textWidth, thousands } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
-import { firstOrMore, FirstView, lastSentence, stillOf } from "../view.js";
+import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
 import { between, CENTRED, clipped, duration, partOf, READ } from "../view.shapes.js";
 import { recordText, smooth, straightArrow, valueOf } from "../view.shapes.js";
 import { arrowHead, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
@@ -364,7 +364,7 @@ const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Segments extends FirstView {
+class Segments extends View {
   constructor(model, el) {
     super(model, el, ["log", "offset", "last"], VIEW);
   }

@@ -1,4 +1,4 @@
-"""The first view of the segment browser: files fill and roll, and the broker finds an offset."""
+"""Files fill and roll, and the broker finds an offset."""
 
 from __future__ import annotations
 

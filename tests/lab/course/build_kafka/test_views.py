@@ -1,4 +1,4 @@
-"""The first views say only what is true of a learner's Kafka, however its functions are written."""
+"""The views say only what is true of a learner's Kafka, however its functions are written."""
 
 import pickle
 
