@@ -19,7 +19,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 from minikafka.version import __version__ as __version__
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from minikafka.trace import Trace
     from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 
-sys.meta_path.insert(0, moved.Finder())
+sys.meta_path.insert(0, import_hook.Finder())
 
 _MODULES = {
     "Acl": "engine.admin",
@@ -125,7 +125,7 @@ __all__ = [
 def __getattr__(name: str) -> Any:
     home = _MODULES.get(name)
     if home is None:
-        if loaded := sys.modules.get(moved.new_name(f"{__name__}.{name}")):
+        if loaded := sys.modules.get(import_hook.new_name(f"{__name__}.{name}")):
             return loaded  # a subpackage under its old name
         stem = name.removesuffix("Client")  # KafkaProducer, AdminClient, …
         ours = [known for known in _MODULES if stem.endswith(known)]

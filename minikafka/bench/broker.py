@@ -28,7 +28,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any, TypeVar
 
-from minikafka.bench.apart import apart
+from minikafka.bench.child_process import apart
 from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server, Tiny
 from minikafka.bench.turns import in_turn
 from minikafka.testing.security import Security

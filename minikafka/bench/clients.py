@@ -22,7 +22,6 @@ from itertools import groupby, product
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from minikafka.bench.apart import apart
 from minikafka.bench.broker import (
     APACHE,
     OURS,
@@ -33,6 +32,7 @@ from minikafka.bench.broker import (
     ratios_of,
     short,
 )
+from minikafka.bench.child_process import apart
 from minikafka.bench.drivers import LIBRARIES, measure
 from minikafka.bench.servers import Server, side_by_side, topic
 

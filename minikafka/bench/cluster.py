@@ -31,8 +31,8 @@ from pathlib import Path
 from typing import Any
 
 from minikafka.bench import broker
-from minikafka.bench.apart import apart
 from minikafka.bench.broker import APACHE, OURS, Figures, take_turns
+from minikafka.bench.child_process import apart
 from minikafka.bench.cluster_servers import Cluster, fast_apache_node
 from minikafka.bench.load import (
     CHUNK,
@@ -43,8 +43,8 @@ from minikafka.bench.load import (
     copies,
     latencies,
 )
+from minikafka.bench.stopwatch import Watch
 from minikafka.bench.turns import in_turn
-from minikafka.bench.watch import Watch
 from minikafka.engine.admin import Admin, NewTopic
 
 PARTITIONS = 3

@@ -28,8 +28,8 @@ from typing import Any
 from minikafka.bench import broker, servers
 from minikafka.bench.broker import APACHE, OURS, Figures
 from minikafka.bench.servers import Minikafka, Server
+from minikafka.bench.stopwatch import Watch, cpu_s
 from minikafka.bench.turns import in_turn
-from minikafka.bench.watch import Watch, cpu_s
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer

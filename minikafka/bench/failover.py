@@ -1,6 +1,6 @@
 """Checks that a cluster loses nothing when its brokers fail in turn while clients keep running.
 
-      round   what happens                        clients meanwhile (traffic.py)
+      round   what happens                        clients meanwhile (numbered_records.py)
       0       the leader of t-0 is killed         an idempotent producer writes with acks=all,
       1       the active controller is killed     two members of a group read and commit
       2       the group's coordinator is killed
@@ -38,11 +38,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
+from minikafka.bench.bare_connection import Line
 from minikafka.bench.broker import APACHE, OURS, short
 from minikafka.bench.cluster_servers import Cluster, Kind, MinikafkaNode, fast_apache_node
-from minikafka.bench.line import Line
-from minikafka.bench.servers import Server
-from minikafka.bench.traffic import (
+from minikafka.bench.numbered_records import (
     GROUP,
     PARTITIONS,
     PATIENCE_S,
@@ -54,6 +53,7 @@ from minikafka.bench.traffic import (
     create_group,
     read_all,
 )
+from minikafka.bench.servers import Server
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.group.coordinator import java_hash
 from minikafka.wire.errors import ErrorCode, KafkaError

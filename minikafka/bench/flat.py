@@ -6,8 +6,8 @@
 
 Each series has its own broker and several rounds, and each round measures every size. Rows are
 compared only with the first row of their series. Two measurements separate the broker from the rest
-of the machine. First, each table shows the broker's CPU time (`watch.py`). Second, a plain file is
-written alongside each slice of the log, because disk speed changes from minute to minute.
+of the machine. First, each table shows the broker's CPU time (`stopwatch.py`). Second, a plain file
+is written alongside each slice of the log, because disk speed changes from minute to minute.
 
     the log of a round    ├─10 MB─┤slice├──────100 MB──┤slice├─────────────────1 GB──┤slice …
 
@@ -28,10 +28,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-from minikafka.bench import crowd, load, reads, spread
-from minikafka.bench.apart import apart
+from minikafka.bench import load, many_connections, many_partitions, reads
+from minikafka.bench.bare_connection import Line
 from minikafka.bench.broker import Figures, cell, disk_write, of_rounds, ratios_of, short
-from minikafka.bench.line import Line
+from minikafka.bench.child_process import apart
 from minikafka.bench.servers import Minikafka, topic
 from minikafka.bench.turns import in_turn
 
@@ -99,7 +99,7 @@ class Plan:
 
     @property
     def slice_batches(self) -> int:
-        return max(1, self.slice_bytes // spread.BATCH_BYTES)
+        return max(1, self.slice_bytes // many_partitions.BATCH_BYTES)
 
     @property
     def spread_batches(self) -> int:
@@ -155,7 +155,7 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
 
 def measure_memory(plan: Plan, directory: Path) -> Figures:
     """The broker's resident memory before and after a large load."""
-    length, count = len(spread.VALUE), plan.memory_bytes // len(spread.VALUE)
+    length, count = len(many_partitions.VALUE), plan.memory_bytes // len(many_partitions.VALUE)
     with Minikafka(directory) as server, topic(server, "memory") as name:
         before = server.rss_bytes()
         apart(load.produce_copies, server.address, name, length, count)
@@ -165,23 +165,30 @@ def measure_memory(plan: Plan, directory: Path) -> Figures:
 
 def by_log_size(plan: Plan, directory: Path) -> Iterator[Point]:
     """Write a slice to a log of each size, then read the same amount from both ends."""
-    records = plan.slice_batches * spread.BATCH_RECORDS
+    records = plan.slice_batches * many_partitions.BATCH_RECORDS
     with Minikafka(directory, **KEEP_NOTHING) as server:
         to, pid = server.address, server.pid
         for number in range(plan.rounds):
             with topic(server, f"log-{number}") as name, Line(to) as line:
                 segments = server.data / f"{name}-0"
                 for size in plan.log_mb:
-                    missing = size * MB - line.end_offset(name) * len(spread.VALUE)
-                    if missing >= spread.BATCH_BYTES:
-                        apart(spread.produce, to, name, 1, missing // spread.BATCH_BYTES, pid)
+                    missing = size * MB - line.end_offset(name) * len(many_partitions.VALUE)
+                    if missing >= many_partitions.BATCH_BYTES:
+                        apart(
+                            many_partitions.produce,
+                            to,
+                            name,
+                            1,
+                            missing // many_partitions.BATCH_BYTES,
+                            pid,
+                        )
                     settle(segments)
                     write = disk_write(directory, plan.slice_bytes)
-                    written = apart(spread.produce, to, name, 1, plan.slice_batches, pid)
+                    written = apart(many_partitions.produce, to, name, 1, plan.slice_batches, pid)
                     settle(segments)
                     source, end = (to, name, load.LARGE_FETCHES), line.end_offset(name)
-                    oldest = apart(spread.consume, *source, [0], records, pid)
-                    newest = apart(spread.consume, *source, [end - records], records, pid)
+                    oldest = apart(many_partitions.consume, *source, [0], records, pid)
+                    newest = apart(many_partitions.consume, *source, [end - records], records, pid)
                     taken_ms = apart(reads.reads, to, name, READS, number)
                     figures = {
                         "produce": written["mb_s"],
@@ -201,10 +208,10 @@ def by_partitions(plan: Plan, directory: Path) -> Iterator[Point]:
         to, pid = server.address, server.pid
         for number, size in in_turn(plan.rounds, plan.partitions):
             with topic(server, f"partitions-{number}-{size}", size) as name:
-                written = apart(spread.produce, to, name, size, plan.spread_batches, pid)
-                records = (plan.spread_batches + size) * spread.BATCH_RECORDS
-                source = to, name, spread.EQUAL_FETCHES
-                read = apart(spread.consume, *source, [0] * size, records, pid)
+                written = apart(many_partitions.produce, to, name, size, plan.spread_batches, pid)
+                records = (plan.spread_batches + size) * many_partitions.BATCH_RECORDS
+                source = to, name, many_partitions.EQUAL_FETCHES
+                read = apart(many_partitions.consume, *source, [0] * size, records, pid)
                 figures = {
                     "produce": written["mb_s"],
                     "produce_cpu_ms": written["cpu_ms_mb"],
@@ -223,7 +230,7 @@ def by_connections(plan: Plan, directory: Path) -> Iterator[Point]:
             with topic(server, f"connections-{number}-{size}") as name:
                 figures: Figures = {}
                 for how, in_flight in (("busy", BUSY), ("calm", CALM)):
-                    done = apart(crowd.requests, to, name, size, in_flight, count, pid)
+                    done = apart(many_connections.requests, to, name, size, in_flight, count, pid)
                     figures |= {how: done["requests_s"], f"{how}_cpu_us": done["cpu_us"]}
                 figures["rss_mb"] = server.rss_bytes() / MB
             yield Point("connections", size, figures)

@@ -24,9 +24,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from minikafka.bench import broker
-from minikafka.bench.apart import apart
-from minikafka.bench.crowd import RECEIVE_BYTES, exchange
-from minikafka.bench.line import TIMEOUT_S, Line
+from minikafka.bench.bare_connection import TIMEOUT_S, Line
+from minikafka.bench.child_process import apart
+from minikafka.bench.many_connections import RECEIVE_BYTES, exchange
 from minikafka.bench.servers import Server, side_by_side, topic
 from minikafka.bench.turns import in_turn
 from minikafka.engine.group.coordinator import TOPIC as OFFSETS_TOPIC

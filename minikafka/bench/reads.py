@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from random import Random
 
-from minikafka.bench.line import Line
+from minikafka.bench.bare_connection import Line
 from minikafka.record.batch import read_header
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 

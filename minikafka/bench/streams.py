@@ -34,7 +34,7 @@ from minikafka.bench.servers import (
     side_by_side,
     topic,
 )
-from minikafka.bench.watch import cpu_s
+from minikafka.bench.stopwatch import cpu_s
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer
 

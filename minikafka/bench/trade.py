@@ -25,8 +25,8 @@ from statistics import median
 from typing import Any
 
 from minikafka.bench import calibrate
-from minikafka.bench.apart import apart
 from minikafka.bench.broker import machine, machine_text, short
+from minikafka.bench.child_process import apart
 from minikafka.bench.servers import side_by_side, topic
 from minikafka.bench.stage import TOPIC, Load, Simulated, Sockets, Stage, perform
 from minikafka.bench.turns import in_turn

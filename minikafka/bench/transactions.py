@@ -18,11 +18,11 @@ from itertools import product
 from typing import Any
 
 from minikafka.bench import broker
-from minikafka.bench.apart import apart
 from minikafka.bench.broker import Figures
+from minikafka.bench.child_process import apart
 from minikafka.bench.servers import side_by_side, topic
+from minikafka.bench.stopwatch import Watch
 from minikafka.bench.turns import in_turn
-from minikafka.bench.watch import Watch
 
 SIZES = (1, 10, 100)
 PRODUCERS = 8

@@ -17,7 +17,7 @@ from typing import IO, Any
 import click
 
 from minikafka.cli.common import Address, Group, Server, as_json, progress, show
-from minikafka.cli.reach import reach
+from minikafka.cli.connection_check import reach
 from minikafka.engine.runtime.system import IS_LINUX
 from minikafka.support.extras import needs
 
@@ -180,8 +180,8 @@ def run_calibrate(
     from pathlib import Path
     from tempfile import TemporaryDirectory
 
-    from minikafka.bench.apart import apart
     from minikafka.bench.calibrate import fit, measure, medians, report, warm
+    from minikafka.bench.child_process import apart
     from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable, topic
     from minikafka.bench.stage import TOPIC, Sockets
 

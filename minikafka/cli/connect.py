@@ -21,7 +21,7 @@ from minikafka.cli.common import (
     read_settings,
     settings,
 )
-from minikafka.cli.reach import reach
+from minikafka.cli.connection_check import reach
 from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.config import ConfigError
 from minikafka.engine.launch.credentials import Credentials, is_loopback

@@ -42,8 +42,8 @@ def fuzz(seed: int, frames: int, live: bool, corpus: str | None, json_: bool) ->
         require_linux("fuzz --live")
         from tempfile import TemporaryDirectory
 
+        from minikafka.bench.malformed_frames import besiege
         from minikafka.bench.servers import Minikafka
-        from minikafka.bench.siege import besiege
 
         with TemporaryDirectory() as root, Minikafka(Path(root)) as server:
             before = server.rss_bytes()

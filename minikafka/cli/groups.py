@@ -30,8 +30,14 @@ from minikafka.cli.common import (
     show,
     warn,
 )
-from minikafka.cli.position import Position, PositionType
-from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders, suggestion
+from minikafka.cli.connection_check import (
+    administer,
+    leaderless,
+    no_leader,
+    require_leaders,
+    suggestion,
+)
+from minikafka.cli.offset_option import Position, PositionType
 from minikafka.engine.runtime.journal import word
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import FILE, SECURITY_PREFIXES, Addresses, Pairs, Server, settings, warn
-from minikafka.cli.reach import reach
+from minikafka.cli.connection_check import reach
 from minikafka.cli.serving import run_until_stopped
 from minikafka.engine.runtime.journal import word
 from minikafka.wire.errors import KafkaError

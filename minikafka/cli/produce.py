@@ -25,14 +25,14 @@ from minikafka.cli.common import (
     size_of,
     warn,
 )
-from minikafka.cli.lines import (
+from minikafka.cli.connection_check import administer, leaderless, no_leader
+from minikafka.cli.text_files import (
     binary_lines,
     has_quoted_field,
     is_text,
     split_quoted_key,
     text_lines,
 )
-from minikafka.cli.reach import administer, leaderless, no_leader
 from minikafka.engine.runtime.system import IS_WINDOWS
 from minikafka.wire.errors import ErrorCode, KafkaError
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from minikafka.cli.common import Server, as_json, bootstrap, progress, settings, warn
-from minikafka.cli.reach import reach
+from minikafka.cli.connection_check import reach
 
 File = click.Path(dir_okay=False, path_type=Path)
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import Group, Server, as_json, bootstrap, show
-from minikafka.cli.reach import administer, require
+from minikafka.cli.connection_check import administer, require
 
 if TYPE_CHECKING:
     from minikafka.engine.admin import Acl
@@ -171,7 +171,7 @@ def add_user(user: str, server: Server) -> None:
     The command asks for the password, or reads it from the first line of standard input. It is
     valid for SCRAM-SHA-256 and SCRAM-SHA-512.
     """
-    from minikafka.cli.lines import text_lines
+    from minikafka.cli.text_files import text_lines
     from minikafka.engine.security.scram import MECHANISMS
 
     with administer(server) as admin:

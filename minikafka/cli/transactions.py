@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import Group, Server, as_json, bootstrap, require_partitions, show
-from minikafka.cli.reach import administer, require, require_leaders
+from minikafka.cli.connection_check import administer, require, require_leaders
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.runtime.journal import word
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from minikafka.cli.common import Server, bootstrap
-from minikafka.cli.reach import reach
+from minikafka.cli.connection_check import reach
 from minikafka.cli.serving import allow_host, listen_option, run_until_stopped
 from minikafka.engine.launch.credentials import Credentials
 from minikafka.support.extras import needs

@@ -1,4 +1,4 @@
-"""The earlier import path of three first views. Each view now has its own file."""
+"""The earlier import path of three views. Each view now has its own file."""
 
 from minikafka.viz.views.batching.widget import Batching
 from minikafka.viz.views.election.widget import Election

@@ -25,7 +25,7 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 
 if TYPE_CHECKING:
     from minikafka.engine.producer.partitioner import murmur2
@@ -129,7 +129,7 @@ def __getattr__(name: str) -> Any:
     """Import on first use, because widgets are slow to import and scenarios do not need them."""
     if name in _MODULES:
         return getattr(import_module(f"minikafka.{_MODULES[name]}"), name)
-    return moved.attribute(__name__, name)  # such as `museum`
+    return import_hook.attribute(__name__, name)  # such as `museum`
 
 
 def __dir__() -> list[str]:

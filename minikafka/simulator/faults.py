@@ -1,6 +1,6 @@
 """The faults of machines, links and election timers.
 
-The theatre's acts (replay/acts.py) and the fault search's steps (lab/chaos/faults.py) have
+The theatre's acts (replay/fault_phrases.py) and the fault search's steps (lab/chaos/faults.py) have
 different text formats, but a name such as "power" means the same in both. `disturb` and `harm`
 start a fault, and return the function that ends it.
 

@@ -32,7 +32,7 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 from minikafka.support.extras import MissingExtra
 from minikafka.viz.picture import picture
 
@@ -115,7 +115,7 @@ _MODULES = {
 def __getattr__(name: str) -> Any:
     """Import a widget on first use, because its dependencies are slow to load."""
     if name not in _MODULES:
-        return moved.attribute(__name__, name)
+        return import_hook.attribute(__name__, name)
     if _MODULES[name].endswith(".widget"):
         import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
     return getattr(import_module(f"minikafka.viz.{_MODULES[name]}"), name)

@@ -7,7 +7,7 @@
 
 A token names a story (simulator/replay/stories.py) by its key in STORIES, by its name in the
 current notebook, or with its module: `shop.tests:rush_hour`. Its acts have their short form
-(simulator/replay/acts.py). A network's name follows the seed: `shop.7-one-rack.5000`.
+(simulator/replay/fault_phrases.py). A network's name follows the seed: `shop.7-one-rack.5000`.
 
       from minikafka.viz.replay import replay
       sim = replay("failover.7.12352.11000k3")      the simulator, stopped at that moment
@@ -39,8 +39,8 @@ from weakref import WeakKeyDictionary
 from minikafka.engine.admin import NewTopic
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import NETWORKS, Link
-from minikafka.simulator.replay.acts import *  # noqa: F403 (earlier releases had these names here)
-from minikafka.simulator.replay.acts import Act, parse_acts, quoted
+from minikafka.simulator.replay.fault_phrases import *  # noqa: F403 (earlier releases had these names here)
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts, quoted
 from minikafka.simulator.replay.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.replay.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.simulator.simulator import Simulator

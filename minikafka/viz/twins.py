@@ -29,9 +29,9 @@ from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.simulator.account.losses import ACKS_0_NOTE
+from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, notes_on, play
 from minikafka.support.extras import needs
 from minikafka.support.numeric import plain_argument

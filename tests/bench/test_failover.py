@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from minikafka.bench.failover import FAULTS, KILLS, Violation, check_replicas, report
-from minikafka.bench.traffic import Ledger
+from minikafka.bench.numbered_records import Ledger
 from minikafka.cli.main import main
 
 

@@ -81,7 +81,7 @@ def test_the_fit_leaves_nothing_behind_at_a_broker_that_runs(
     }
     monkeypatch.setattr(calibrate, "PROBES", small)
     monkeypatch.setattr(calibrate, "WARM", Load(10))
-    monkeypatch.setattr("minikafka.bench.apart.apart", lambda call, *more: call(*more))
+    monkeypatch.setattr("minikafka.bench.child_process.apart", lambda call, *more: call(*more))
     with local_broker() as broker, mk.Admin(broker.address) as admin:
         with pytest.raises(SystemExit) as ended:
             main(["bench", "calibrate", "-b", broker.address, "--rounds", "1"])

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.cli.reach import ask
+from minikafka.cli.connection_check import ask
 from minikafka.engine.properties import read_properties
 from tests.cli.conftest import call  # noqa: F401
 from tests.waiting import wait_until
@@ -150,7 +150,7 @@ def test_a_paused_terminal_does_not_stop_the_class(tmp_path):
 def test_an_edited_password_file_is_checked(tmp_path, call, monkeypatch, line, message):  # noqa: F811
     (tmp_path / "class").mkdir()
     (tmp_path / "class/passwords.properties").write_text(line)
-    monkeypatch.setattr("minikafka.cli.nodes.Node", None)
+    monkeypatch.setattr("minikafka.cli.local_cluster.Node", None)
     done = call("cluster", "--data", str(tmp_path), "--class", "2", "--base-port", str(BASE))
     assert done.code == 2 and message in done.errors and "ecret" not in done.errors
     assert len(list(tmp_path.rglob("*.*"))) == 1
@@ -254,7 +254,7 @@ def test_bad_input_is_refused(tmp_path, call, monkeypatch, options, message):  #
 
     monkeypatch.setattr(socket, "gethostbyname", look_up)
     monkeypatch.setattr(socket, "create_server", listen)
-    monkeypatch.setattr("minikafka.cli.nodes.Node", None)
+    monkeypatch.setattr("minikafka.cli.local_cluster.Node", None)
     done = call("cluster", "--data", str(tmp_path), *options.split())
     assert done.code == 2 and message in done.errors
     assert list(tmp_path.iterdir()) == []

@@ -10,9 +10,9 @@ from threading import Thread
 import pytest
 
 import minikafka as mk
-from minikafka.bench import crowd, reads, spread
+from minikafka.bench import many_connections, many_partitions, reads
 from minikafka.bench.flat import Plan, Point, log_sizes_mb, report, rows, run, summary
-from minikafka.bench.watch import Watch
+from minikafka.bench.stopwatch import Watch
 from minikafka.engine.launch.serve import local_broker
 from minikafka.record.batch import batches
 
@@ -47,20 +47,22 @@ def test_a_small_run_fills_every_cell() -> None:
 def test_batches_are_alike_whatever_the_number_of_partitions() -> None:
     with local_broker() as broker:
         mk.Admin(broker.address).create_topics([mk.NewTopic("spread", 3)])
-        figures = spread.produce(broker.address, "spread", 3, 6, PID)
+        figures = many_partitions.produce(broker.address, "spread", 3, 6, PID)
         assert figures["mb_s"] > 0 and figures["cpu_ms_mb"] > 0
         logs = sorted(Path(broker.node.files.root).glob("spread-*/*.log"))
         counts = [[h.record_count for _, h in batches(log.read_bytes())] for log in logs]
-        assert counts == [[spread.BATCH_RECORDS] * 3] * 3  # one before the clock, two under it
-        records = 9 * spread.BATCH_RECORDS
-        source = broker.address, "spread", spread.EQUAL_FETCHES
-        assert spread.consume(*source, [0, 0, 0], records, PID)["mb_s"] > 0
+        assert (
+            counts == [[many_partitions.BATCH_RECORDS] * 3] * 3
+        )  # one before the clock, two under it
+        records = 9 * many_partitions.BATCH_RECORDS
+        source = broker.address, "spread", many_partitions.EQUAL_FETCHES
+        assert many_partitions.consume(*source, [0, 0, 0], records, PID)["mb_s"] > 0
 
 
 def test_the_crowd_sends_every_request_once() -> None:
     with local_broker() as broker:
         mk.Admin(broker.address).create_topics([mk.NewTopic("crowd")])
-        figures = crowd.requests(broker.address, "crowd", 4, 2, 100, PID)
+        figures = many_connections.requests(broker.address, "crowd", 4, 2, 100, PID)
         assert figures["requests_s"] > 0 and figures["cpu_us"] > 0
         with mk.Consumer(broker.address) as consumer:
             assert consumer.end_offsets([("crowd", 0)])["crowd", 0] == 4 + 100
@@ -78,7 +80,7 @@ def test_connections_take_turns() -> None:
     threads = [Thread(target=answer, args=(number,)) for number in range(3)]
     for thread in threads:
         thread.start()
-    crowd.exchange([sock for sock, _ in pairs], b"f", 2, in_flight=2, count=12)
+    many_connections.exchange([sock for sock, _ in pairs], b"f", 2, in_flight=2, count=12)
     for (sock, peer), thread in zip(pairs, threads, strict=True):
         sock.close()
         thread.join()
@@ -89,7 +91,7 @@ def test_connections_take_turns() -> None:
 def test_random_reads_find_the_batch_they_ask_for() -> None:
     with local_broker() as broker:
         mk.Admin(broker.address).create_topics([mk.NewTopic("reads")])
-        spread.produce(broker.address, "reads", 1, 4, PID)
+        many_partitions.produce(broker.address, "reads", 1, 4, PID)
         taken_ms = reads.reads(broker.address, "reads", 20, seed=1)
         assert len(taken_ms) == 20 and taken_ms == sorted(taken_ms) and taken_ms[0] > 0
 

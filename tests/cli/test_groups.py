@@ -213,7 +213,7 @@ def test_only_what_was_printed_is_committed(
         lines.append(record)
         return b"tea\n"
 
-    monkeypatch.setattr("minikafka.cli.records.record_as_json", third_line_is_interrupted)
+    monkeypatch.setattr("minikafka.cli.consume_and_dump.record_as_json", third_line_is_interrupted)
     done = call("consume", "orders", "--group", "stopped", "--json", "-b", server.address)
     assert (done.code, done.output) == (130, "tea\n" * 2)
     assert sum(committed(admin, "stopped").values()) == 2

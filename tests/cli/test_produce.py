@@ -238,7 +238,7 @@ def test_a_large_file_takes_no_memory(tmp_path: Path) -> None:
     """Lines are read one at a time, and even a file with no newline is not loaded whole."""
     import tracemalloc
 
-    from minikafka.cli.lines import binary_lines, text_lines
+    from minikafka.cli.text_files import binary_lines, text_lines
 
     file = tmp_path / "large"
     file.write_bytes(b"x" * 30_000_000)

@@ -91,7 +91,8 @@ def in_command(name: str, command: click.Command) -> Iterator[str]:
 def in_module(name: str) -> Iterator[str]:
     """The names that a module exports, and the methods and properties of its classes."""
     module = import_module(name)
-    ours = [each for each, value in vars(module).items() if of_ours(value, module.__name__)]
+    variables = vars(module).copy()  # reading a value can import a submodule, which adds a name
+    ours = [each for each, value in variables.items() if of_ours(value, module.__name__)]
     for each in getattr(module, "__all__", ours):
         value = getattr(module, each)
         yield f"{name}.{each}{arguments(value)}"

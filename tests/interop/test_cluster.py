@@ -1,7 +1,7 @@
 """Three broker processes fail in turn while confluent-kafka clients keep running.
 
-The checks are in minikafka/bench/traffic.py. For a longer run, use `minikafka bench failover
---rounds 100`.
+The checks are in minikafka/bench/numbered_records.py. For a longer run, use
+`minikafka bench failover --rounds 100`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from minikafka.bench import traffic
+from minikafka.bench import numbered_records
 from minikafka.bench.failover import Plan, Violation, run
 
 
@@ -24,9 +24,11 @@ def test_nothing_is_lost_while_brokers_fail() -> None:
 
 def test_no_member_needs_a_reset_and_a_violation_stops_the_clients(monkeypatch, tmp_path):
     """With this policy, a member without a committed offset would read nothing."""
-    configs = traffic.configs_of_group
+    configs = numbered_records.configs_of_group
     policy = {"auto.offset.reset": "error"}
-    monkeypatch.setattr(traffic, "configs_of_group", lambda servers: configs(servers) | policy)
+    monkeypatch.setattr(
+        numbered_records, "configs_of_group", lambda servers: configs(servers) | policy
+    )
     monkeypatch.setattr("minikafka.bench.failover.PATIENCE_S", 60)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
@@ -37,4 +39,8 @@ def test_no_member_needs_a_reset_and_a_violation_stops_the_clients(monkeypatch, 
     with pytest.raises(Violation, match="after the first round"):
         run(Plan(1), violate)
     started = set(threading.enumerate()) - before
-    assert not [each for each in started if isinstance(each, traffic.Writer | traffic.Member)]
+    assert not [
+        each
+        for each in started
+        if isinstance(each, numbered_records.Writer | numbered_records.Member)
+    ]

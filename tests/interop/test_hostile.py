@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.bench.malformed_frames import ask
 from minikafka.bench.servers import Minikafka
-from minikafka.bench.siege import ask
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer

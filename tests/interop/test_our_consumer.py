@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer as Librdkafka
 
-from minikafka.bench.line import Line
+from minikafka.bench.bare_connection import Line
 from minikafka.bench.servers import ApacheKafka, Server
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.client.arguments import TopicPartition

@@ -17,7 +17,7 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.cli.reach import PROBE
+from minikafka.cli.connection_check import PROBE
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.runtime.clock import Clock

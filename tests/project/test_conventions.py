@@ -121,14 +121,8 @@ def loaded(code: str) -> set[str]:
 def test_import_loads_nothing_that_is_not_used_yet() -> None:
     modules = loaded("import minikafka")
     ours = {name for name in modules if name.startswith("minikafka")}
-    compat = "minikafka.compat"
-    assert ours == {
-        "minikafka",
-        "minikafka.version",
-        compat,
-        f"{compat}.moved",
-        f"{compat}.old_paths",
-    }
+    needed = "version", "compat", "compat.import_hook", "compat.old_paths"
+    assert ours == {"minikafka", *(f"minikafka.{name}" for name in needed)}
     assert {name.partition(".")[0] for name in modules} - {"minikafka"} <= sys.stdlib_module_names
     assert not modules & {"asyncio", "socket", "threading", "dataclasses", "inspect"}
 

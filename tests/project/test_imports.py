@@ -29,13 +29,13 @@ BY_NAME = {
     "__init__.py": "the public names",
     "lab/__init__.py": "the public names",
     "viz/__init__.py": "the widgets",
-    "compat/moved.py": "modules under their old paths",
+    "compat/import_hook.py": "modules under their old paths",
     "wire/messages/__init__.py": "the messages",
     "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
     "cli/bench.py": "the benchmarks",
     "cli/main.py": "the commands",
-    "bench/apart.py": "the function that a child process runs",
+    "bench/child_process.py": "the function that a child process runs",
     "viz/token_imports.py": "the story that a token names",
     "lab/course/build_kafka/lessons.py": "the stories",
     "lab/course/build_kafka/diagnosis.py": "the file of tiny/ that has a function",
@@ -77,7 +77,9 @@ def imports():
 
 
 def layer_of(name):
-    path = FILES[name].relative_to(PACKAGE)  # an old path of moved.py is not among the files
+    path = FILES[name].relative_to(
+        PACKAGE
+    )  # an old path of compat/import_hook.py is not among the files
     places = (each.as_posix() for each in (path, *path.parents))
     return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
 

@@ -11,7 +11,7 @@ import minikafka as mk
 from minikafka.lab.chaos.chaos import Chaos
 from minikafka.lab.chaos.schedules import invent_swarm
 from minikafka.ruleset import NAMES, RuleError, RuleSet
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.replay import replay, scene_of, then_runs

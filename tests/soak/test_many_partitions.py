@@ -21,7 +21,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.cluster_servers import Cluster, MinikafkaNode
-from minikafka.bench.watch import cpu_s
+from minikafka.bench.stopwatch import cpu_s
 from tests import waiting
 
 WRITES = 2_000

@@ -14,8 +14,8 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.bench.servers import free_port, java
-from minikafka.bench.watch import Watch
-from minikafka.cli.nodes import format_only_controller
+from minikafka.bench.stopwatch import Watch
+from minikafka.cli.local_cluster import format_only_controller
 from minikafka.engine import alarms
 from minikafka.engine.watch.watcher import Watcher
 from tests.cli.watching import kill_the_controller_under_a_page, scrape, shows, watching

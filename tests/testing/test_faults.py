@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from math import inf
@@ -153,11 +154,16 @@ def test_a_fault_affects_only_its_topic_and_client_and_only_so_often(broker: Run
 
 def test_an_error_closes_the_connection_of_a_producer_without_acks(broker: RunningBroker) -> None:
     topic, fault = broker.topic(), broker.fail_produce("CORRUPT_MESSAGE")
-    errors: list[Any] = []
-    configs = {"bootstrap.servers": str(broker), "acks": 0, "error_cb": errors.append}
-    producer = confluent.Producer(configs)
+    disconnects: list[int] = []
+
+    def count(statistics: str) -> None:  # `error_cb` is not told of every closed connection
+        brokers = json.loads(statistics)["brokers"].values()
+        disconnects.extend(each["disconnects"] for each in brokers if each["req"]["Produce"])
+
+    configs = {"bootstrap.servers": str(broker), "acks": 0, "statistics.interval.ms": 20}
+    producer = confluent.Producer(configs, stats_cb=count)
     producer.produce(topic, b"tea")
-    wait_until(lambda: errors, producer.poll)
+    wait_until(lambda: any(disconnects), producer.poll)
     assert (fault.count, values(broker, topic)) == (1, [])
 
 

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka import viz
-from minikafka.cli.records import dump_log
+from minikafka.cli.consume_and_dump import dump_log
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.simulator.replay.acts import ACTS, FOR_LINKS, Act
+from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.replay import Take, failover, name_of, replay

@@ -10,6 +10,6 @@ fuzz.py        malformed frames
 
 from functools import partial
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 
-__getattr__ = partial(moved.attribute, __name__, was="chaos")
+__getattr__ = partial(import_hook.attribute, __name__, was="chaos")

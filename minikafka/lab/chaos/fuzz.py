@@ -8,7 +8,7 @@
       find(seed=7, count=100_000)             # the cases that cause an unexpected exception in
                                               # a broker in this process
 
-bench/siege.py sends the same cases to a running broker.
+bench/malformed_frames.py sends the same cases to a running broker.
 
 For every frame, the broker must either respond or close that one connection. It must not raise an
 unexpected exception, stop or hang.

@@ -15,6 +15,6 @@ CONTRIBUTING.md has the steps that add an exercise or a chapter.
 
 from functools import partial
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 
-__getattr__ = partial(moved.attribute, __name__, was="chapters")
+__getattr__ = partial(import_hook.attribute, __name__, was="chapters")

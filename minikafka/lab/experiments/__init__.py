@@ -11,6 +11,6 @@ scenarios.py   the runs of `minikafka sim`
 
 from functools import partial
 
-from minikafka.compat import moved
+from minikafka.compat import import_hook
 
-__getattr__ = partial(moved.attribute, __name__)
+__getattr__ = partial(import_hook.attribute, __name__)

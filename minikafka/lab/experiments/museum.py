@@ -30,7 +30,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.search.search import Finding, Trial, judge, search
 from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
-from minikafka.simulator.replay.acts import parse_acts
+from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.trace import Event

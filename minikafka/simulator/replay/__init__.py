@@ -1,1 +1,1 @@
-"""Plays a run again with faults (acts.py): either a story, or a program's recorded calls."""
+"""Plays a run again with faults: either a story, or a program's recorded calls."""

@@ -2,8 +2,9 @@
 
       sim = play(shop, seed=7, acts=["11 s: kill broker-3"])
 
-A *story* is a function that takes a simulator. An *act* is a fault or a repair (acts.py). The same
-seed gives the same run, so a run with one more act is identical up to that act, and then diverges.
+A *story* is a function that takes a simulator. An *act* is a fault or a repair (fault_phrases.py).
+The same seed gives the same run, so a run with one more act is identical up to that act, and then
+diverges.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ from minikafka.engine.broker.member import Member
 from minikafka.engine.producer.producer import Producer
 from minikafka.node import MS
 from minikafka.ruleset import Rules
-from minikafka.simulator.account.losses import Tally, partition_of
+from minikafka.simulator.account.totals import Tally, partition_of
 from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import Process
-from minikafka.simulator.replay.acts import (
+from minikafka.simulator.replay.fault_phrases import (
     FOR_RACKS,
     FOR_THE_ENGINE,
     FOR_TOPICS,

@@ -7,7 +7,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable
-from minikafka.cli.reach import ask
+from minikafka.cli.connection_check import ask
 from tests.cli.conftest import call  # noqa: F401
 from tests.waiting import wait_until
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.siege import besiege
+from minikafka.bench.malformed_frames import besiege
 from minikafka.engine.broker.broker import HANDLERS
 from minikafka.engine.broker.settings.config import AUTHORIZER, BrokerConfig
 from minikafka.engine.launch.serve import local_broker

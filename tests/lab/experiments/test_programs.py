@@ -6,7 +6,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import search, sweep
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz.replay import Take, replay, scene_of
 

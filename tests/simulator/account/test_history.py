@@ -8,7 +8,7 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.account.history import ABSENT, NOT_YET, Batch, History, Log
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 
 
 @pytest.mark.slow

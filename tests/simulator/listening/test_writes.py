@@ -6,7 +6,7 @@ import minikafka as mk
 from minikafka.node import MS, Channel
 from minikafka.record.compression import Compression
 from minikafka.simulator.account import account_of
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 from minikafka.wire.messages.metadata import MetadataRequest
 from minikafka.wire.messages.produce import ProduceRequest

@@ -17,7 +17,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.scenarios import read_all
-from minikafka.simulator.replay.acts import FOR_LINKS, Act
+from minikafka.simulator.replay.fault_phrases import FOR_LINKS, Act
 from minikafka.simulator.replay.stories import begin, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import Theatre

@@ -13,7 +13,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.scenarios import read_all
-from minikafka.simulator.replay.acts import ACTS, Act
+from minikafka.simulator.replay.fault_phrases import ACTS, Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import Failover, WireExplorer

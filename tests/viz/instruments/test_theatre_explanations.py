@@ -12,7 +12,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka.lab.experiments.scenarios import read_all
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import Theatre
 from minikafka.viz.instruments.theatre import forks

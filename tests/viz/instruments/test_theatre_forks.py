@@ -19,7 +19,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka.simulator.replay import recording
-from minikafka.simulator.replay.acts import ACTS, FOR_LINKS, FOR_MESSAGES, Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.replay.stories import LINK, play
 from minikafka.viz import Theatre
 from minikafka.viz.instruments.theatre import forks

@@ -12,8 +12,8 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.build_kafka.kafka import Kafka, texts_with
-from minikafka.simulator.account.losses import Tally, total
 from minikafka.simulator.account.texts import text_of
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.viz import Election, Failover, Offsets, Replication, Segments
 from minikafka.viz.views.replica_logs.three_logs import ORDERS
 

@@ -15,7 +15,7 @@ from playwright.sync_api import expect
 import minikafka as mk
 from minikafka import tiny
 from minikafka.record.records import records_in
-from minikafka.simulator.account.losses import Tally, total
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.viz import Offsets, Segments
 from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.views.offsets.story import Story

@@ -11,7 +11,7 @@ from typing import Any
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, drawn, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 

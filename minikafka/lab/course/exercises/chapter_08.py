@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, draw, drawn
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
-from minikafka.simulator.account.losses import Tally, total
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.replay import Take, replay

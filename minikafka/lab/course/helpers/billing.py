@@ -29,7 +29,7 @@ from minikafka.lab.experiments.search.search import Harm, Trial
 from minikafka.node import MS
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.programs.supervisor import supervise
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
 from minikafka.viz.render.static import svg, themed, with_small_print

@@ -1,17 +1,12 @@
-"""minikafka's servers as real processes, for chapter 20 and for older copies of chapter 13."""
+"""A cluster of real processes, for chapter 20."""
 
 from __future__ import annotations
 
-import json
-import re
-import subprocess
-import sys
 import time
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory, TemporaryFile
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from minikafka.engine.admin import Admin
@@ -94,38 +89,3 @@ def still_of(watch: Any) -> object:
     with suppress(ImportError):  # a still picture needs QuickJS
         return Diagram(still("cluster_watch", width=692, view=watch.view))
     return watch.alarms
-
-
-@contextmanager
-def http_server(*arguments: str) -> Iterator[Callable[..., Any]]:
-    """Run `minikafka ARGUMENTS` on a free port of this machine during a `with` block.
-
-    Yields `request(method, path, body=None)`, which sends and returns JSON.
-    """
-    from http.client import HTTPConnection
-
-    command = [sys.executable, "-m", "minikafka", *arguments, "--listen", "127.0.0.1:0"]
-
-    def request(method: str, path: str, body: object = None) -> Any:
-        with closing(HTTPConnection(address, timeout=90)) as connection:
-            headers = {"Content-Type": "application/json"}
-            connection.request(method, path, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            text = response.read().decode()
-        if response.status >= 400:
-            raise RuntimeError(f"{method} {path} gave {response.status}: {text}")
-        return json.loads(text or "null")
-
-    with (
-        TemporaryFile() as log,
-        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process,
-    ):
-        try:
-            assert process.stdout is not None
-            if not (ready := re.search(rb"http://(\S+)", process.stdout.readline())):
-                log.seek(0)
-                raise RuntimeError(log.read().decode(errors="replace"))
-            address = ready[1].decode()
-            yield request
-        finally:
-            process.terminate()

@@ -31,7 +31,7 @@ from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.node import MS, NEVER
 from minikafka.simulator.programs.deaths import Death
 from minikafka.simulator.programs.process import Process
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 from minikafka.wire.messages.create_partitions import CreatePartitionsRequest

@@ -21,7 +21,7 @@ from minikafka.lab.experiments.findings.traffic import (
 from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.node import MS
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import begin
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event

@@ -31,7 +31,7 @@ from minikafka.lab.experiments.search.three_partitions import (
     may_need_one_partition,
 )
 from minikafka.node import MS
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 
 STEPS = [*range(1, 11), *[None] * 10]
 """Each pair of seeds tries the next of these steps. None is a random one, up to `LAST_STEP`."""

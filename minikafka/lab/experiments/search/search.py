@@ -50,11 +50,11 @@ from minikafka.lab.experiments.search.summary import Report, describe, warnings_
 from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS, rehearse_wider
 from minikafka.node import MS
 from minikafka.ruleset import RuleError, Rules, RuleSet
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import (
     SLOW_NETWORK_NOTE,
     check_acts,

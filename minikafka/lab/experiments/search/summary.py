@@ -27,9 +27,9 @@ from minikafka.lab.experiments.search.program_faults import (
     Strike,
 )
 from minikafka.lab.experiments.search.three_partitions import UNDECIDED, fed_ends
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.programs.source_lines import Line
-from minikafka.simulator.replay.acts import FOR_MESSAGES, WORDS, Act
+from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, WORDS, Act
 from minikafka.simulator.simulator import Simulator
 
 GAPS = (

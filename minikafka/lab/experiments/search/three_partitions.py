@@ -19,7 +19,7 @@ from minikafka.lab.experiments.findings.traffic import events_of
 from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.lab.experiments.search.feed import doubtful_counts, without_bursts
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import fed_topics
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest

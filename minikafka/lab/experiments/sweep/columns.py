@@ -29,10 +29,10 @@ from minikafka.lab.experiments.findings.verdicts import failed_stops, harms_of_w
 from minikafka.lab.experiments.sweep.consumer_columns import Readers
 from minikafka.node import MS, NEVER, Node
 from minikafka.simulator.account import Account, account_of
-from minikafka.simulator.account.losses import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.sends import Attempt, Send, Write
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally, total
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.messages.fetch import FetchRequest
 

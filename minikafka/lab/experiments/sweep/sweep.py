@@ -30,7 +30,7 @@ from minikafka.lab.experiments.sweep.rows import Rows as Rows
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, notes_on, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely

@@ -61,7 +61,7 @@ CONFLUENT = (
 )
 REGISTRATOR = "faststream._internal.broker.registrator"
 NATIVE_LOOPS = "uvloop", "winloop"
-"""Their sockets are in C, where no audit hook sees them. scripts/loops.py replaces these loops."""
+"""No audit hook sees their sockets, which are in C. scripts/asyncio_run.py replaces them."""
 NATIVE_LOOP = "use a real loop of uvloop or winloop", "use asyncio's loop"
 
 _current: dict[int, Loop] = {}

@@ -3,7 +3,7 @@
       script.py         `mk.script`, which reads the file
       main.py           each start runs it as `__main__`
       threads.py        its threads are greenlets, which the loop of ../aio/ runs in turn
-      loops.py          `asyncio.run` in one of those threads
+      asyncio_run.py    `asyncio.run` in one of those threads
       fake_modules.py   each call of a fake module is a step
       packages.py       `-m`, and the installed packages that begin afresh
       clients.py        kafka-python's sockets are pipes of that loop

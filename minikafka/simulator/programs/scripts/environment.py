@@ -33,7 +33,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
 from minikafka.simulator.programs.aio.patches import MISSING, Patch, Patches
-from minikafka.simulator.programs.scripts import files, loops, packages, system, threads
+from minikafka.simulator.programs.scripts import asyncio_run, files, packages, system, threads
 from minikafka.simulator.programs.scripts.clients import Clients
 from minikafka.simulator.programs.scripts.fake_modules import StandIns, compile_with_steps
 from minikafka.support.origins import SCRIPT_MARK, is_users, package_of, variables_of
@@ -74,7 +74,7 @@ class Surroundings:
         self._other_directory: str | None = None  # only after the script has changed its own
         patches: list[Patch] = [
             *threads.replacements(),
-            *loops.replacements(),
+            *asyncio_run.replacements(),
             *files.replacements(),
             *system.replacements(),
             *self.clients.replacements(),

@@ -28,8 +28,8 @@ from minikafka.node import MS, Request
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.deaths import is_kafka_error
-from minikafka.simulator.replay.acts import Act
 from minikafka.simulator.replay.checkpoint import CannotCopy, Checkpoint
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.playback import Playback, ms_of
 from minikafka.simulator.replay.recording import Call
 from minikafka.simulator.replay.stories import LINK, Reached, Story, begin, stop

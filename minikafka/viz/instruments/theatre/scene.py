@@ -26,9 +26,9 @@ from minikafka.record.batch import batches
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.history import Timeline
-from minikafka.simulator.account.losses import Tally, total
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.outages import Outages, seconds_in
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import library_groups, tell

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 import traitlets
 
-from minikafka.simulator.replay.acts import FOR_MESSAGES, Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely

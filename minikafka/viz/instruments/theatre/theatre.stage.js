@@ -70,7 +70,7 @@ const isSame = (a, b) =>
 export const keyButton = (words, key, act, more = {}) =>
   button(words, act, { label: words, "aria-keyshortcuts": key, ...more });
 
-// The acts available for a selection: [label, key, token notation (simulator/replay/acts.py), help].
+// The acts available for a selection: [label, key, token notation (simulator/replay/fault_phrases.py), help].
 function actsFor({ node, program, from, to, message, isResponse, replicas }, state) {
   if (program)
     return programActs(

@@ -21,7 +21,7 @@ import traitlets
 
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link, links_of
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of

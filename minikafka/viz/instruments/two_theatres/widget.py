@@ -20,7 +20,7 @@ from typing import Any
 import traitlets
 
 from minikafka.ruleset import Rules
-from minikafka.simulator.replay.acts import Act, parse_acts
+from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.scene import Price

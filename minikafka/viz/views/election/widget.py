@@ -9,7 +9,7 @@ from typing import Any
 import traitlets
 
 from minikafka.node import MS
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.views.election.ballots import Quorum, Span

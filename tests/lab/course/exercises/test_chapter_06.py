@@ -8,7 +8,7 @@ import pytest
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises import check
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from minikafka.lab.course.exercises import check
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz.replay import failover
 

@@ -9,7 +9,7 @@ import pytest
 import minikafka as mk
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises import check
-from minikafka.simulator.replay.acts import parse_acts
+from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.compat.chapters.http_server import http_server
 from minikafka.lab import check
 from minikafka.lab.course.helpers.database import Database
-from minikafka.lab.course.helpers.real_cluster import http_server
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import museum, search, sweep
-from minikafka.simulator.account.losses import Tally
+from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.replay.stories import play
 from minikafka.support.garbage import YOUNG_OBJECTS
 from minikafka.viz.instruments.theatre.scene import scene

@@ -8,8 +8,8 @@ import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
 from minikafka.lab.experiments.sweep.columns import WITH_START, WITHOUT_START
 from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
-from minikafka.simulator.account.losses import ACKS_0_NOTE
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.account.totals import ACKS_0_NOTE
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE, play
 from minikafka.viz import Theatre
 from minikafka.viz.replay import Take, replay

@@ -19,7 +19,7 @@ from searches import batches
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz.replay import replay
 from tests.simulator.programs.aio.services import SERVICES, billing, with_aiokafka

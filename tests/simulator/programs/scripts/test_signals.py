@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.simulator.replay.acts import Act
+from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import begin
 
 from .test_script import notes_of, run  # noqa: F401

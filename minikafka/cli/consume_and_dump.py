@@ -20,8 +20,8 @@ from minikafka.cli.common import (
     settings,
     warn,
 )
-from minikafka.cli.position import BEGINNING, Position, PositionType
-from minikafka.cli.reach import administer, leaderless, no_leader, require_leaders
+from minikafka.cli.connection_check import administer, leaderless, no_leader, require_leaders
+from minikafka.cli.offset_option import BEGINNING, Position, PositionType
 from minikafka.engine.runtime.system import has_lost_reader
 from minikafka.support.escaping import escaped
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from minikafka.cli.common import Server, as_json, bootstrap, require_partitions, show, warn
-from minikafka.cli.reach import administer
+from minikafka.cli.connection_check import administer
 
 if TYPE_CHECKING:
     from minikafka.engine.admin import Admin

@@ -291,7 +291,7 @@ class Node(AttachedNode):
 
     def is_ready(self) -> bool:
         """A stop signal also ends the wait."""
-        from minikafka.cli.reach import ask
+        from minikafka.cli.connection_check import ask
 
         try:
             return bool(self._signals or ask(self.addresses[0], 1.0))

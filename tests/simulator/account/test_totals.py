@@ -6,7 +6,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import sweep, verify
-from minikafka.simulator.account.losses import Tally, total
+from minikafka.simulator.account.totals import Tally, total
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import TwoTheatres
 from minikafka.viz.twins import twins

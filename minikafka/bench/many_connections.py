@@ -20,8 +20,8 @@ import socket
 import time
 from contextlib import ExitStack
 
-from minikafka.bench.line import TIMEOUT_S, Line
-from minikafka.bench.watch import Watch
+from minikafka.bench.bare_connection import TIMEOUT_S, Line
+from minikafka.bench.stopwatch import Watch
 from minikafka.record.builder import BatchBuilder
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 

@@ -10,7 +10,7 @@ from threading import Thread
 
 import pytest
 
-from minikafka.cli import reach
+from minikafka.cli import connection_check
 
 from .conftest import Call
 
@@ -68,8 +68,8 @@ def test_a_server_that_is_no_broker(answer: bytes, words: str, call: Call) -> No
 
 
 def test_a_server_that_says_nothing(call: Call, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reach, "NOTICE_AFTER_S", 0.1)
-    monkeypatch.setattr(reach, "GIVE_UP_AFTER_S", 0.5)
+    monkeypatch.setattr(connection_check, "NOTICE_AFTER_S", 0.1)
+    monkeypatch.setattr(connection_check, "GIVE_UP_AFTER_S", 0.5)
 
     def wait_for_the_end(connection: socket.socket) -> None:
         while connection.recv(100):
@@ -84,10 +84,10 @@ def test_a_server_that_says_nothing(call: Call, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_a_person_is_told_within_two_seconds() -> None:
-    assert reach.NOTICE_AFTER_S <= 1.5  # the rest is for Python to start
+    assert connection_check.NOTICE_AFTER_S <= 1.5  # the rest is for Python to start
 
 
 def test_one_of_several_addresses_is_enough(call: Call, address: str) -> None:
     started = time.monotonic()
     assert call("topics", "list", "-b", f"127.0.0.1:1,{address}").code == 0
-    assert time.monotonic() - started < reach.GIVE_UP_AFTER_S
+    assert time.monotonic() - started < connection_check.GIVE_UP_AFTER_S

@@ -13,7 +13,7 @@ sends, so every batch is full.
 from __future__ import annotations
 
 from minikafka.bench.load import CONSUMER, LARGE_FETCHES, PRODUCER, Client, copies
-from minikafka.bench.watch import Watch
+from minikafka.bench.stopwatch import Watch
 
 BATCH_RECORDS = 64
 VALUE = b"x" * 1024

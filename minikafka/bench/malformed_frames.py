@@ -15,7 +15,7 @@ from itertools import islice
 from random import Random
 from typing import NamedTuple
 
-from minikafka.bench.line import Line
+from minikafka.bench.bare_connection import Line
 from minikafka.lab.chaos.fuzz import cases
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 

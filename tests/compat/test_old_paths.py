@@ -8,7 +8,7 @@ from pkgutil import resolve_name
 
 import pytest
 
-from minikafka.compat.moved import new_name
+from minikafka.compat.import_hook import new_name
 from minikafka.compat.old_paths import OLD_PATHS
 
 from .git_history import ROOT, unpack
@@ -63,7 +63,7 @@ def test_each_form_of_import_works_in_a_new_process(program):
         ("lab.course", "CHAPTERS", "lab.course.chapters"),
         ("lab.searching", "Finding", "lab.experiments.search.search"),
         ("lab.scratch.stories.failover", "shop", "lab.course.build_kafka.stories.failover"),
-        ("viz.replay", "ACTS", "simulator.replay.acts"),
+        ("viz.replay", "ACTS", "simulator.replay.fault_phrases"),
         ("viz.replay", "begin", "simulator.replay.stories"),
     ],
 )

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from minikafka.cli.common import Group, Server, as_json, bootstrap, settings, show, warn
-from minikafka.cli.reach import administer, no_leader, require_leaders
+from minikafka.cli.connection_check import administer, no_leader, require_leaders
 
 
 @click.group(cls=Group)
