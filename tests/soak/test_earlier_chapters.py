@@ -20,7 +20,7 @@ def errors_in(notebook):
 
 
 @pytest.mark.parametrize("names", ["0*", "[1-9]*", "[!0-9]*", "from_scratch/*"])
-@pytest.mark.parametrize("version", reversed(RELEASES))
+@pytest.mark.parametrize("version", [*reversed(RELEASES)])
 def test_no_cell_raises_unless_it_did_in_its_release(version, names, tmp_path):
     folder = unpack(RELEASES[version], tmp_path, "notebooks") / "notebooks"
     paths = sorted(folder.glob(f"{names}.ipynb"))
