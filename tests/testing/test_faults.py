@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from logging import getLogger
 from math import inf
 from time import monotonic, sleep
 from typing import Any
@@ -152,18 +152,16 @@ def test_a_fault_affects_only_its_topic_and_client_and_only_so_often(broker: Run
     assert (fault.count, other.count) == (2, 0)
 
 
-def test_an_error_closes_the_connection_of_a_producer_without_acks(broker: RunningBroker) -> None:
+def test_an_error_closes_the_connection_of_a_producer_without_acks(
+    broker: RunningBroker, caplog: pytest.LogCaptureFixture
+) -> None:
+    """This reads librdkafka's log, because `error_cb` is called only if all brokers are down."""
     topic, fault = broker.topic(), broker.fail_produce("CORRUPT_MESSAGE")
-    disconnects: list[int] = []
-
-    def count(statistics: str) -> None:  # `error_cb` is not told of every closed connection
-        brokers = json.loads(statistics)["brokers"].values()
-        disconnects.extend(each["disconnects"] for each in brokers if each["req"]["Produce"])
-
-    configs = {"bootstrap.servers": str(broker), "acks": 0, "statistics.interval.ms": 20}
-    producer = confluent.Producer(configs, stats_cb=count)
+    caplog.set_level("DEBUG", "shop")
+    configs = {"bootstrap.servers": str(broker), "acks": 0, "debug": "broker"}
+    producer = confluent.Producer(configs, logger=getLogger("shop"))
     producer.produce(topic, b"tea")
-    wait_until(lambda: any(disconnects), producer.poll)
+    wait_until(lambda: "Disconnected" in caplog.text, producer.poll)
     assert (fault.count, values(broker, topic)) == (1, [])
 
 
