@@ -9,7 +9,7 @@ An envelope's `source` has `connector`, `name`, `db`, `schema`, `table`, `snapsh
 and `lsn`. A changed key gives a delete, a tombstone and a create, with the headers
 `__debezium.newkey` and `__debezium.oldkey`.
 
-Differs: Change capture sends a TRUNCATE, with `op` "t". Debezium skips it by default.
+Differs: Change data capture sends a TRUNCATE, with `op` "t". Debezium skips it by default.
 Differs: A delete's `before` has null for an unknown column, where Debezium can have 0.
 Differs: A change's envelope and its `source` have fewer fields than Debezium's. `ts_ms` and `lsn`
 are those of the commit, and `snapshot` is "true" or "false". Schemas have no defaults, and all

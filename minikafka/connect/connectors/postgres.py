@@ -28,9 +28,9 @@ changes until then are sent first, because they may have other columns than the 
 - Two rows can share a deferrable key within a transaction. After each delete in such a table, a row
   that still has the key is sent again.
 
-Differs: Change capture publishes only the chosen tables, and never one without a replica identity,
-because PostgreSQL would then refuse the application's updates. Debezium publishes all tables by
-default.
+Differs: Change data capture publishes only the chosen tables, and never one without a replica
+identity, because PostgreSQL would then refuse the application's updates. Debezium publishes all
+tables by default.
 Differs: UUIDs, JSON, arrays, intervals and other such types are sent as PostgreSQL's text.
 Differs: A new table is copied. Debezium sends only its changes. With `snapshot.mode=no_data`, it is
 copied only if it was published after its creation.
@@ -145,7 +145,9 @@ class Capture:
             self.control = stack.enter_context(self._connect())
             if self.control.info.server_version < 14_00_00:
                 version = self._one("SHOW server_version")
-                raise ConfigError(f"change capture needs PostgreSQL 14 or newer, not {version}")
+                raise ConfigError(
+                    f"change data capture needs PostgreSQL 14 or newer, not {version}"
+                )
             if self._one("SHOW IntervalStyle") == "sql_standard":  # others misread its signs
                 self._options.append("IntervalStyle=postgres")
                 self.control.execute("SET IntervalStyle = postgres")

@@ -34,7 +34,7 @@ copies no table again, and fails only if it cannot capture a table.
 A sink changes no key, so rename or widen a key's column in the target too. A row with a new key can
 move to another partition, so let the readers catch up first.
 
-Differs: Change capture notices changes that are not in PostgreSQL's logical log, such as an
+Differs: Change data capture notices changes that are not in PostgreSQL's logical log, such as an
 attached or dropped partition or a rewritten column. It then copies the table again, warns or fails.
 Debezium does not notice them, and sends no record for them.
 Not done: A change that is made and undone between two checks of the catalog can go unnoticed, such

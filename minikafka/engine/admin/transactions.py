@@ -126,7 +126,9 @@ class TransactionCalls(Calls):
     ) -> None:
         """Abort a hanging transaction in one partition. `describe_producers` has the arguments.
 
-        This bypasses the coordinator. For other transactions, use `force_terminate_transaction`.
+        This bypasses the coordinator, and does not check that the transaction hangs. If it does
+        not, its producer can still commit the records in the other partitions, so use
+        `force_terminate_transaction` instead.
         """
         api, tp = messages.write_txn_markers, TopicPartition.of(partition)
         marker = api.WritableTxnMarker(

@@ -5,8 +5,8 @@
                                                    ├─► groups.py, clients.py ─► waits.py
                                                    └─► outages.py
 
-texts.py shortens keys and values for the tables and the pictures. wait_words.py has the sentences
-of waits.py.
+These are the main files. totals.py counts the fates over time, and texts.py shortens values.
+wait_words.py has the sentences of waits.py.
 
 Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
 """

@@ -22,7 +22,7 @@ FENCING = re.compile(
 
 
 class Death:
-    """`kind` is "program", "main thread", "thread", "task", "job", "child" or "stand-in"."""
+    """`kind` is "program", "main thread", "thread", "task", "job", "child" or "fake module"."""
 
     def __init__(self, time: int, kind: str, error: BaseException) -> None:
         self.time = time
@@ -38,8 +38,8 @@ class Death:
             self.summary += f", after {summary(error)}"
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
-        self.is_assertion = kind == "stand-in" or isinstance(error, AssertionError)
-        self.is_from_story = kind == "stand-in" or _is_from_story(error.__cause__ or error)
+        self.is_assertion = kind == "fake module" or isinstance(error, AssertionError)
+        self.is_from_story = kind == "fake module" or _is_from_story(error.__cause__ or error)
         frames = [frame for frame, _ in walk_tb((error.__cause__ or error).__traceback__)]
         self.is_from_library = not (frames and is_users(frames[-1].f_globals))
         self.is_unhandled: Callable[[], bool] = lambda: True

@@ -46,7 +46,7 @@ def line_of_error(error: BaseException) -> Line | None:
 
 
 def _innermost(places: list[tuple[FrameType, int]]) -> Line | None:
-    """A script's own line is preferred to that of a stand-in."""
+    """A script's own line is preferred to that of a fake module."""
     if not places:
         return None
     frame, number = ([each for each in places if SCRIPT_MARK in each[0].f_globals] or places)[-1]

@@ -7,7 +7,7 @@
       a thread, task, job or child dies unhandled   a finding           a warning
 
 In the last two rows, an error that the story has asked for counts as a fault: one from a script's
-stand-in, or a KafkaError that the story's own code raises. For an error of fencing or of a
+fake module, or a KafkaError that the story's own code raises. For an error of fencing or of a
 rebalance, so does a second member of a group or a second producer with the same transactional id.
 A kill is never a failure.
 
@@ -82,7 +82,7 @@ def in_background(sim: Simulator) -> Iterator[Harm]:
 def unhandled(sim: Simulator) -> Iterator[tuple[Process, Death]]:
     """The errors that their programs have not handled. One after SIGTERM is no failure."""
     for process in sim.processes.values():
-        deaths = [it for it in process.deaths if it.kind != "stand-in" and it.is_unhandled()]
+        deaths = [it for it in process.deaths if it.kind != "fake module" and it.is_unhandled()]
         if not deaths:
             continue
         fatal = {repr(each) for each in deaths if each.kind == "program"}

@@ -65,7 +65,7 @@ def check_libraries(trial: Any, sim: Any, harm: Harm, was_clear: bool) -> Harm:
     names = sorted(libraries & {package_of(frame.f_globals) for frame in frames} or libraries)
     advice = (
         f"The library {' or '.join(names)} is imported only once, so it may keep state from an "
-        f'earlier start. Give mk.script a stand-in, as in modules={{"{names[0]}": MagicMock()}}, '
+        f'earlier start. Give mk.script a fake module with modules={{"{names[0]}": MagicMock()}}, '
         "and create the story's own state inside the story."
     )
     try:

@@ -364,8 +364,8 @@ def verify(
 
         def shop(sim):
             sim.cluster(brokers=3, default_replication_factor=3)
-            till = sim.producer(acks="all")
-            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            producer = sim.producer(acks="all")
+            sim.arrivals(0.01, lambda: producer.send("orders", b"tea"))
             sim.run(4_000)
 
         verify(shop, acts=["3 s: kill broker-1"])
@@ -416,8 +416,8 @@ def search(
 
         def shop(sim, acks):
             sim.cluster(brokers=3, default_replication_factor=3)
-            till = sim.producer(acks=acks)
-            sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+            producer = sim.producer(acks=acks)
+            sim.arrivals(0.01, lambda: producer.send("orders", b"tea"))
             sim.run(4_000)
 
         print(search(shop, {"acks": 1}, seeds=20, workers=1))

@@ -5,7 +5,7 @@ and a run cannot tell them from a wrong program. So in these cases, the search k
 and its verdict begins with what has happened with three:
 
 - The items may be offsets or running totals.
-- A stand-in asserts something, or the story's code raises only if records overtake each other.
+- A fake module asserts something, or the story's code raises only if records overtake each other.
 - The story's other topics may need three partitions too.
 """
 

@@ -51,8 +51,8 @@ def sweep(
 
         def shop(sim, linger_ms):
             sim.broker()
-            till = sim.producer(linger_ms=linger_ms)
-            sim.arrivals(0.05, lambda: till.send("orders", b"tea"))
+            producer = sim.producer(linger_ms=linger_ms)
+            sim.arrivals(0.05, lambda: producer.send("orders", b"tea"))
             sim.run(1_000)
 
         print(sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1))

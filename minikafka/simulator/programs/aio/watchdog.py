@@ -32,7 +32,7 @@ TICK_S = 0.25
 BLOCKED_TICKS = 12  # less than the 5 s after which SQLite gives up and blames the script
 LONG_TICKS = 120
 WAIT = "wait inside the operating system"
-ADVICE = "use threading, queue or asyncio, or replace that call with a stand-in"
+ADVICE = "use threading, queue or asyncio, or replace that call with a fake module"
 
 SIGNAL = getattr(signal, "SIGURG", 0)
 """A process ignores it by default, and pytest-timeout has SIGALRM. Windows has neither."""

@@ -1,6 +1,6 @@
 """What belongs to one start of a script, and is in place only while its code runs.
 
-      sys.modules             its own modules, which it imports afresh, and the stand-ins
+      sys.modules             its own modules, which it imports afresh, and the fake modules
       sys.argv, os.environ    its own copies, and its own working directory
       atexit, logging         what it registers or sets up does not reach the user's process
       sys.stdout, warnings    the same, and its default timeout for sockets
@@ -157,7 +157,7 @@ class Surroundings:
         }
 
     def _attach(self, name: str, module: object) -> None:
-        """Make a stand-in such as "mysql.connector" an attribute of its package."""
+        """Make a fake module such as "mysql.connector" an attribute of its package."""
         parent, _, child = name.rpartition(".")
         if not parent or parent in self._stand_ins:
             return
@@ -208,7 +208,7 @@ class Surroundings:
     def is_own_call(self) -> bool:
         """Whether the script has made this call, perhaps through a library.
 
-        What a stand-in opens survives a kill. So does what a package opens while it is imported.
+        What a fake module opens survives a kill. So does what a package opens while it is imported.
         """
         frame: FrameType | None = sys._getframe()
         while frame is not None and _is_library_function(frame):
@@ -253,7 +253,7 @@ class Surroundings:
 
 
 def _error_classes(module: object) -> dict[str, type]:
-    """A stand-in raises the test's copy of such a class, so the script must catch that one."""
+    """A fake module raises the test's copy of such a class, so the script must catch that one."""
     classes = {name: it for name, it in variables_of(module).items() if type(it) is type}
     return {name: it for name, it in classes.items() if issubclass(it, Exception)}
 

@@ -1,4 +1,4 @@
-"""Makes each call of a stand-in a step, because the real call would go to another process.
+"""Makes each call of a fake module a step, because the real call would go to another process.
 
       the script says            it is compiled as
       ledger.add(order)          __stand_ins__.call(ledger.add)(order)
@@ -6,7 +6,7 @@
       with ledger.lock:          with __stand_ins__.enter(ledger.lock):
       except KafkaError: …       except KafkaError: __stand_ins__.catch(); …
 
-A proxy around each stand-in would break `isinstance`, subclasses and `except ledger.Error`.
+A proxy around each fake module would break `isinstance`, subclasses and `except ledger.Error`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def _hook(name: str, place: ast.AST, *arguments: ast.expr) -> ast.expr:
 
 
 class StandIns:
-    """The stand-ins of one start of a script."""
+    """The fake modules of one start of a script."""
 
     def __init__(self, stand_ins: Iterable[Any]) -> None:
         self._parts: dict[int, Any] = {}  # by their id
@@ -77,7 +77,7 @@ class StandIns:
                 values.extend(_parts_of(value))
 
     def _has(self, value: Any) -> bool:
-        """Whether a value is a part of a stand-in, or an object that one has made."""
+        """Whether a value is a part of a fake module, or an object that one has made."""
         kind = type(value)
         if id(value) in self._parts:
             return True
@@ -99,7 +99,7 @@ class StandIns:
         except BaseException as error:
             is_from_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
             if (me := current_strand()) and (is_from_pytest or isinstance(error, AssertionError)):
-                me.threads.loop.note_death("stand-in", error)
+                me.threads.loop.note_death("fake module", error)
             if is_from_pytest:
                 raise AssertionError(str(error)) from None
             raise
@@ -142,7 +142,7 @@ class StandIns:
 
 
 class _Block:
-    """A stand-in's context manager. It is in the list `blocks` while the script is inside it."""
+    """A fake module's context manager. It is in the list `blocks` while the script is inside it."""
 
     is_async = False
 
@@ -191,7 +191,7 @@ def _attributes(value: Any) -> list[Any]:
 
 
 def _parts_of(value: Any) -> Iterator[Any]:
-    """What a part of a stand-in refers to. The inside of a library's object is left alone."""
+    """What a part of a fake module refers to. The inside of a library's object is left alone."""
     if type(value) in (MethodType, BuiltinMethodType):
         yield value.__self__
     elif type(value) is partial:

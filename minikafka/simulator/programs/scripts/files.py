@@ -34,7 +34,7 @@ WITHOUT_STEPS = (
 
 
 class Files:
-    """What one start of a script has open. `is_own_call` tells its calls from a stand-in's."""
+    """What one start of a script has open. `is_own_call` tells its calls from a fake module's."""
 
     def __init__(self, is_own_call: Callable[[], bool]) -> None:
         self.is_own_call = is_own_call
@@ -129,7 +129,9 @@ def _connect(real: Any, me: Strand, *arguments: Any, **named: Any) -> Any:
         named["factory"] = _with_steps(named.get("factory", sqlite3.Connection))
     db = real(*arguments, **named)
     checks_thread = arguments[4] if len(arguments) > 4 else named.get("check_same_thread", True)
-    if checks_thread and me.threads.files.is_own_call():  # a stand-in may imitate another database
+    if (
+        checks_thread and me.threads.files.is_own_call()
+    ):  # a fake module may imitate another database
         variables_of(db)["_only_thread"] = threading.get_ident()
     return db
 

@@ -24,7 +24,7 @@ from minikafka.simulator.programs.aio.environment import REFUSED
 from minikafka.simulator.programs.aio.patches import Patch
 from minikafka.simulator.programs.scripts.threads import Strand, in_script
 
-SERVER = "start a server", "give mk.script a stand-in for that module"
+SERVER = "start a server", "give mk.script a fake module for that module"
 THREADING = "use threading, or concurrent.futures.ThreadPoolExecutor"
 
 _is_in_handler = ContextVar("is_in_handler", default=False)

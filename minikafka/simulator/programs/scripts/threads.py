@@ -129,7 +129,7 @@ class Threads:
                     self._rest_s = 0
                     self._plan_next_end()
                     return
-                if not loop.may_run():  # a stand-in has paused or killed the process
+                if not loop.may_run():  # a fake module has paused or killed the process
                     self._plan(loop.call_soon(self._run))
                     return
                 del self._waiting[strand]

@@ -1,4 +1,4 @@
-"""A call of a stand-in is a step, however the stand-in is written."""
+"""A call of a fake module is a step, however the fake module is written."""
 
 import sqlite3
 import threading
