@@ -19,6 +19,7 @@ from drawings.states import state_diagram
 
 from minikafka.bench import trade_chart
 from minikafka.bench.charts import stored
+from minikafka.bench.chromium import chromium, executable, png_of_svg
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
 from minikafka.engine.group.classic_states import TRANSITIONS
@@ -30,7 +31,6 @@ from minikafka.viz.instruments.log_strip.log_columns import LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.instruments.space_time.messages import Journeys, journeys
 from minikafka.viz.instruments.theatre.scene import Row, Scene
-from minikafka.viz.render.chromium import chromium, executable, png_of_svg
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.shapes import Picture, Shape
 from minikafka.viz.render.static import MARGIN, log_strip_svg, space_time_svg, svg

@@ -38,10 +38,10 @@ import timings
 from editions import Edition, TranslationError, editions
 from nbclient import NotebookClient
 
+from minikafka.bench.chromium import chromium, executable, png_of_svg, with_palette
 from minikafka.lab.course.chapters import MINUTES
 from minikafka.lab.course.exercises import untouched
 from minikafka.lab.course.notebook_copies import CONTENTS
-from minikafka.viz.render.chromium import chromium, executable, png_of_svg, with_palette
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser

@@ -12,8 +12,8 @@ import sys
 from statistics import median
 
 from minikafka import viz
+from minikafka.bench.chromium import chromium
 from minikafka.bench.lab import in_jupyterlab
-from minikafka.viz.render.chromium import chromium
 from minikafka.viz.views.view import View
 
 ROUNDS = 5

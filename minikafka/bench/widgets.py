@@ -23,6 +23,7 @@ from statistics import median, quantiles
 from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
+from minikafka.bench.chromium import chromium
 from minikafka.bench.lab import in_jupyterlab
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
@@ -31,7 +32,6 @@ from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace
 from minikafka.viz import LogStrip, Microscope, SegmentBrowser, SpaceTime
-from minikafka.viz.render.chromium import chromium
 from minikafka.viz.render.page import page
 
 if TYPE_CHECKING:

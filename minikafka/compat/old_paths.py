@@ -221,7 +221,7 @@ OLD_PATHS = {
     "viz.banners": "viz.render.banners",
     "viz.charts": "bench.charts",
     "viz.checkpoint": "simulator.replay.checkpoint",
-    "viz.chromium": "viz.render.chromium",
+    "viz.chromium": "bench.chromium",
     "viz.colours": "viz.shared.colour_assignment",
     "viz.compaction": "viz.instruments.compaction.compaction",
     "viz.corruption": "viz.instruments.wire_explorer.corruption",

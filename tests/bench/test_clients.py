@@ -151,7 +151,9 @@ def test_it_says_which_library_is_missing(
 ) -> None:
     find = util.find_spec
     missing = ("kafka", "lz4")
-    monkeypatch.setattr(util, "find_spec", lambda name: None if name in missing else find(name))
+    monkeypatch.setattr(
+        "minikafka.cli.bench.find_spec", lambda name: None if name in missing else find(name)
+    )
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients"])
     assert capsys.readouterr().err.endswith(

@@ -11,7 +11,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("playwright", reason="needs playwright")
 
-from minikafka.viz.render.chromium import executable
+from minikafka.bench.chromium import executable
 
 pytestmark = pytest.mark.soak
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.bench.chromium import executable
 from minikafka.bench.lab import jupyterlab
-from minikafka.viz.render.chromium import executable
 
 ROOT = Path(__file__).parent.parent.parent
 

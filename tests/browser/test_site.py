@@ -197,7 +197,7 @@ def assert_linked(folder: Path, name: str, targets: list[str]) -> None:
 
 def test_the_site_has_the_whole_manual_and_all_that_it_links_to(folder: Path) -> None:
     names = {path.name for path in folder.glob("manual*.html")}
-    assert {f"manual-{path.stem}.html" for path in ROOT.glob("docs/*.md")} <= names
+    assert {f"manual-{path.stem.lower()}.html" for path in ROOT.glob("docs/*.md")} <= names
     for name in (*names, "api.html"):
         text = (folder / name).read_text(encoding="utf-8")
         targets = re.findall(r'<\w+ [^>]*\b(?:href|src|srcset)="([^"]+)"', text)

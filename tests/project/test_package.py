@@ -125,7 +125,7 @@ def declared_by(*extras: str) -> set[str]:
 @pytest.mark.parametrize(
     ("folders", "extras"),
     [
-        (["notebooks", "minikafka/lab", "minikafka/simulator", "minikafka/viz/*"], ["lab"]),
+        (["notebooks", "minikafka/lab", "minikafka/simulator", "minikafka/viz"], ["lab"]),
         (["minikafka", "tests", "tools"], EXTRAS),
     ],
 )
