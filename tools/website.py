@@ -19,6 +19,7 @@ import sys
 from collections.abc import Container
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from itertools import chain, islice
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -55,8 +56,11 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
     except (OSError, TranslationError) as error:
         sys.exit(str(error))
     add_sources(site)
+    # The first kernel starts alone, because traitlets fails if two threads prepare its classes.
+    first = [run(source) for source in islice(pages, 1)]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for place, notebook in zip(pages.values(), pool.map(run, pages), strict=True):
+        notebooks = chain(first, pool.map(run, islice(pages, 1, None)))
+        for place, notebook in zip(pages.values(), notebooks, strict=True):
             add = front.add if place.file == place.home else site.add
             add(place, notebook)
     for file, title, write in reference.PAGES:
