@@ -96,6 +96,7 @@ def play_with(name, seed):
         ("missed_topic", " create later"),
         ("truncated_voters", " 2100 remove-voter "),
         ("trusted_after_kill", " kill "),
+        ("silent_stop", " stop "),
     ],
 )
 def test_the_search_finds(name, step):

@@ -75,12 +75,25 @@ class JoinProblems:
             for partition in topic.partitions
         )
 
+    def _has_restarted(self) -> bool:
+        """Whether the registered broker with this id has this node's directory or addresses."""
+        assert self.member.registration is not None
+        own = self.member.registration.request
+        known = self.member.image.brokers.get(own.broker_id)
+        if known is None:
+            return False
+        return known.log_dirs == own.log_dirs or known.end_points == own.listeners
+
     def on_registration(self, now: int, code: int) -> None:
         """Handle the response to this broker's registration or heartbeat."""
         node_id, cluster_id = self.member.static.node_id, self.member.cluster_id
         match code:
             case ErrorCode.NONE:
                 why = ""
+            case ErrorCode.DUPLICATE_BROKER_REGISTRATION if self._has_restarted():
+                other = self.member.broker_address(node_id)
+                why = f"node.id = {node_id}: waiting until this broker's earlier process at {other}"
+                why += " has been silent for broker.session.timeout.ms"
             case ErrorCode.DUPLICATE_BROKER_REGISTRATION:
                 other = self.member.broker_address(node_id)
                 why = f"node.id = {node_id}: another broker has this id, at {other}; {OTHER_ID}"

@@ -35,6 +35,7 @@ from minikafka.engine.broker.levels import is_for_loggers
 from minikafka.engine.broker.producer_ids import Reserved
 from minikafka.engine.broker.registration import (
     BOOT_ID,
+    ELECTION_MS,
     STOPPED,
     Registration,
     choose_incarnation_id,
@@ -92,8 +93,9 @@ class Member(Broker):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_deciding", "_deferred", "_envelopes", "_is_serving", "_was_replaced", "active",
-        "broker_peers", "directories", "listeners", "membership", "quorum_peers", "registration",
+        "_deciding", "_deferred", "_envelopes", "_has_resigned", "_is_serving", "_was_replaced",
+        "active", "broker_peers", "directories", "is_leaving", "listeners", "membership",
+        "quorum_peers", "registration",
     )  # fmt: skip
 
     def __init__(self, config: BrokerConfig, membership: Membership, rules: Rules = None) -> None:
@@ -121,6 +123,8 @@ class Member(Broker):
         """Requests that arrived before the node was ready. A channel delivers one at a time."""
         self._has_caught_up = False
         self._is_serving = False
+        self.is_leaving = False
+        self._has_resigned = False  # in order to stop
         self._was_replaced = False  # as of the previous metadata
         self.directories = Directories(self, lambda: self.registration, self._ask_active)
         self._refused_topics: set[str] = set()  # only internal topics, so at most three
@@ -152,12 +156,33 @@ class Member(Broker):
         self._join_quorum(me, membership.voters, membership.quorum, now)
 
     def prepare_stop(self, now: int) -> None:
-        if self.registration is not None:
-            self.registration.leave(now)
+        """Hand over the partitions first, because that needs a controller, and then the quorum."""
+        self.is_leaving = True
+        if self.registration is None:
+            self._resign(now)
+        else:
+            self.registration.leave(now, self._resign)
 
-    @property
-    def is_leaving(self) -> bool:  # type: ignore[override]
-        return self.registration is not None and self.registration.is_leaving
+    def _resign(self, now: int) -> None:
+        """The quorum's leader stays until it has a successor, which may need its vote."""
+        if self.quorum.leader is None or self.quorum.is_alone:
+            self.is_leaving = False
+            return
+        voters = {each.node_id for each in self.quorum.voters.others(self.static.node_id)}
+
+        def give_up(now: int) -> None:
+            self.quorum.resign(now)  # it may have been elected again
+            self.is_leaving = False
+
+        def on_response(now: int, node_id: int, response: Any) -> None:
+            if isinstance(response, KafkaError):
+                voters.discard(node_id)
+            if len(voters) <= len(self.quorum.voters) // 2:  # no successor would have a majority
+                give_up(now)
+
+        self._has_resigned = True
+        self.quorum.resign(now, on_response)
+        self.timers.at(now + ELECTION_MS * MS, give_up)
 
     def stop(self, now: int) -> None:
         self.quorum.resign(now)
@@ -190,6 +215,8 @@ class Member(Broker):
         elif leads and self.active is None:
             self._become_active(now)
         if leader_id >= 0:
+            if self._has_resigned and not leads:
+                self.is_leaving = False
             self.timers.at(now, self._abandon_former_controllers)
             self._maybe_open(now)
             if self.registration is not None:
@@ -258,7 +285,7 @@ class Member(Broker):
         write_epoch(self.files, STOPPED, -1)
 
     def _on_opened(self, now: int) -> None:
-        if self.membership.is_broker:
+        if self.membership.is_broker and not self.is_leaving:
             self._register(now)
         self._retry_deferred(now)
 

@@ -51,7 +51,7 @@ RETRY_MS = 50
 LEAVE_MS = 5_000
 """How long a broker waits for other brokers to take over its partitions before it stops anyway."""
 ELECTION_MS = 1_000
-"""How long a stopping broker waits for a new controller after the active one has exited."""
+"""How long a stopping node waits for a new controller after the active one has gone."""
 
 BOOT_ID = "boot.id"
 """The file that stores the machine's boot id and the broker epoch of the last registration."""
@@ -142,6 +142,8 @@ class Registration:
         self._is_replaced = False
         self.is_fenced = True
         self.is_leaving = False  # waiting for permission to stop
+        self._has_left = False  # another heartbeat would unfence this broker again
+        self._on_left: Callable[[int], None] = lambda now: None
         self._was_unfenced = False
         self._is_busy = False  # a request is in flight
         self._gone_since = 0  # µs; when the controller began to refuse connections
@@ -160,7 +162,7 @@ class Registration:
         if self._next is not None:
             self.timers.cancel(self._next)
             self._next = None
-        if self._is_busy:
+        if self._is_busy or self._has_left:
             return
         controller = self.metadata.controller_id
         if self.is_leaving and (controller is None or not self._has_successor):
@@ -197,9 +199,12 @@ class Registration:
         ):
             self.advance(now)
 
-    def leave(self, now: int) -> None:
-        """Begin a controlled shutdown. `is_leaving` stays true until the broker may stop."""
-        self.is_leaving = not self.is_fenced
+    def leave(self, now: int, then: Callable[[int], None]) -> None:
+        """Begin a controlled shutdown, and call `then` when the broker may stop."""
+        self.is_leaving = True
+        self._on_left = then
+        if self.is_fenced or self._has_left:
+            self._leave_now(now)
         self.timers.at(now + LEAVE_MS * MS, self._leave_now)
         self.advance(now)
 
@@ -217,7 +222,10 @@ class Registration:
         return self.metadata.metadata_offset >= self.epoch and has_ended and not self.is_replaced
 
     def _leave_now(self, now: int) -> None:
-        self.is_leaving = False
+        if self.is_leaving:
+            self.is_leaving = False
+            self._has_left = True
+            self.timers.at(now, self._on_left)  # later, because the quorum may be changing its role
 
     def _schedule(self, now: int, ms: int) -> None:
         self._next = self.timers.at(now + ms * MS, self.advance)

@@ -59,7 +59,7 @@ from minikafka.engine.raft.replicated_log import (
     ReplicatedLog,
     values_of,
 )
-from minikafka.engine.raft.state import Context, Role, State
+from minikafka.engine.raft.state import Context, Role, State, Then
 from minikafka.engine.raft.voters import Voter
 from minikafka.node import MS
 from minikafka.record.builder import BatchBuilder
@@ -145,8 +145,11 @@ class Raft(State):
         else:
             self._follow(election.epoch, election.leader_id, now)
 
-    def resign(self, now: int) -> None:
-        """Stop leading. The voter with the longest log is asked to stand for election first."""
+    def resign(self, now: int, then: Then = lambda now, node_id, response: None) -> None:
+        """Stop leading. The voter with the longest log is asked to stand for election first.
+
+        `then` gets each voter's response.
+        """
         if self.leader is None:
             return
         successors = self.leader.followers.by_progress(self.voters)
@@ -166,7 +169,7 @@ class Raft(State):
             request = messages.end_quorum_epoch.EndQuorumEpochRequest(
                 None, topics, self.me.endpoints
             )
-            self.ask(now, voter.node_id, request)
+            self.ask(now, voter.node_id, request, then)
 
     def close(self, now: int) -> None:
         """Flush and close the log."""

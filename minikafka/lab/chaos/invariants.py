@@ -12,6 +12,7 @@
       StrongElr                so have the eligible leader replicas
       SingleVote               a vote never changes within its epoch, even after a restart
       VotersInLog              a node forgets a voter change whose record it has truncated
+      LeaderResigns            the quorum's leader resigns before it stops cleanly
       SingleOwner              a coordinator gives a partition to one member at a time (KIP-848)
       CurrentOffsets           a new coordinator tells offsets only when it knows of every commit
       LossIsReported           a broker that has lost committed records of an in-sync or eligible
@@ -348,15 +349,31 @@ class Invariants:
 
 
 class Promises(Invariants):
-    """Adds the five invariants whose violation a client notices only after further, rare faults."""
+    """Adds the invariants whose violation shows only as a delay, or after further, rare faults."""
 
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
         super().__init__(hosts)
         self._votes: dict[tuple[bytes, int], int] = {}  # by directory id and epoch
+        self._stopping: set[object] = set()  # nodes
+
+    def watch(self, host: SimulatedBroker, is_rival: bool = False) -> None:
+        super().watch(host, is_rival)
+        close = host.close
+
+        def watched_close() -> None:
+            self._stopping.add(host.node)
+            close()
+
+        host.close = watched_close  # type: ignore[method-assign]
 
     def check(self, host: SimulatedBroker) -> None:
         super().check(host)
-        log = cast(Member, host.node).quorum.log
+        quorum = host.node.quorum
+        if host.node in self._stopping and not host.node.is_leaving:
+            self._stopping.remove(host.node)
+            if quorum.role is Role.LEADER and not quorum.is_alone:
+                raise Violation(f"LeaderResigns: {host.name} stops, and has named no successor")
+        log = quorum.log
         if (offset := log.history.latest.offset) >= log.end_offset:
             raise Violation(
                 f"VotersInLog: {host.name} uses the voters of offset {offset}, but its metadata "

@@ -225,7 +225,13 @@ def truncated_voters(patch):
     patch.setattr(VoterHistory, "truncate", lambda self, end_offset: None)
 
 
+def silent_stop(patch):
+    """The quorum's leader stops cleanly, but sends no EndQuorumEpoch."""
+    patch.setattr(Member, "_resign", lambda self, now: setattr(self, "is_leaving", False))
+
+
 FOUND_AS = {
+    "silent_stop": "LeaderResigns",
     "truncated_voters": "VotersInLog",
     "late_commit": "lost-commit",
     "missed_topic": "GroupProgress",

@@ -31,6 +31,43 @@ def test_a_broker_hands_over_before_it_stops(which: int) -> None:
     )
 
 
+@pytest.mark.parametrize("controllers", [0, 3])
+def test_a_controller_hands_over_before_it_stops(controllers):
+    sim = mk.Simulator(4)
+    hosts = sim.cluster(3, controllers, fast_failover_enable=False)
+    (leaver,) = (host for host in hosts if host.node.is_controller)
+    began = sim.now
+    leaver.close()
+    assert sim.run_until(lambda: any(host.node.is_controller for host in hosts), 200)
+    assert sim.now - began < 200_000
+    sim.run(500)
+    assert leaver.node_id not in sim.admin().describe_cluster().brokers
+
+
+def test_a_controller_stops_although_no_voter_answers():
+    sim = mk.Simulator(4)
+    voters = sim.cluster(1, 3)[1:]
+    (leaver,) = (host for host in voters if host.node.is_controller)
+    for host in voters:
+        sim.cut(leaver.name, host.name)
+    began = sim.now
+    leaver.close()
+    assert sim.now - began == 1_000_000
+
+
+def test_a_killed_broker_is_told_to_wait_for_its_earlier_session():
+    sim = mk.Simulator(4)
+    host, *_ = sim.cluster(2, 1, fast_failover_enable=False)
+    host.kill()
+    host.restart()
+    sim.run(10_000)
+    assert [event.what["why"] for event in sim.trace.of("join_problem")] == [
+        "node.id = 1: waiting until this broker's earlier process at broker-1:9092 has been "
+        "silent for broker.session.timeout.ms"
+    ]
+    assert not host.node.registration.is_fenced
+
+
 def test_a_whole_cluster_stops_quickly() -> None:
     sim, hosts = cluster()
     began = sim.now
