@@ -163,6 +163,8 @@ class SimulatedHost:
         if sim.now < self.busy_until:
             sim.withdraw(*self._departing)
         sim.record(self.name, how, fields)
+        if self.alive and sim.recording.is_listening:
+            sim._listener._on_killed(self)
         self.alive = self.is_paused = False
         self._wake = NEVER
         self._arrived.clear()

@@ -23,7 +23,7 @@ from typing import Any
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.replay.recording import Recording, recorded
-from minikafka.trace import warn_unknown
+from minikafka.trace import warn_caller, warn_unknown
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
@@ -93,6 +93,8 @@ class Network:
         self._open: dict[tuple[str, str], list[Direction]] = {}
         self.held: dict[tuple[str, str], list[Parcel]] = {}
         """The messages held on each cut direction, by (source, target)."""
+        self._namesakes: Callable[[str], list[str]] = lambda name: []  # set by the simulator
+        self._spared: set[str] = set()  # the clients that a warning has named
 
     @recorded
     def set_link(self, source: str, target: str, link: Link) -> None:
@@ -104,10 +106,35 @@ class Network:
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
         source, target = source.partition(":")[0], target.partition(":")[0]
         warn_unknown("node", (source, target), self.starts)
-        source, target = self.place(source), self.place(target)
-        self._links[source, target] = link
-        for direction in self._open.get((source, target), ()):
+        ends = self.place(source), self.place(target)
+        self._links[ends] = link
+        for direction in self._open.get(ends, ()):
             direction.link = link
+        if link != self.default_link(*ends):
+            self._warn_of_spared(source, target, lambda ends: self._link(*ends) == link)
+
+    def _warn_of_spared(
+        self, source: str, target: str, is_hit: Callable[[tuple[str, str]], bool]
+    ) -> None:
+        """Warn once if a fault names "billing", and a live "billing#2" does not have it too."""
+        for name in source, target:
+            links = {
+                other: (self.place(other), target)
+                if name == source
+                else (source, self.place(other))
+                for other in self._namesakes(name)
+                if other not in self._spared
+            }
+            if spared := [other for other, ends in links.items() if not is_hit(ends)]:
+                self._spared.update(spared)
+                warn_caller(
+                    f"this fault reaches {name}, but not {', '.join(spared)}, with the same "
+                    "client.id. If a cell has run twice, close the earlier client before you "
+                    "create the next. Otherwise, give each client its own id"
+                )
+
+    def _link(self, source: str, target: str) -> Link:
+        return self._links.get((source, target)) or self.default_link(source, target)
 
     def default_link(self, source: str, target: str) -> Link:
         """The link of a direction that `set_link` has not changed."""
@@ -128,15 +155,14 @@ class Network:
         return self.held.pop((source, target), [])
 
     def latency_us(self, source: str, target: str) -> int:
-        return self._links.get((source, target), self.default_link(source, target)).latency_us
+        return self._link(source, target).latency_us
 
     def direction(self, source: str, target: str) -> Direction:
         """A new channel's direction from `source` to `target`."""
         pair = source, target
         if pair not in self._randoms:
             self._randoms[pair] = Random(f"{self._seed}/{source}/{target}")
-        link = self._links.get(pair) or self.default_link(*pair)
-        direction = Direction(link, self._randoms[pair])
+        direction = Direction(self._link(*pair), self._randoms[pair])
         self._open.setdefault(pair, []).append(direction)
         return direction
 

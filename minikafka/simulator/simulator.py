@@ -166,6 +166,7 @@ class Simulator(Transport):
         self.visitors: dict[str, Any] = {}
         """The clients that a theatre's acts have started, by name."""
         self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
+        links._namesakes = self._namesakes
         self._calendar = Calendar()
         self.starts = self.network.starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
@@ -510,17 +511,30 @@ class Simulator(Transport):
             self._consumers[node.name] = host
         return host
 
+    def _namesakes(self, name: str) -> list[str]:
+        """The live clients that have got a number, because this name was taken."""
+        if name in self.processes:  # the user has chosen that name for one process
+            return []
+        real = self._outside_clients if self.recording.is_listening else {}
+        return [
+            other
+            for other in [*self._consumers, *real]
+            if other.rpartition("#")[0] == name
+            and (real[other].program.is_running if other in real else self._consumers[other].alive)
+        ]
+
     def listen(self, port: int = 0) -> Listener:
         """Open the brokers to real clients, in any language. Time then passes at its real speed.
 
             sim = mk.Simulator(seed=7)
-            leader, _, _ = sim.cluster(brokers=3)
+            leader, _, _ = sim.cluster(brokers=3, fast_failover_enable=False)
             with sim.listen() as kafka:
                 print(kafka.bootstrap_servers)  # such as 127.0.0.1:40123
                 leader.kill()
 
-        Each real client becomes a node that is named by its `client.id`, so faults, tables and
-        views work as usual. Without `with`, it goes on until `close()`, or until the next `listen`.
+        Faults, tables and views name a real client by its `client.id`, and a fault reaches all
+        clients with that id in its process. `fast_failover_enable=False` selects Apache Kafka's
+        slower failover. Without `with`, it goes on until `close()`, or until the next `listen`.
         Port 0 is any free one, and only this machine can connect. See docs/listening.md.
 
         - An error in the background, such as one in a scheduled function, ends the listener. The
@@ -560,15 +574,17 @@ class Simulator(Transport):
         node has yet causes a warning.
 
         A client's name is its `client.id`, so producers and admins with one id share their links.
+        A second consumer or real process with the id "a" is "a#2", and a cut that spares it warns.
         """
         for name in source, target:
             if not isinstance(name, str):
                 raise TypeError(f"expected a node name such as 'broker-1', not {name!r}")
         warn_unknown("node", (source, target), self.starts)
-        source, target = self.network.place(source), self.network.place(target)
-        for ends in ((source, target), (target, source))[: 1 + both_ways]:
+        places = self.network.place(source), self.network.place(target)
+        for ends in (places, places[::-1])[: 1 + both_ways]:
             self.record(ends[0], "cut", {"to": ends[1]})
             self.network.cut(*ends)
+        self.network._warn_of_spared(source, target, lambda ends: ends in self.network.held)
 
     @recorded
     def heal(self, source: str | None = None, target: str | None = None) -> None:

@@ -160,7 +160,6 @@ def restart_all(sim: mk.Simulator, after_ms: int) -> None:
         broker.restart()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux shows the process at a socket")
 @pytest.mark.sample(where=lambda client, brokers: (client, brokers) == ("kcat", 3))
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("client", NAMES)
@@ -184,8 +183,10 @@ def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) ->
         until_written("first", "second")
         restart_all(sim, 2_500)
         until_written("first", "second")
-        for broker in sim.broker_hosts():
-            sim.cut(NAMES[client], broker.name)
+        with pytest.warns(UserWarning, match=f"but not {NAMES[client]}#2") as warned:
+            for broker in sim.broker_hosts():
+                sim.cut(NAMES[client], broker.name)
+        assert len(warned) == 1
         stage.run(500)
         end = end_of("first")
         stage.run(5_000)
@@ -206,7 +207,7 @@ def test_a_program_that_is_started_again_keeps_its_node() -> None:
 
 @pytest.mark.sample(where=lambda brokers: brokers == 1)
 @pytest.mark.parametrize("brokers", [1, 3])
-def test_idempotent_producers_in_one_process_keep_their_nodes(brokers: int) -> None:
+def test_idempotent_producers_in_one_process_are_cut_together(brokers: int) -> None:
     sim = with_topics(brokers, "orders")
     delivered: list[object] = []
 
@@ -226,13 +227,14 @@ def test_idempotent_producers_in_one_process_keep_their_nodes(brokers: int) -> N
         send(first, *others)
         for broker in sim.broker_hosts():
             sim.cut("rdkafka", broker.name)
-        first.produce("orders", b"held")
-        send(*others)
-        assert first.flush(0.5) == 1
+        for each in first, *others:
+            each.produce("orders", b"held")
+            assert each.flush(0.5) == 1
         sim.heal()
-        send(first)
+        send(first, *others)
         assert not any(delivered)
-        assert kafka.clients == ["rdkafka", "rdkafka#2", "rdkafka#3"]
+        assert kafka.clients == ["rdkafka"]
+    assert [row["fate"] for row in sim.records()] == ["stored"] * 16
 
 
 @pytest.mark.sample(where=lambda brokers, client: brokers == 3 and client != test_tiny.with_tiny)

@@ -143,3 +143,24 @@ def test_members_with_one_id_are_two_in_the_views_and_have_one_id_at_the_broker(
 def test_a_consumer_without_partitions_gets_the_advice_for_its_configs(sim, configs, call):
     with pytest.raises(ValueError, match=f"nothing is assigned; call {call}"):
         sim.consumer(**configs).poll()
+
+
+def slow_down(sim, name, broker):
+    sim.network.set_link(broker, name, mk.Link(latency_us=60_000_000))
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("fault", [mk.Simulator.cut, slow_down])
+def test_a_fault_that_spares_a_namesake_takes_effect_and_warns_once(fault):
+    sim = mk.Simulator()
+    sim.broker()
+    sim.producer().send("orders", b"tea").result()
+    consumers = [sim.consumer(client_id="a", auto_offset_reset="earliest") for _ in range(4)]
+    consumers.pop().close()
+    fault(sim, "a#3", "broker-1")
+    with pytest.raises(UserWarning, match="reaches a, but not a#2, with"):
+        fault(sim, "a", "broker-1")
+    for consumer in consumers:
+        consumer.assign([("orders", 0)])
+    assert [len(consumer.poll(1_000)) for consumer in consumers] == [0, 1, 0]
+    fault(sim, "a", "broker-1")

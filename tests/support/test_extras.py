@@ -16,7 +16,7 @@ from minikafka import viz
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-CORE = "fastcrc", "cramjam", "click", "rich", "markdown-it-py", "mdurl", "pygments"
+CORE = "fastcrc", "cramjam", "click", "psutil", "rich", "markdown-it-py", "mdurl", "pygments"
 """The dependencies, and those of rich."""
 
 

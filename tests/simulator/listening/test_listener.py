@@ -1,5 +1,6 @@
 """A listener's life, its time and its limits. The real clients here are our own, on sockets."""
 
+import select
 import signal
 import socket
 import sqlite3
@@ -7,7 +8,9 @@ import sys
 import threading
 import time
 from functools import partial
+from unittest.mock import Mock
 
+import psutil
 import pytest
 
 import minikafka as mk
@@ -112,18 +115,18 @@ def test_a_real_client_and_a_simulated_one_share_a_log(start):
     assert kafka.clients == ["shop#2"]
 
 
-def test_a_cut_holds_back_only_its_own_client(sim):
+def test_a_cut_holds_back_all_clients_with_its_id_and_no_other(sim):
     with sim.listen() as kafka, Wire(kafka.bootstrap_servers) as one:
         assert one.works()
-        with Wire(kafka.bootstrap_servers) as two:
-            assert two.works()
-            sim.cut("till", "broker-1")
-            one.send(ApiVersionsRequest(), 0)
-            assert sim.run_until(lambda: sim.network.held["till", "broker-1"], PATIENCE_MS)
-            assert two.works()
-        sim.heal()
-        assert one.receive().api_keys
-    assert kafka.clients == ["till", "till#2"]
+        sim.cut("till", "broker-1")
+        with Wire(kafka.bootstrap_servers) as two, Wire(kafka.bootstrap_servers, "shop") as shop:
+            for wire in one, two:
+                wire.send(ApiVersionsRequest(), 0)
+            assert all(shop.works() for _ in range(5))
+            assert not select.select([one.socket, two.socket], [], [], 0)[0]
+            sim.heal()
+            assert one.receive().api_keys and two.receive().api_keys
+    assert kafka.clients == ["till", "shop"]
 
 
 def test_the_overview_draws_a_loop_of_cuts_as_one_fault():
@@ -164,26 +167,24 @@ def test_an_idle_client_keeps_its_ports_while_others_come_and_go(sim, monkeypatc
     assert kafka.clients == ["idle", "busy"]
 
 
-def test_an_idle_client_keeps_its_name(sim, skip):
+@pytest.mark.parametrize("is_visible", [True, False])
+def test_an_idle_client_shares_its_name_with_a_later_one(sim, monkeypatch, is_visible):
+    if not is_visible:
+        monkeypatch.setattr(
+            psutil.Process, "net_connections", Mock(side_effect=psutil.AccessDenied)
+        )
     with sim.listen() as kafka:
-        ask_for_broker(kafka, "shop")
-        end = sim.now + 3_000_000
-        while sys.platform == "linux" and sim.now < end:  # elsewhere, that holds only for 2 s
-            skip(10**9)
-            sim.run(1)
-        ask_for_broker(kafka, "shop")
-    assert kafka.clients == ["shop", "shop#2"]
+        for address in [ask_for_broker(kafka, "shop") for _ in range(2)]:
+            with Wire(address, "shop") as wire:
+                assert wire.works()
+    assert kafka.clients == ["shop"]
 
 
-def test_a_cell_that_replaces_its_client_keeps_the_name(sim, monkeypatch):
-    monkeypatch.setattr(connections, "SECOND_LOOK_US", 500_000)
+def test_a_cell_that_replaces_its_client_keeps_the_name(sim):
     with sim.listen() as kafka, Wire(ask_for_broker(kafka, "till")) as old:
         assert old.works()
         with Wire(kafka.bootstrap_servers) as new:
-            new.send(ApiVersionsRequest(), 0)
-            sim.run(10)
-            old.socket.close()
-            assert new.receive()
+            assert new.works()
     assert kafka.clients == ["till"]
 
 

@@ -1,0 +1,131 @@
+"""What a real client experiences when its links are cut, or when a broker dies."""
+
+import socket
+from contextlib import ExitStack
+
+import pytest
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.wire.messages.metadata import MetadataRequest
+
+from .test_listener import PATIENCE_MS, Wire, read
+
+
+def addresses(kafka):
+    with Wire(kafka.bootstrap_servers) as wire:
+        wire.send(MetadataRequest(topics=[]), 1)
+        return {each.node_id: (each.host, each.port) for each in wire.receive().brokers}
+
+
+def connect(address):
+    return Wire(f"{address[0]}:{address[1]}")
+
+
+def refuses(address):
+    try:
+        socket.create_connection(address).close()
+    except ConnectionError as error:
+        return isinstance(error, ConnectionRefusedError)
+    return False
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize("name", ["billing", "billing#2"])
+def test_a_service_is_cut_as_a_whole_under_any_of_its_names(name):
+    sim = mk.Simulator()
+    sim.broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+    with sim.listen() as kafka, ExitStack() as stack:
+        configs = {"bootstrap.servers": kafka.bootstrap_servers, "client.id": "billing"}
+        producer = stack.enter_context(mk.Producer(configs))
+        producer.send("orders", b"tea").result()
+        configs["auto.offset.reset"] = "earliest"
+        consumers = [stack.enter_context(mk.Consumer(configs, group_id=it)) for it in "ab"]
+        for consumer in consumers:
+            consumer.subscribe("orders")
+            read(consumer, 1)
+        sim.cut(name, "broker-1")
+        sim.producer().send("orders", b"cake").result()
+        soup = producer.send("orders", b"soup")
+        assert not any(consumer.poll(300) for consumer in consumers) and not soup.done()
+        sim.heal(name)
+        for consumer in consumers:
+            assert [record.value for record in read(consumer, 2)] == [b"cake", b"soup"]
+    assert kafka.clients == ["billing", "billing#2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["kill", "crash", "close"])
+def test_a_broker_refuses_connections_until_it_serves_again(fault):
+    sim = mk.Simulator()
+    broker, _, controller = sim.cluster(brokers=2, controllers=1, fast_failover_enable=True)
+    with sim.listen() as kafka:
+        address = addresses(kafka)[1]
+        with connect(address) as wire:
+            assert wire.works()
+            sim.call_later(0, getattr(broker, fault))
+            assert wire.receive() is None
+        assert refuses(address)
+        sim.run(100)
+        controller.pause()
+        broker.restart()
+        sim.run(100)
+        assert refuses(address)
+        assert 2 in addresses(kafka), "the bootstrap port leads to the other broker"
+        controller.resume()
+        assert sim.run_until(lambda: not refuses(address), PATIENCE_MS)
+        with connect(address) as wire:
+            assert wire.works()
+
+
+@pytest.mark.slow
+def test_no_refusal_passes_a_cut_and_a_taken_port_is_replaced():
+    sim = mk.Simulator()
+    broker = sim.broker()
+    with sim.listen() as kafka:
+        address = addresses(kafka)[1]
+        sim.cut("till", "broker-1")
+        broker.kill()
+        sim.run(100)
+        assert not refuses(address)
+        sim.heal()
+        assert sim.run_until(lambda: refuses(address), PATIENCE_MS)
+        with socket.create_server(address):
+            broker.restart()
+            with connect(addresses(kafka)[1]) as wire:
+                assert wire.works()
+
+
+def test_a_new_client_finds_the_broker_that_it_can_reach():
+    sim = mk.Simulator()
+    paused, dead, cut, lossy, *_ = sim.cluster(5, 1, fast_failover_enable=False)
+    with sim.listen() as kafka:
+        addresses(kafka)
+        paused.pause()
+        dead.kill()
+        sim.cut("till", cut.name)
+        sim.network.set_link(lossy.name, "till", mk.Link(loss=1))
+        assert 5 in addresses(kafka)
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize(
+    ("start", "configs", "fault", "lines"),
+    [
+        (mk.Simulator.cluster, {}, "kill", 1),
+        (mk.Simulator.cluster, {}, "crash", 1),
+        (mk.Simulator.cluster, {}, "pause", 0),
+        (mk.Simulator.cluster, {"fast_failover_enable": True}, "kill", 0),
+        (mk.Simulator.cluster, {"fast.failover.enable": "false"}, "kill", 0),
+        (mk.Simulator.cluster, {"brokers": 1, "controllers": 1}, "kill", 0),
+        (tiny.cluster, {}, "kill", 0),
+    ],
+)
+def test_a_fast_failover_is_logged_once_unless_it_was_chosen(start, configs, fault, lines, caplog):
+    sim = mk.Simulator()
+    hosts = start(sim, **configs)
+    with sim.listen():
+        for host in hosts:
+            getattr(host, fault)()
+    assert caplog.text.count("fast_failover_enable=False") == lines
