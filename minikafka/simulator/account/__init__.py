@@ -6,7 +6,7 @@
                                                    └─► outages.py
 
 These are the main files. totals.py counts the fates over time, and texts.py shortens values.
-wait_words.py has the sentences of waits.py.
+wait_words.py has the sentences of waits.py, and errors.py the errors that real clients have got.
 
 Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
 """

@@ -10,7 +10,7 @@ from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from minikafka.node import Channel, Request, Response
+from minikafka.node import Channel, Closed, Request, Response
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import leaving_ids
 from minikafka.simulator.account.history import Key, in_order
@@ -51,6 +51,7 @@ class Client:
     has_matched: bool = False  # its pattern against the topics
     has_asked: bool = False  # for offsets, which may be all that its program wants
     has_ended: bool = False
+    has_closed_fetch: bool = False  # a real consumer may end while a producer keeps its node
     hang_up: str = ""  # how a real client has lost its last connection, until it opens another
     is_shared: bool = False  # the trace cannot tell it from another client of this name
 
@@ -77,7 +78,7 @@ class Clients:
             if kind == "closed":
                 client.hang_up = entries.hang_ups.get(moment, client.hang_up)
             elif kind == "sent" and client.hang_up:
-                client = self.by_name[node] = Client(node, began=moment, nodes=1)
+                client = self.by_name[node] = Client(node, client.process, moment, nodes=1)
             if client.nodes == 1 and not client.has_ended and self._is_end(client, kind, what):
                 client.has_ended = True
                 yield client
@@ -88,6 +89,7 @@ class Clients:
                 client.joins.discard(what.channel)
                 if what.channel is client.channel:
                     client.channel = None  # a library also closes a connection that has broken
+                    client.has_closed_fetch = self._is_voluntary(client, what)
             elif kind == "sent" and isinstance(what, Response):
                 _on_response(self.by_name[what.channel.client], what)
             elif kind == "sent":
@@ -98,6 +100,16 @@ class Clients:
                 if _api_of(what) == "JoinGroup":
                     member.joins.add(what.channel)
         yield from [client for client in self.by_name.values() if not client.has_ended]
+
+    def is_cut(self, client: Client, broker: str) -> bool:
+        place = client.process or client.name
+        return bool(self.cuts & {(place, broker), (broker, place)})
+
+    def _is_voluntary(self, client: Client, closing: Closed) -> bool:
+        """Whether a real client has closed a connection that had no fault."""
+        broker = closing.channel.server.partition(":")[0]
+        has_fault = broker in self.outages or self.is_cut(client, broker)
+        return client.name in self._entries.outside and closing.reason == "closed" and not has_fault
 
     def _is_end(self, client: Client, kind: str, what: Any) -> bool:
         """A program may go on after it has closed its consumer."""
@@ -182,6 +194,7 @@ class Clients:
             client.has_asked = True
         if (is_fetch or api == "JoinGroup") and request.channel is not client.channel:
             client.channel = request.channel
+            client.has_closed_fetch = False
             if is_library(client.name):
                 client.has_ended = False
 

@@ -110,6 +110,9 @@ class Groups:
             return
         if member.id in leaving:
             self._leave(moment, member)
+            for each in getattr(request, "members", ()):
+                if each.reason and each.member_id == member.id and member.name in self._outside:
+                    member.group.reasons[moment] = each.reason
         elif not leaving:
             self._requests[message.channel, message.correlation_id] = request
 

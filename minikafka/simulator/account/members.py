@@ -48,6 +48,7 @@ class Group:
         self.name = name
         self.assignor = ""  # of the classic protocol
         self.sessions_ms: dict[str, int] = {}  # the session.timeout.ms of real classic members
+        self.reasons: dict[int, str] = {}  # that real members have given for leaving, by moment
         self.generation = Timeline(0)
         self.awaited = Timeline("")  # a member of the last generation that has not joined again
         self.states: dict[str, Timeline[str]] = {}  # "joining", "member", or one of ENDS

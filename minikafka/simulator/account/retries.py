@@ -61,13 +61,13 @@ class HangUps:
     """
 
     def __init__(self, reports: list[Call]) -> None:
-        self.hasty: dict[Channel, int] = {}
+        self.hasty: dict[Channel, int] = {}  # when each of these was closed
+        self.opened_us: dict[Channel, int] = {}  # of all connections
         dates = pairwise(each for each in reports if each.kind == "date_set")
         jumps = [(new.time, new.what["ahead_us"] - old.what["ahead_us"]) for old, new in dates]
         self._stalls_us = [time for time, jump_us in jumps if jump_us >= SLOW_US] + [NEVER]
         self._brokers: dict[str, set[int]] = defaultdict(set)  # all that each client has heard of
         self._missed_us: dict[str, int] = {}  # when its metadata has last lacked one of them
-        self._opened_us: dict[Channel, int] = {}
         self._asked_us: dict[Channel, dict[int, int]] = defaultdict(dict)  # by correlation id
 
     def note_message(self, event: Event) -> None:
@@ -75,7 +75,7 @@ class HangUps:
         message = event.what
         asked_us = self._asked_us[message.channel]
         if isinstance(message, Request):
-            self._opened_us.setdefault(message.channel, event.time)
+            self.opened_us.setdefault(message.channel, event.time)
             asked_us[message.correlation_id] = event.time
         elif event.time - asked_us.get(message.correlation_id, -SLOW_US) < SLOW_US:
             del asked_us[message.correlation_id]
@@ -87,7 +87,7 @@ class HangUps:
 
     def note_hang_up(self, moment: int, event: Event) -> None:
         channel = event.what.channel
-        opened_us = self._opened_us.pop(channel, event.time)
+        opened_us = self.opened_us.get(channel, event.time)
         stall_us = self._stalls_us[bisect_left(self._stalls_us, opened_us)]
         has_missed = self._missed_us.get(event.node, -1) >= opened_us
         if self._asked_us.pop(channel, None) or stall_us <= event.time or has_missed:
@@ -95,9 +95,9 @@ class HangUps:
 
 
 class Retries:
-    """`hang_ups` says when a client has closed each connection that it may have given up."""
+    """Several producers may share a node, so only their requests tell them apart."""
 
-    def __init__(self, history: History, hang_ups: dict[Channel, int]) -> None:
+    def __init__(self, history: History, hang_ups: HangUps) -> None:
         self.copies: set[Send] = set()  # they only repeat an earlier send
         self._history = history
         self._hang_ups = hang_ups
@@ -112,7 +112,7 @@ class Retries:
         producer = header.producer_id, header.producer_epoch
         numbered = self._numbered[write.partition, producer]
         client_id = write.producer.partition("#")[0]  # a client may come back as another node
-        failed = self._failed[write.partition, client_id]
+        failed = self._failed[write.partition, client_id, write.acks]
         originals = []
         for send, record in zip(write.sends, records, strict=True):
             sequence = header.base_sequence + send.index
@@ -142,7 +142,7 @@ class Retries:
         (attempt,) = write.attempts
         if write.outcome != "acknowledged":
             return attempt.known or attempt.broken
-        closed = self._hang_ups.get(self._channel_of(write))
+        closed = self._hang_ups.hasty.get(self._channel_of(write))
         if not (closed and attempt.known and write.acks and write.sends[0].sent_us):
             return None
         return closed if self._is_soon(closed, after=attempt.known) else None
@@ -158,8 +158,9 @@ class Retries:
         send, earlier, moment, its_producer = failures[0]
         if its_producer == producer and producer[0] >= 0:  # a retry would have kept its number
             return None
-        if earlier.outcome == "acknowledged" and its_producer[0] != producer[0]:  # a new producer
-            return None
+        has_failed = earlier.outcome != "acknowledged" and moment <= write.opened
+        if not has_failed and (its_producer[0] != producer[0] or self._is_beside(earlier, write)):
+            return None  # it is from another producer
         if moment > write.opened:
             has_moved = self._channel_of(earlier) is not self._channel_of(write)
             is_same_client = earlier.producer == write.producer
@@ -167,6 +168,12 @@ class Retries:
                 return None
         failures.popleft()
         return send
+
+    def _is_beside(self, earlier: Write, write: Write) -> bool:
+        """Whether both had their connections to one broker when the earlier one left."""
+        channel = self._channel_of(write)
+        was_open = self._hang_ups.opened_us[channel] <= self._history.time_of(earlier.opened)
+        return was_open and channel.server == self._channel_of(earlier).server
 
     def _latest(self, send: Send) -> Write | None:
         return self._places[send][-1].write if send in self._places else send.write

@@ -54,7 +54,7 @@ class Write:
     """What its producer knows: "acknowledged", "failed", "waiting", or "dropped" if it has died.
     None if a request of another library has failed, because it may retry or give up."""
     ended: int | None = None  # when it got that outcome
-    error: str = ""
+    error: str = ""  # that it has failed with; for a real client, a broker's latest answer
     offset: int | None = None  # in the acknowledgement
 
     # fates.py fills in the rest.

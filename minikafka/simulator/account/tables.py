@@ -121,7 +121,7 @@ def _record_row(account: Account, send: Send) -> Row:
     if write.outcome == "acknowledged":
         acknowledged_us = time_of(write.ended or 0)
     offsets = offsets_of(send, account.last)
-    is_secret = write.is_foreign and acknowledged_us is None
+    is_secret = write.is_foreign and acknowledged_us is None and not write.error
     return {
         "record": send.number,
         "producer": send.producer,

@@ -12,6 +12,7 @@ from minikafka.support.escaping import escaped
 
 MOST_CHARACTERS = 20
 """A longer key or value is shortened in the middle, because its end often tells it from others."""
+LONGEST_QUOTE = 100
 
 JSON_ESCAPES = re.compile(r"\\\\|((?:\\u(?!00[0-7])[0-9a-fA-F]{4})+)")
 """An escaped backslash, or letters outside ASCII as `json.dumps` writes them by default."""
@@ -38,6 +39,11 @@ def shortened(text: str) -> str:
     if len(text) > MOST_CHARACTERS:
         text = f"{text[: MOST_CHARACTERS - 7]}…{text[-6:]}"
     return escaped(text)
+
+
+def clipped(text: str) -> str:
+    """A client's own words, as a sentence can quote them."""
+    return escaped(text if len(text) <= LONGEST_QUOTE else f"{text[: LONGEST_QUOTE - 1]}…")
 
 
 def without_json_escapes(text: str) -> str:

@@ -14,10 +14,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from minikafka.node import MS, NEVER
 from minikafka.simulator.account import wait_words as words
 from minikafka.simulator.account.clients import Client, Clients, is_library, short_names
+from minikafka.simulator.account.errors import Refusals
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.history import Key, Log
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.sends import Send
+from minikafka.simulator.account.texts import clipped
 from minikafka.simulator.account.wait_words import Words
 from minikafka.wire.errors import ErrorCode
 
@@ -64,6 +66,7 @@ class Waits:
         self.names = short_names(account)
         self.last_reads = {read.consumer: read.moment for read in account.reads.all}
         self._consumers = self._judge_consumers()
+        self.errors = list(self._errors())
         sends = account.writes.sends
         self._sends = [send for send in sends if fate_of(send, account.last) == "waiting"]
 
@@ -72,7 +75,7 @@ class Waits:
         consumers = [wait for wait in self._consumers if wait.has_ended or sim.now < wait.until_us]
         others = [*consumers[1:], *self._producers(sim.now)]
         others.sort(key=lambda wait: wait.has_ended or wait.kind in ("unused", *FOUND_NOTHING))
-        return [*_programs(sim), *consumers[:1], *others]
+        return [*_programs(sim), *consumers[:1], *self.errors, *others]
 
     def name(self, client: str) -> str:
         return self.names.get(client, client)
@@ -88,6 +91,12 @@ class Waits:
             if case.wait and not (case.wait.has_ended and group in reading_groups):
                 waits.append(case.wait)
         return waits
+
+    def _errors(self) -> Iterator[Wait]:
+        for who, api, (kind, name), error in Refusals(self.account):
+            subject = f" for {kind} {clipped(name)}" if name else ""
+            sentence = f"{self.name(who)} sent {api}{subject}, and got the error {error}."
+            yield Wait("error", sentence, group=name if kind == "group" else None, client=who)
 
     def _producers(self, now: int) -> Iterator[Wait]:
         counts = Counter((send.producer, send.topic, _state_of(send, now)) for send in self._sends)
@@ -166,7 +175,8 @@ class Case:
     def _reasons(self) -> Iterator[Wait]:
         """The first one is the answer, so each may assume that those before it do not apply."""
         client = self.client
-        if self.has_read and (client.has_ended or client.name in self._clients.outages):
+        may_have_ended = client.has_ended or client.has_closed_fetch
+        if self.has_read and (may_have_ended or client.name in self._clients.outages):
             return
         if not (client.settings or client.group or client.starts):
             yield from self._unknown_client()
@@ -255,7 +265,7 @@ class Case:
         is_back = self._group.states[who].at(self._now) in ("joining", "member")
         if is_back and self._group.owned_by(who, self._now, "dead"):
             return self._in_tense(words.EXPIRES, name=f"the old {name}")
-        is_healthy = not outage and not self._is_cut(other, self.client.coordinator)
+        is_healthy = not outage and not self._clients.is_cut(other, self.client.coordinator)
         has_heard = ErrorCode.REBALANCE_IN_PROGRESS in other.errors.get("Heartbeat", ())
         if is_healthy and other.phase == "STABLE" and (has_heard or not other.process):
             return f"{name} {self._in_tense(words.POLLS)} and {self._in_tense(deed)}"
@@ -330,12 +340,8 @@ class Case:
     def _unreachable(self, broker: str, topic: str | None = None) -> Iterator[Wait]:
         if state := self._clients.outages.get(broker):
             yield self._say("broker", words.OUTAGE, topic, name=broker, state=state)
-        elif self._is_cut(self.client, broker):
+        elif self._clients.is_cut(self.client, broker):
             yield self._say("broker", words.CUT_OFF, topic, name=broker)
-
-    def _is_cut(self, client: Client, broker: str) -> bool:
-        place = client.process or client.name
-        return bool(self._clients.cuts & {(place, broker), (broker, place)})
 
     def _before_first_fetch(self) -> Iterator[Wait]:
         client = self.client

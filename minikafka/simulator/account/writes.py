@@ -66,6 +66,9 @@ class Writes:
             self.by_partition.setdefault(write.partition, []).append(write)
             if write.outcome == "waiting":
                 self._producers.note_obstacle(write)
+            if write.producer in self.outside and write.outcome != "acknowledged":
+                errors = (each.error for each in reversed(write.attempts) if each.known)
+                write.error = next(errors, "")
         for partition, writes in self.by_partition.items():
             self._fates.decide(partition, writes)
         self.losses = sorted(self._fates.losses, key=lambda loss: loss.moment)
@@ -84,8 +87,14 @@ class Writes:
         """The writes in a stored batch, by offset. Only a real client's retry makes several."""
         return self._shared.get(batch) or ([self.by_batch[batch]] if batch in self.by_batch else [])
 
+    def seen_us(self, send: Send) -> int:
+        """When the run first shows a record. A real client's timestamp may be much older."""
+        if send.write and (send.sent_us is None or send.producer in self.outside):
+            return self._history.time_of(send.write.opened)
+        return send.sent_us or 0
+
     def _join_retries(self) -> None:
-        retries = Retries(self._history, self._hang_ups.hasty)
+        retries = Retries(self._history, self._hang_ups)
         for write, records in self._outside_batches.items():
             retries.add(write, records)
         self._outside_batches.clear()
