@@ -1,5 +1,7 @@
 """The words for brokers, offsets, files and sizes that the pictures share."""
 
+NEW_TIMESTAMP = "A retry with a new timestamp counts as another record."
+
 
 def broker_name(node_id: int) -> str:
     return f"broker-{node_id}"

@@ -1,9 +1,14 @@
-"""The programs in a trace. The theatre draws a program and all its clients as one node."""
+"""The programs in a trace. The theatre draws a program and all its clients as one node.
+
+The nodes of a real program are different members, so they stay apart, and share only their links.
+"""
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any
 
+from minikafka.simulator.account.entries import outside_clients
 from minikafka.trace import Trace
 
 STATES = {
@@ -22,6 +27,10 @@ class Programs:
     def __init__(self, trace: Trace) -> None:
         started = (event for event in trace.of("started") if event.what)
         self.owners = {event.node: event.what.get("process", event.node) for event in started}
+        self._sharing: dict[str, list[str]] = {}  # all nodes of a real program, by its first
+        for node in sorted(outside_clients(trace) & self.owners.keys()):
+            first = self.owners.pop(node)
+            self._sharing.setdefault(first, [first]).append(node)
         self.states: dict[str, list[list[Any]]] = {}  # [time, state, error]
         self.beats: list[list[Any]] = []
         for time, name, kind, _, what in trace.of(*STATES):
@@ -29,6 +38,14 @@ class Programs:
             if name in self.states:
                 self.beats.append([time, idea, f"{name} {verb}{error and f': {error}'}"])
             self.states.setdefault(name, []).append([time, state, error])
+
+    def with_shared_links(self, rows: list[list[Any]]) -> list[list[Any]]:
+        """Repeat each [since, until, from, to] for all nodes that use that link."""
+        return [
+            [since, until, *link]
+            for since, until, *ends in rows
+            for link in product(*(self._sharing.get(end, [end]) for end in ends))
+        ]
 
     def node(self, name: str) -> str:
         """The name under which a client is drawn."""

@@ -37,6 +37,7 @@ from minikafka.viz.instruments.theatre.backlogs import Row as Row
 from minikafka.viz.instruments.theatre.backlogs import pending, unread
 from minikafka.viz.instruments.theatre.programs import Programs
 from minikafka.viz.shared.labels import records_text
+from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import (
     FOLLOWER_FETCH,
     IN_TRANSIT,
@@ -216,6 +217,8 @@ class _SceneBuilder:
         self._read_consumers()
         for cut in (*scene.cuts, *scene.slow):
             cut[1] = scene.end + 1 if cut[1] is None else cut[1]
+        scene.cuts = programs.with_shared_links(scene.cuts)
+        scene.slow = programs.with_shared_links(scene.slow)
         self._read_tally(Tally(trace))
         scene.beats.sort(key=lambda beat: beat[0])
         return scene
@@ -318,7 +321,7 @@ class _SceneBuilder:
     def _add_link_beats(self, trace: Trace) -> None:
         """One beat covers both directions of all links of a node that change together."""
         changes: dict[tuple[int, str, str], list[str]] = {}
-        for event in trace.of(*LINK_BEATS):
+        for _, event in together(trace, enumerate(trace.of(*LINK_BEATS))):
             if event.node not in changes.get((event.time, event.kind, event.what["to"]), ()):
                 changes.setdefault((event.time, event.kind, event.node), []).append(
                     event.what["to"]

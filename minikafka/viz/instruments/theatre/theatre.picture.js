@@ -328,7 +328,7 @@ function drawLinks(p, state, layout, selected) {
       const targets = used.map(name => valueAt(state.scene.targets[client]?.[name], state.time, null));
       for (const { name } of state.brokers.filter(each => each.life !== DOWN && targets.includes(each.name))) {
         const way = wayBetween(layout, client, name),
-          isCut = clients[client].isProgram && state.isBroken(client, name);
+          isCut = state.isBroken(client, name);
         p.path(
           curve(way),
           isCut ? { stroke: "edge", stroke_dasharray: "3 4" } : { ...THIN, stroke: writes ? "write" : "read" },

@@ -15,6 +15,7 @@ from minikafka.simulator.account.history import cluster_of
 from minikafka.trace import NO_CAUSE, Event, Trace
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
+from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import (
     LIFE,
     METADATA_TOPIC,
@@ -108,7 +109,7 @@ class Quorum:
             controllers=self.voters,
             end=end,
             fetch_timeout_us=self.timeout_us,
-            cuts=[row for row in whole.cuts if self._are_voters(*row[2:])],
+            cuts=self._cuts(),
             timeouts=whole.timeouts,
         )
         for name in self.voters:
@@ -126,6 +127,17 @@ class Quorum:
             is_fast=self.is_fast,
             reigns=list(self._reigns()) if span.others else [],
         )
+
+    def _cuts(self) -> list[list[Any]]:
+        """The cuts between voters. Those that begin or end together get the same time."""
+        events = [it for it in self._events("cut", "healed") if it.what["to"] in self.voters]
+        joined = together(self.run.trace, enumerate(events))
+        times = {old.time: new.time for old, (_, new) in zip(events, joined, strict=True)}
+        return [
+            [times[since], times.get(until, until), *link]
+            for since, until, *link in self.whole.cuts
+            if self._are_voters(*link)
+        ]
 
     def notes(self, span: Span) -> Iterator[str]:
         if span.others:

@@ -5,6 +5,7 @@
 // was `sent` and has `arrived`. A round has the lines of its `summary`, and a win has the `summaries` of the rounds
 // that led to it. A fault has its words in the `past`.
 
+import { AMONG_OTHERS, aroundHub, nodesOf } from "../view.links.js";
 import { duration } from "../view.shapes.js";
 import { capital, sentences } from "../replica_logs/three_logs.steps.js";
 import { DOWN, idOf, listOf, lookAt, PAUSED, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
@@ -192,9 +193,11 @@ function lifeStep(scene, name, [time, life], before) {
 // The links that are cut together, or repaired together. `column` is that of the time in `scene.cuts`.
 function linkSteps(scene, column) {
   return [...new Set(scene.cuts.map(row => row[column]))].map(time => {
-    const links = scene.cuts.filter(row => row[column] === time);
-    const names = [...new Set(links.flatMap(row => row.slice(2)))];
-    const hub = names.find(name => links.every(row => row.includes(name)));
+    const changed = scene.cuts.filter(row => row[column] === time);
+    const inForce = column ? [] : scene.cuts.filter(([since, until]) => since <= time && time < until);
+    const { hub, links, hasMore } = aroundHub(changed, inForce);
+    const names = nodesOf(links);
+    const more = hasMore ? AMONG_OTHERS : "";
     const others = nodesWord(names.filter(name => name !== hub));
     const words = hub
       ? `${nodeWord(hub)} is ${column ? "reconnected" : "cut off"}`
@@ -203,7 +206,7 @@ function linkSteps(scene, column) {
     const hasLed = !column && hub && nodeAt(scene, hub, time).role === "Leader";
     const was = hasLed ? `the leader, ${nodeWord(hub)}, was cut off` : words.replace(" is ", " was ");
     const past = names.length < scene.controllers.length ? was + whom : was;
-    return { time, isFault: true, hub, hasLed, sentence: `${words}${whom}.`, past };
+    return { time, isFault: true, hub, hasLed, sentence: `${words}${whom}${more}.`, past: past + more };
   });
 }
 

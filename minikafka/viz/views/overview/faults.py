@@ -9,6 +9,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from minikafka.simulator.account.clients import short_names
+from minikafka.viz.shared.link_changes import together
 from minikafka.viz.views.run import Run
 
 SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
@@ -73,10 +74,7 @@ def _cuts(run: Run) -> Iterator[Fault]:
     known = {event.node for event in run.trace.of("started", "process_started")}
     current: dict[tuple[str, str], int] = {}
     spans: dict[tuple[int, int], set[frozenset[str]]] = defaultdict(set)
-    together_us = 50_000 if run.account.outside else 0  # real time passes in a loop of cuts
-    time = -together_us
-    for exact, node, kind, _, what in run.trace.of("cut", "healed"):
-        time = exact if exact >= time + together_us else time
+    for _, (time, node, kind, _, what) in together(run.trace, run.events_so_far("cut", "healed")):
         link = node, what["to"]
         if not known.issuperset(link):
             continue

@@ -7,7 +7,7 @@ from typing import Any
 
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.sends import Write
-from minikafka.viz.shared.labels import records_text
+from minikafka.viz.shared.labels import NEW_TIMESTAMP, records_text
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, Replicas
 from minikafka.viz.views.replica_logs.scene import Scene
@@ -29,8 +29,11 @@ class SmallPrint:
         self.is_fast = has_died and self._of_broker("fast.failover.enable")
 
     def settings(self) -> str:
-        acks = self.focus.acks
-        settings: dict[str, object] = {"acks": "all" if acks == -1 else acks}
+        writes = [self.focus]
+        if self.focus.producer in self.run.account.outside:  # its node may have several producers
+            writes = [each for each in self.replicas.writes if each.producer == self.focus.producer]
+        acks = {"all" if each.acks == -1 else str(each.acks) for each in writes}
+        settings: dict[str, object] = {"acks": " or ".join(sorted(acks))}
         if self.replicas.having("twice") or self.replicas.having("recognised"):
             header = read_header(self.focus.data)
             settings["enable.idempotence"] = header.producer_id >= 0
@@ -56,6 +59,8 @@ class SmallPrint:
             yield "Choose with topic= and partition=."
         if self.focus.transaction:
             yield "A read_committed consumer also waits for the end of the transaction."
+        if scene.get("has_outside") and any(each.outcome is None for each in self.replicas.writes):
+            yield NEW_TIMESTAMP
         unsent = sum(write.count for write in self.replicas.unsent)
         if unsent:
             yield f"{records_text(unsent)} never left the producer."

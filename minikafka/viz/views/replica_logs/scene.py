@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.history import Copy, Log, Timeline
 from minikafka.simulator.account.sends import Attempt, Send, Write
+from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import LIFE
 from minikafka.viz.views.replica_logs import amounts as amounts
 from minikafka.viz.views.run import Texts, first_few, texts_of
@@ -105,6 +106,7 @@ class Scene(TypedDict):
     producer: str
     place: str  # the name under which its links are cut: its own, or that of its process
     producers: int
+    has_outside: NotRequired[bool]  # one of them is a real client
     since_us: int
     until_us: int
     before: int  # the moment before the span
@@ -178,7 +180,7 @@ class Excerpt:
             self._time_commits(log)
         keys = {send.key and bytes(send.key) for write in self.numbers for send in write.sends}
         counts = amounts.counts_of(self.replicas)
-        return Scene(
+        scene = Scene(
             name=self.partition.name,
             producer=self.focus.producer,
             place=self.run.sim.network.place(self.focus.producer),
@@ -216,6 +218,9 @@ class Excerpt:
             longest_wait=self._sampled(amounts.longest_wait(self.replicas)),
             times=sorted(self.times.items()),
         )
+        if any(write.producer in self.run.account.outside for write in self.replicas.writes):
+            scene["has_outside"] = True
+        return scene
 
     def _first_shown(self, place: int, count: int) -> int:
         """Up to two earlier records are shown too, if the chosen write leaves room for them."""
@@ -406,7 +411,8 @@ class Excerpt:
     def _faults(self, nodes: set[str]) -> Iterator[Fault]:
         """The faults and the repairs. A node's first start is neither."""
         lives: dict[str, int] = {}
-        for moment, event in self.run.events_so_far("cut", "healed", *LIFE):
+        events = self.run.events_so_far("cut", "healed", *LIFE)
+        for moment, event in together(self.run.trace, events):
             node = event.node
             kind = event.kind
             if kind not in LIFE:

@@ -138,7 +138,7 @@ export class ThreeLogs extends Picture {
     const isTried = run.writes.some(({ tries }) => tries.some(({ to, left }) => to === leader && left <= moment));
     if (!isTried && stretchesAt(run, leader, moment).at(-1)?.kind !== "led") return;
     if (!harmOf(run, leader, moment) && !isVacant(run, moment)) this.arrow(this.wayTo(leader), "write");
-    if (isCut(run, run.producer, leader, moment)) cut(this, ...pointAlong(this.wayTo(leader), 0.5));
+    if (isCut(run, run.place, leader, moment)) cut(this, ...pointAlong(this.wayTo(leader), 0.5));
   }
 
   // The last time that each log has lost its end.
@@ -242,7 +242,7 @@ export class ThreeLogs extends Picture {
         );
     for (const number of new Set(run.listed.map(([each]) => each)))
       for (const { to, left, arrived, answered, known, error } of run.writes[number].tries) {
-        if (isCut(run, run.producer, to, moment)) continue;
+        if (isCut(run, run.place, to, moment)) continue;
         during(left, arrived, part =>
           recordAt(this, pointAlong(this.wayTo(to, -10), part), run.writes[number].records[0]),
         );

@@ -4,6 +4,7 @@
 // about brokers has their `names` and a `verb`, so that equal neighbours can become one step.
 
 import { plural } from "../../widgets/drawing.js";
+import { AMONG_OTHERS, aroundHub, nodesOf } from "../view.links.js";
 import { clipped, duration, nameOf } from "../view.shapes.js";
 import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
 
@@ -148,9 +149,12 @@ function othersOf(run, hub, others) {
 }
 
 // The faults and repairs. Links that change together are one step. A fault also has its words in the `past`.
+// A cut is told with the earlier ones that are in force: those between servers, or those of the same client.
 export function faultSteps(run) {
   const changeOf = ([moment, kind]) => `${kind} ${timeOf(run, moment)}`;
   const together = grouped(run.faults, changeOf);
+  const clientOf = link => link.slice(2).find(name => !isServer(run, name));
+  const cuts = new Map();
   return run.faults.flatMap(row => {
     const [moment, kind, node, to] = row;
     if (!to) {
@@ -159,19 +163,24 @@ export function faultSteps(run) {
         ? [{ moment, rank: 1, names: [node], verb, past: past && `${who(node)} ${past}` }]
         : [];
     }
-    const links = together.get(changeOf(row));
-    const nodes = [...new Set(links.flatMap(each => each.slice(2)))];
-    if (row !== links.at(-1) || !nodes.some(name => isServer(run, name))) return [];
-    const hub = nodes.find(name => links.every(each => each.includes(name)));
+    if (kind === "cut") cuts.set(`${node}:${to}`, row);
+    else cuts.delete(`${node}:${to}`);
+    const changed = together.get(changeOf(row));
+    if (row !== changed.at(-1) || !nodesOf(changed).some(name => isServer(run, name))) return [];
+    const clients = new Set(changed.map(clientOf));
+    const inForce = kind === "cut" ? [...cuts.values()].filter(link => clients.has(clientOf(link))) : [];
+    const { hub, links, hasMore } = aroundHub(changed, inForce);
+    const nodes = nodesOf(links);
     const [verb, change] = kind === "cut" ? ["cut", "cut off from"] : ["repaired", "reconnected to"];
     const others = nodes.filter(name => name !== hub);
     function wordsWith(is, are) {
       if (links.length === 1) return `the link from ${who(node)} to ${who(to)} ${is} ${verb}`;
       return hub ? `${who(hub)} ${is} ${change} ${othersOf(run, hub, others)}` : `several links ${are} ${verb}`;
     }
-    const words = wordsWith("is", "are");
-    const past = kind === "cut" && wordsWith("was", "were");
-    const names = hub && others.length > 1 ? [hub] : nodes;
+    const more = hasMore ? AMONG_OTHERS : "";
+    const words = wordsWith("is", "are") + more;
+    const past = kind === "cut" && wordsWith("was", "were") + more;
+    const names = hub && nodesOf(changed).length > 2 ? [hub] : nodesOf(hasMore ? changed : links);
     return [{ moment, rank: 1, names, words, past }];
   });
 }
