@@ -7,6 +7,7 @@ from typing import Literal
 
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
+from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
@@ -50,7 +51,7 @@ def empty_text(run: Run, subject: Subject, fact: str) -> str:
 def _matters(wait: Wait, subject: Subject) -> bool:
     if subject == "logs" or wait.kind in ("run", "unknown"):
         return True
-    if wait.kind == "record":
+    if wait.kind == "record" or (wait.kind == "error" and wait.group is None):
         return subject == "sends"
     if subject == "groups":
         return wait.group is not None
@@ -66,12 +67,15 @@ def _failure(run: Run, subject: Subject) -> str:
     if subject not in ("logs", "sends"):
         return ""
     left_out = _topics_left_out(run)
-    for send in run.account.writes.sends:
-        if send.topic in left_out:
+    writes = run.account.writes
+    refused = refused_sends(writes)
+    for send in writes.sends:
+        if send.topic in left_out or (send.producer in writes.outside and send not in refused):
             continue
         error = send.write.error if send.write else send.error
         if error:
-            return escaped(f"A send to {send.topic} has failed with {error}.")
+            verb = "got the error" if send in refused else "has failed with"
+            return escaped(f"A send to {send.topic} {verb} {error}.")
         if send.write and send.write.outcome == "dropped":
             return f"A producer ended while it still held a record for {send.topic}."
     return ""

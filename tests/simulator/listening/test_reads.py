@@ -12,12 +12,13 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account import account_of
+from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.views.overview.widget import Overview
 from minikafka.wire.messages.consumer_protocol import (
     ConsumerProtocolAssignment,
@@ -27,15 +28,19 @@ from minikafka.wire.messages.consumer_protocol import (
 )
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
-from minikafka.wire.messages.leave_group import LeaveGroupRequest
+from minikafka.wire.messages.leave_group import LeaveGroupRequest, MemberIdentity
+from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
+from minikafka.wire.topics import with_partitions
 from tests.simulator.listening.test_listener import Wire
 
 pytestmark = pytest.mark.slow
 
 PATIENCE_S = 60
 ORDERS = [b"tea", b"cake", b"soup", b"pie"]
-GUESSES = re.compile(r"killed|stopped|\bdead\b|died|read twice|read again|\bread \d|no answer")
+GUESSES = re.compile(
+    r"killed|stopped|\bdead\b|died|read twice|read again|\bread \d|no answer|error"
+)
 CLASSIC = {"heartbeat.interval.ms": 100}
 KIP_848 = {"group.protocol": "consumer"}
 MEMBER = """
@@ -169,7 +174,7 @@ def test_our_own_consumer_takes_over_from_a_real_one():
     assert not re.search("again|twice|disconnected", words(sim))
 
 
-def test_a_client_that_comes_back_may_be_in_another_group():
+def test_a_later_consumer_with_another_group_gets_another_name():
     sim = shop()
     with sim.listen() as kafka:
         for group, count in ("billing", 1), ("audit", 3):
@@ -177,10 +182,11 @@ def test_a_client_that_comes_back_may_be_in_another_group():
                 consumer.subscribe(["orders"])
                 assert len(consumer.consume(count, PATIENCE_S)) == count
             wait(sim, lambda: has_hung_up(sim))
-    assert [row["group"] for row in sim.reads()] == ["billing"] * 4 + ["audit"] * 4
+    readers = [(row["consumer"], row["group"]) for row in sim.reads()]
+    assert readers == [("tool", "billing")] * 4 + [("tool#2", "audit")] * 4
     assert re.search(r"billing .* lag 3\n.*audit .* lag 1", viz.picture(sim))
     assert {curve["name"] for curve in Overview(sim).scene["curves"]} == {"billing", "audit"}
-    assert "tool left its group" in words(sim)
+    assert "tool#2 (group audit) left its group" in words(sim)
     assert not GUESSES.search(words(sim))
 
 
@@ -321,3 +327,99 @@ def test_a_leave_is_told_although_the_group_still_waits_for_a_killed_member():
             wait(sim, lambda: owners(sim) == ["A", "B"], first)
         wait(sim, lambda: owners(sim) == ["A"], first)
     assert re.search("B disconnected .* In the end, A left", viz.Groups(sim).text())
+
+
+@pytest.mark.parametrize("reason", ["static", "<b>{0} was & " + "x" * 500], ids=["short", "long"])
+def test_groups_quotes_the_reason_for_a_leave_as_text(reason):
+    sim = shop()
+    with sim.listen() as kafka, Wire(kafka.bootstrap_servers, "A") as wire:
+        leaver = MemberIdentity(join_alone(sim, wire), reason=reason)
+        ask(wire, LeaveGroupRequest("billing", members=[leaver]), version=5)
+    text = viz.Groups(sim).text()
+    assert text.count(f"A left, and told the group. A gave the reason “{reason[:99]}") == 1
+    assert "x" * 100 not in words(sim)
+
+
+def test_a_group_without_visible_fetches_has_missed_nothing():
+    sim = shop()
+    with sim.listen() as kafka, Wire(kafka.bootstrap_servers, "A") as wire:
+        commit = with_partitions(
+            OffsetCommitRequest,
+            {("orders", 0): {"committed_offset": 4}},
+            group_id="billing",
+            generation_id_or_member_epoch=1,
+            member_id=join_alone(sim, wire),
+        )
+        assert not ask(wire, commit, version=2).topics[0].partitions[0].error_code
+    assert not re.search("missed|skipped", words(sim))
+
+
+def test_each_picture_says_that_a_group_has_no_coordinator():
+    sim = mk.Simulator(seed=7)
+    brokers = sim.cluster(brokers=3, offsets_topic_replication_factor=1)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+    find = FindCoordinatorRequest(key="billing")
+    with sim.listen() as kafka:
+        with Wire(kafka.bootstrap_servers, "A") as wire:
+            wait(sim, lambda: not ask(wire, find).error_code)
+            brokers[ask(wire, find).node_id - 1].kill()
+        with Wire(kafka.bootstrap_servers, "A") as wire:
+            wait(sim, lambda: ask(wire, find).error_code)
+    said = "A sent FindCoordinator for group billing, and got the error COORDINATOR_NOT_AVAILABLE."
+    for view in Overview, viz.Offsets, viz.Groups, viz.Fetching:
+        assert view(sim).text().count(said) == 1
+
+
+@pytest.mark.parametrize("partition", [None, 0, 1], ids=["commit", "record", "new partition"])
+def test_one_producer_of_a_node_fences_the_other(partition):
+    sim = shop(partitions=2, orders=[])
+    with sim.listen() as kafka:
+        settings = configs(kafka, "till", **{"transactional.id": "till"})
+        old = Producer(settings)
+        new = Producer(settings)
+        for till in old, new:
+            till.init_transactions(PATIENCE_S)
+            till.begin_transaction()
+            till.produce("orders", b"tea", partition=0)
+            till.flush(PATIENCE_S)
+        assert "error" not in Overview(sim).text()
+        if partition is not None:
+            old.produce("orders", b"cake", partition=partition)
+        with pytest.raises((KafkaException, SystemError)):
+            old.commit_transaction(PATIENCE_S)
+        new.produce("orders", b"cake", partition=partition or 0)
+        new.commit_transaction(PATIENCE_S)
+    assert re.match("till .*the error (PRODUCER_FENCED|INVALID_PRODUCER_E)", Overview(sim).text())
+    fates = [row["fate"] for row in sim.records() if not row["error"]]
+    assert fates == ["aborted", "stored", "stored"]
+
+
+def test_two_members_of_one_program_have_their_own_partitions_and_share_a_cut():
+    sim = shop(partitions=2)
+    with sim.listen() as kafka:
+        with Consumer(member(kafka, "A")) as first, Consumer(member(kafka, "A")) as second:
+            first.subscribe(["orders"])
+            second.subscribe(["orders"])
+            wait(sim, lambda: owners(sim) == ["A", "A#2"], first, second)
+            wait(sim, lambda: len(scene(sim.trace).positions) == 2, first, second)
+            sim.cut("A#2", "broker-1")
+            sim.run(20)
+            text = viz.Offsets(sim).text()
+            drawn = scene(sim.trace)
+            sim.heal()
+        assert "error" not in words(sim)
+    assert "A#2 waits for broker-1, from which it is cut off." in text
+    assert [len(drawn.groups[who][-1][2]) for who in ("A", "A#2")] == [1, 1]
+    assert {source for _, _, source, _ in drawn.cuts} == {"A", "A#2", "broker-1"}
+
+
+def test_a_closed_consumer_does_not_wait_although_its_node_is_still_connected():
+    sim = shop()
+    with sim.listen() as kafka, Wire(kafka.bootstrap_servers, "A") as wire:
+        assert wire.works()
+        with Consumer(member(kafka, "A", {"enable.auto.commit": False})) as consumer:
+            consumer.assign([TopicPartition("orders", 0, 0)])
+            assert len(consumer.consume(4, PATIENCE_S)) == 4
+        sim.run(500)
+        sim.cut("A", "broker-1")
+        assert "A waits" not in words(sim)

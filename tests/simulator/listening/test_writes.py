@@ -231,6 +231,57 @@ def test_an_acknowledgement_covers_the_earlier_sequence_numbers(sim, shop):
     assert first == second != (None,)
 
 
+def test_a_producer_with_other_acks_does_not_retry_the_records_of_its_node(sim, shop):
+    shop.lose_responses("tea")
+    shop.produce("tea", acks=-1)
+    assert rows(sim, "attempts") == [(1,), (1,)]
+
+
+def test_two_producers_on_one_node_send_equal_records_and_one_hangs_up(sim, shop):
+    shop.ask(MetadataRequest(), version=9)
+    other = shop.channel
+    shop.channel = Channel("shop", "broker-1:9092")
+    shop.produce_slowly("tea")
+    shop.hang_up()
+    shop.channel = other
+    shop.produce("tea")
+    assert rows(sim, "fate") == [("stored",), ("stored",)]
+
+
+# --- errors ---
+UNKNOWN = "UNKNOWN_TOPIC_OR_PARTITION"
+
+
+@pytest.mark.parametrize(
+    ("value", "later_ms", "acks", "errors", "is_named"),
+    [
+        ("tea", 0, 1, [""], False),
+        ("tea", 9, 1, [UNKNOWN, ""], False),
+        ("tea", 9, -1, [UNKNOWN, ""], True),  # from another producer
+        ("cake", 0, 1, [UNKNOWN, ""], True),
+    ],
+)
+def test_a_refused_record_is_named_until_it_succeeds(
+    sim, shop, viz, value, later_ms, acks, errors, is_named
+):
+    shop.produce("tea", topic="u")
+    sim.admin().create_topics([mk.NewTopic("u")])
+    shop.produce(value, shop.began_ms + later_ms, topic="u", acks=acks)
+    assert [row["error"] for row in sim.records()] == errors
+    text = viz.Overview(sim).text()
+    assert (f"shop got the error {UNKNOWN} for 1 record." in text) == is_named
+    assert "gave up" not in text
+
+
+def test_an_error_counts_from_its_arrival_and_during_the_retry(sim, shop):
+    shop.lose_responses("tea", topic="u")
+    assert rows(sim, "error") == [(None,)]
+    shop.produce("tea", topic="u")
+    sim.cut("shop", "broker-1")
+    shop.produce("tea", topic="u")
+    assert rows(sim, "fate", "error") == [("waiting", UNKNOWN)]
+
+
 # --- timestamps ---
 @pytest.mark.parametrize(
     ("running_ms", "age_ms", "is_plausible"),
@@ -273,11 +324,52 @@ def test_a_wait_leaves_out_a_stall(sim, shop):
 
 
 # --- pictures ---
+def test_the_overview_counts_a_wait_from_the_request(sim, shop, viz):
+    sim.run(8_000)
+    shop.produce("tea")
+    assert "waited" not in viz.Overview(sim).text()
+    sim.cut("shop", "broker-1")
+    shop.produce("cake")
+    sim.run(1_980)
+    sim.heal()
+    sim.run(20)
+    assert "2 s for an acknowledgement, counted from the first request" in viz.Overview(sim).text()
+
+
+@pytest.mark.slow
+def test_a_retry_with_a_new_timestamp_is_an_equal_record(sim, shop, viz):
+    shop.lose_responses("tea")
+    shop.produce("tea", shop.began_ms + 1)
+    assert "“tea” is equal to an earlier record." in viz.Offsets(sim).text()
+    assert "1 record got no acknowledgement." in viz.Batching(sim).text()
+    for view in viz.Batching, viz.Failover, viz.Replication:
+        assert "A retry with a new timestamp counts as another record." in view(sim).note
+
+
+@pytest.mark.slow
+def test_a_picture_names_acks_0_only_if_all_requests_agree(sim, shop, viz):
+    shop.produce("tea", acks=0)
+    assert "With acks = 0" in viz.Batching(sim).text()
+    shop.produce("cake", acks=-1)
+    assert "With acks = 0" not in viz.Batching(sim).text()
+    assert "acks = 0 or all" in viz.Replication(sim).settings
+
+
+@pytest.mark.slow
+def test_failover_does_not_deny_a_loss_inside_a_real_producer(viz):
+    sim, leader, _ = two_brokers()
+    Client(sim).produce("tea", acks=0)
+    leader.kill()
+    sim.run(3_000)
+    text = viz.Failover(sim).text()
+    assert "The wire does not show whether" in text and "is lost" not in text
+
+
 def test_batching_draws_the_waits_and_names_no_reason(sim, shop, viz):
     sim.run(20)
     shop.produce("tea cake")
     view = viz.Batching(sim)
-    assert "2 records were sent in 1 batch. The longest wait was 20 ms." in view.text()
+    assert "The longest wait was 20 ms, counted from a record’s timestamp" in view.text()
     assert "come from the records’ timestamps" in view.note
 
 
@@ -286,7 +378,7 @@ def test_batching_draws_no_wait_for_the_timestamps_of_a_program(sim, shop, viz):
     view = viz.Batching(sim)
     assert not view.scene["dots"]
     assert "wait" not in view.text().replace(view.note, "")
-    assert "its wait" not in view.svg()
+    assert "since its timestamp" not in view.svg()
 
 
 def test_failover_marks_only_the_repeated_part_of_a_batch(sim, shop, viz):
@@ -332,6 +424,15 @@ def test_the_theatre_claims_no_knowledge_of_batches_that_have_not_left(sim, shop
     shop.produce("tea")
     picture = viz.Theatre(sim, at_ms=sim.now // MS).svg()
     assert "no request awaits an ack" in picture and "pending" not in picture
+
+
+@pytest.mark.slow
+def test_the_theatre_draws_the_cut_link_of_a_client(sim, shop, viz):
+    shop.produce("tea")
+    sim.cut("shop", "broker-1")
+    sim.run(10)
+    before, after = (viz.Theatre(sim, at_ms=sim.now // MS - ago).svg() for ago in (15, 5))
+    assert after.count('dasharray="3 4"') == before.count('dasharray="3 4"') + 1
 
 
 def test_no_theatre_advises_another_for_a_run_that_has_listened(sim, shop, viz):

@@ -262,7 +262,8 @@ function drawLegend({ p, x, put, now, scene, colourOf }, top) {
   if (!entries.length && scene.strip) return top - 22;
   if (!entries.length) {
     entries.push(["a record", dot()]);
-    if (!scene.batches.length || scene.dots.length) entries.push(["its wait", line]);
+    if (!scene.batches.length || scene.dots.length)
+      entries.push([scene.is_outside ? "time since its timestamp" : "its wait", line]);
     if (scene.batches.some(({ outcome, ended }) => outcome === "acknowledged" && ended <= now))
       entries.push(["acknowledged", (at, y) => tick(p, at, y)]);
   } else if (scene.batches.some(({ colours }) => colours.includes(0))) entries.push(["others", dot(0)]);

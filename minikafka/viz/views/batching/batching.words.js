@@ -42,12 +42,14 @@ export const obstacleText = ({ most_in_flight: most }, obstacle) =>
 
 export const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
 
-function longestText({ total: { longest, obstacle, slowest }, most_in_flight: most }) {
+function longestText({ total: { longest, obstacle, slowest }, most_in_flight: most, is_outside }) {
   if (longest === null) return "";
+  const wait = longest < 1e3 ? "under 1 ms" : waitText(longest);
+  if (is_outside) return `The longest wait was ${wait}, counted from a record’s timestamp to its request.`;
   if (!longest) return slowest < SLOW_US ? "No record waited." : "";
   const where = slowest < SLOW_US ? "" : " in the producer";
   const why = obstacle === "flight" ? `, with ${counted(most, "request")} in flight` : "";
-  return `The longest wait${where} was ${longest < 1e3 ? "under 1 ms" : waitText(longest)}${why}.`;
+  return `The longest wait${where} was ${wait}${why}.`;
 }
 
 function errorsText(errors) {
@@ -72,7 +74,7 @@ export function summaryOf(scene) {
     dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,
     waiting && `${counted(waiting, "record")} still ${waiting === 1 ? "waits" : "wait"} in the producer.`,
     flying && `${counted(flying, "sent record")} ${flying === 1 ? "is" : "are"} not acknowledged yet.`,
-    unknown && `${counted(unknown, "record")} ${were(unknown)} neither acknowledged nor sent again.`,
+    unknown && `${counted(unknown, "record")} got no acknowledgement.`,
     blocked && "send() blocked, because buffer.memory was full.",
     raised && `${counted(raised, "send")} raised an error.`,
     blocks.some(({ until, reason }) => until === null && reason !== "memory") &&
@@ -89,18 +91,19 @@ export function summaryOf(scene) {
   const overlap = sum(Object.values(reasons)) > batches ? " (some count twice)" : "";
   const why = !deeds.length || deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}${overlap}`;
   const ending =
-    troubles.join(" ") || (unconfirmed ? "With acks = 0, the broker does not answer." : longestText(scene));
+    troubles.join(" ") || (unconfirmed === records ? "With acks = 0, the broker does not answer." : longestText(scene));
   const slow = slowest >= SLOW_US && `A request waited up to ${waitText(slowest)} for its acknowledgement.`;
   const sent = `${counted(records, "record")} ${were(records)} sent in ${counted(batches, "batch")}${shared}${why}.`;
   return [sent, ending, slow].filter(Boolean).join(" ");
 }
 
-function* eachEvent({ batches, blocks }) {
+function* eachEvent({ batches, blocks, is_outside }) {
   for (const batch of batches) {
     const { times, records, count, reason, closed, tries, outcome, ended } = batch;
     const some = counted(count, "record");
     const first = records[0] ? nameOf(records[0]) : "a record";
-    if (!batch.is_untimed) yield [times[0], "open", `The producer puts ${first} into a new batch.`];
+    const opening = is_outside ? `This is the timestamp of ${first}.` : `The producer puts ${first} into a new batch.`;
+    if (!batch.is_untimed) yield [times[0], "open", opening];
     const isHeld = reason === "full" && closed < endOfWait(batch);
     if (isHeld) yield [closed, "held", "A batch is full, but cannot leave yet."];
     for (const [i, { left, ended, error, broker }] of tries.entries()) {

@@ -103,6 +103,7 @@ class Scene(TypedDict):
     blocks: list[Block]
     outages: list[Outage]
     total: Total
+    is_outside: NotRequired[bool]  # a real client's waits count from its records' timestamps
 
 
 def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool) -> Scene:
@@ -142,6 +143,8 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
         outages=outages(run, brokers),
         total=_total(run, sender),
     )
+    if sender.is_outside:
+        scene["is_outside"] = True
     for writes in omitted:
         first = max(since, min(opened_us(run, write) for write in writes))
         last = min(until, max(_left_us(run, write) for write in writes))

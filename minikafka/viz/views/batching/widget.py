@@ -15,6 +15,7 @@ from minikafka.record.batch import HEADER_BYTES
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
+from minikafka.viz.shared.labels import NEW_TIMESTAMP
 from minikafka.viz.views.batching.scene import (
     LONG_US,
     MOST_BATCHES,
@@ -166,6 +167,8 @@ def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterat
         yield "The times come from the records’ timestamps."
     if not all(map(is_timed, drawn)):
         yield "Waits are left out where the timestamps are not plausible."
+    if any(write.outcome is None for write in sender.writes):
+        yield NEW_TIMESTAMP
     attempts = [attempt for write in drawn for attempt in write.attempts]
     if sender.is_outside and len(set(attempts)) < len(attempts):
         yield "A retry has batched records again, so each part is drawn as a batch."

@@ -143,13 +143,15 @@ function summaryOf(run, failures) {
   const once = hasTwin
     ? `each ${named(recognised)} comes from its own call of send, and the retry added none`
     : `${namedAre(recognised)} written only once, despite a retry`;
+  const noLoss =
+    run.has_outside && promised === "sent"
+      ? "the wire does not show whether the producer has dropped records"
+      : `no ${promised} record is lost${run.since_us ? " in this span" : ""}`;
   const outcomes = [
     lost.count && `${namedAre(lost)} lost: ${promised}, but not in the leader’s log`,
     regained.count && `one leader lacked ${named(regained)}, but the last one has ${itOf(regained)}`,
     twice.count && `${namedAre(twice)} written twice, after a retry`,
-    isOpen
-      ? riskOf(run, run.end)
-      : !lost.count && `no ${promised} record is lost${run.since_us ? " in this span" : ""}`,
+    isOpen ? riskOf(run, run.end) : !lost.count && noLoss,
     recognised.count && once,
     abandoned.count && `${producerOf(run)} gave up on ${named(abandoned)}${kept.count && !isOpen ? anyway : ""}`,
     waiting.count && `${namedAre(waiting)} not acknowledged`,

@@ -9,6 +9,7 @@ from statistics import mode
 from minikafka.simulator.account.groups import AT_THE_LATEST
 from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
 from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.texts import clipped
 from minikafka.simulator.account.waits import Wait
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
@@ -20,6 +21,7 @@ from minikafka.viz.views.run import counted, duration, listed, moment_of, paragr
 MOST_WORDS = 23
 """A longer summary does not count the pauses."""
 MANY_REBALANCES = 4
+MOST_QUOTES = 2
 BY_KIND = {
     "drop": "The topic {} was deleted.",
     "grow": "{} got more partitions.",
@@ -112,7 +114,16 @@ class Sentences:
         if len(clients) > 1:
             sentence = sentence.replace("was", "were").replace("topic", "topics")
             sentence = sentence.replace("a new member", "new members")
-        return sentence.format(who, listed(last.why.split(", "), "brokers"))
+        sentence = sentence.format(who, listed(last.why.split(", "), "brokers"))
+        return paragraph(sentence, *self._quotes(changes)[:MOST_QUOTES])
+
+    def _quotes(self, changes: list[Change]) -> list[str]:
+        """The members' own reasons for leaving."""
+        givers = defaultdict(set)
+        for change in changes:
+            if reason := self.group.reasons.get(change.moment):
+                givers[clipped(reason.removesuffix("."))].add(change.who)
+        return [f"{self.members(who)} gave the reason “{why}”." for why, who in givers.items()]
 
     def _seek(self, moment: int) -> str:
         """The seeks of the member that has made the latest one up to this moment."""
@@ -348,10 +359,14 @@ class Sentences:
             return f"{said}, {earlier} of them earlier in the run."
         return f"{said} earlier in the run."
 
+    def error(self, waits: list[Wait]) -> str:
+        own = (wait for wait in waits if wait.group == self.group.name and wait.kind == "error")
+        return next((wait.sentence for wait in own), "")
+
     def waiting(self, waits: list[Wait]) -> str:
         """Who still waits. In a group that reads, it is normal that a member finds nothing new."""
         normal = ("empty", "commit", "latest") if self.plot.reads else ("empty",)
-        told = ("slow", *normal)  # the summary tells of slow members
+        told = ("slow", "error", *normal)  # other sentences tell of the first two
         own = [wait for wait in waits if wait.group == self.group.name and wait.kind not in told]
         if not own:
             return ""

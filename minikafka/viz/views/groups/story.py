@@ -170,7 +170,8 @@ class Story:
                 yield self._step(before, sentence)
         for changes in chosen:
             yield self._step(changes[-1].moment, self.say.step(changes))
-        summary = paragraph(self.say.summary(), self.say.waiting(self.waits))
+        state = self.say.error(self.waits), self.say.waiting(self.waits)
+        summary = paragraph(self.say.summary(), *state)
         yield self._step(self.run.last, summary)
 
     def _step(self, moment: int, sentence: str) -> Step:

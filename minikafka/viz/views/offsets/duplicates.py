@@ -71,7 +71,7 @@ def _records(account: Account) -> Iterator[Sent]:
             continue  # it was in an earlier topic of this name
         batch = write.kept[0]
         yield Sent(
-            time_us=send.sent_us or account.history.time_of(write.opened),
+            time_us=account.writes.seen_us(send),
             topic=send.topic,
             content=(send.topic, bytes(send.key or b""), bytes(send.value)),
             write=write,

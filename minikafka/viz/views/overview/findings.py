@@ -14,6 +14,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from minikafka.node import MS
+from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.outages import Outages
@@ -73,6 +74,8 @@ class Findings:
             self._open_transactions(),
             self._losses(),
             self._crashes(),
+            self._refused_records(),
+            self._refused_requests(),
             self._failures(),
             self._duplicates(),
             self._aborts(),
@@ -118,11 +121,24 @@ class Findings:
             has_failed_over = len(partition.logs) > 1 and len(partition.takeovers) > 1
             yield Finding(sentence, self._at("Failover" if has_failed_over else "Offsets", sends))
 
+    def _refused_records(self) -> Iterator[Finding]:
+        refused = refused_sends(self.run.account.writes)
+        writes = (send.write for send in self.sends if send.write and send in refused)
+        errors = Counter((write.producer, write.error) for write in writes)
+        for (node, error), count in errors.most_common():
+            words = f"got the error {error} for {counted(count, 'record')}"
+            yield self._about_producer(node, words)
+
+    def _refused_requests(self) -> Iterator[Finding]:
+        for wait in self.run.account.waits.errors:
+            group = self.run.account.groups.by_name.get(wait.group or "")
+            yield Finding(wait.sentence, self._groups(group.name) if group and group.owners else "")
+
     def _failures(self) -> Iterator[Finding]:
         errors: Counter[tuple[str, str]] = Counter()
         for send in self.sends:
             error = send.write.error if send.write else send.error
-            if error and not is_undone(send):
+            if error and not is_undone(send) and send.producer not in self.run.account.outside:
                 errors[send.producer, error] += 1
         for (node, error), count in errors.most_common():
             yield self._about_producer(node, f"gave up on {counted(count, 'record')}: {error}")
@@ -136,15 +152,19 @@ class Findings:
             yield Finding(sentence, self._at("Offsets", sends))
 
     def _slow_sends(self) -> Iterator[Finding]:
+        writes = self.run.account.writes
         waits = [(0, "", True)]
         for send in self.fates["stored"]:
             write = send.write
-            if write and write.outcome == "acknowledged" and send.sent_us is not None:
+            is_timed = send.sent_us is not None or send.producer in writes.outside
+            if write and write.outcome == "acknowledged" and is_timed:
                 answered = self.run.history.time_of(write.ended or 0)
-                waits.append((answered - send.sent_us, send.producer, write.acks != 0))
+                waits.append((answered - writes.seen_us(send), send.producer, write.acks != 0))
         wait, node, has_acks = max(waits)
         if wait >= SLOW_US:
             goal = "for an acknowledgement" if has_acks else "until a record was sent"
+            if node in writes.outside:
+                goal += ", counted from the first request"
             yield self._about_producer(node, f"waited up to {duration(wait)} {goal}")
 
     def _removals(self) -> Iterator[Finding]:
@@ -197,11 +217,11 @@ class Findings:
 
     def _waits(self, *, is_usual: bool) -> Iterator[Finding]:
         """A busy producer usually has some records on their way when the run ends."""
-        began = [send.sent_us or 0 for send in self.fates["waiting"]]
+        began = map(self.run.account.writes.seen_us, self.fates["waiting"])
         is_stuck = any(time < self.run.until - SLOW_US for time in began)
         for wait in waits_in(self.run, "logs"):
             is_on_its_way = wait.kind == "record" and not is_stuck
-            if is_usual != (is_on_its_way or wait.kind == "empty"):
+            if wait.kind == "error" or is_usual != (is_on_its_way or wait.kind == "empty"):
                 continue
             group = self.run.account.groups.by_name.get(wait.group or "")
             if wait.kind == "record":
