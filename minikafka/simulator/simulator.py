@@ -664,7 +664,7 @@ class Simulator(Transport):
 
         Keys and values are bytes. With `text`, they are strings, with an escape for each byte that
         is not UTF-8. None means that a time has not come, or that another library hides a fact.
-        A real client's `sent_ms` comes from the record's timestamp, if that is plausible.
+        A real client's `sent_ms` and `latency_ms` count from the record's timestamp, if plausible.
 
         - `record`: the number of the row.
         - `producer`, `topic`, `partition`, `offset`, `key`, `value`: who sent what, and to where.
@@ -672,7 +672,8 @@ class Simulator(Transport):
         - `sent_ms`, `left_ms`, `acknowledged_ms`: when `send` was called, when the first request
           with the record left, and when the producer got the acknowledgement.
         - `latency_ms`: the time from `send`, or from its user's arrival, to the acknowledgement.
-        - `error`: the name of the error that the producer has reported, or "".
+        - `error`: the name of the error that the producer has reported, or "". For a real client,
+          it is a broker's latest error for a record that has no acknowledgement.
         - `left_because`: why its batch was ready, such as linger, full or flush.
         - `waited_for`: what then held it back for the longest time, such as leader or connection.
         - `attempts`, `copies`: how many requests have carried it, and how often the log has it.

@@ -90,7 +90,7 @@ Failover(sim, title="With acks=1, an acknowledged order can be lost")
 #
 # ```sh
 # pip install "./FILE.whl[lab]"
-# minikafka cluster --data my-cluster
+# minikafka cluster --data my-cluster --set fast.failover.enable=false
 # ```
 #
 # In a second terminal, create the topic. Then save the program below as `orders.py`, and run it.

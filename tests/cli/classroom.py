@@ -101,7 +101,8 @@ def teacher(folder):
 
 
 def do_the_activity(folder, size, page, look=lambda moment: None):
-    with lesson(folder, size) as cluster, ExitStack() as stack:
+    options = "--set fast.failover.enable=false"
+    with lesson(folder, size, options=options) as cluster, ExitStack() as stack:
 
         def run(line):
             return stack.enter_context(Terminal(line, folder))
