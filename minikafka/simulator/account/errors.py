@@ -9,6 +9,7 @@ The wire does not show what a client makes of an error, so nothing here says tha
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -50,20 +51,25 @@ class Refusal(NamedTuple):
 
 
 def refused_sends(writes: Writes) -> set[Send]:
-    """Some clients give each attempt a new timestamp, so a later equal record may be a retry."""
+    """Some clients give each attempt a new timestamp, so a later equal record may be a retry.
+
+    One acknowledgement can settle several attempts, but only one record of each request.
+    """
     refused = set()
-    acknowledged = set()
+    acknowledged: Counter[object] = Counter()
     for write in reversed(writes.all):
         if write.producer not in writes.outside:
             continue
         header = read_header(write.data)
         epoch = header.producer_epoch if header.is_transactional else None
         producer = write.producer, write.acks, header.producer_id, epoch
+        seen: Counter[object] = Counter()
         for send in write.sends:
-            record = producer, send.topic, send.key, send.value
+            record = producer, write.partition, send.key, send.value, send.headers
+            seen[record] += 1
             if write.outcome == "acknowledged":
-                acknowledged.add(record)
-            elif write.error and record not in acknowledged:
+                acknowledged[record] += 1
+            elif write.error and seen[record] > acknowledged[record]:
                 refused.add(send)
     return refused
 
@@ -101,8 +107,8 @@ class Refusals:
     def _on_response(self, moment: int, event: Event, request: Any) -> None:
         """A member answers a refused heartbeat with a join, so these count as the same request."""
         purpose = "membership" if request.NAME in MEMBER_APIS else request.NAME
-        for subject, answer in _answers(request, event.what.body):
-            shared = purpose, subject
+        for subject, partition, answer in _parts(request, event.what.body):
+            shared = purpose, subject, partition
             own = shared, event.node, _field(request, "producer_epoch")
             errors = list(_errors_in(answer))
             if not errors:
@@ -136,6 +142,18 @@ class Refusals:
             and partitions[key].commits[request.group_id].at(moment) == entry.committed_offset
             for key, entry in partitions_of(request).items()
         )
+
+
+def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struct]]:
+    """A commit succeeds or fails for each partition, and any other request as a whole."""
+    for subject, answer in _answers(request, response):
+        if request.NAME not in COMMIT_APIS:
+            yield subject, None, answer
+            continue
+        for topic in response.topics:
+            name = topic.name or getattr(topic, "topic_id", None)
+            for entry in topic.partitions:
+                yield subject, (name, entry.partition_index), entry
 
 
 def _answers(request: Any, response: Any) -> list[tuple[Subject, Struct]]:

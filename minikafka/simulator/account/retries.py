@@ -115,6 +115,7 @@ class Retries:
         failed = self._failed[write.partition, client_id, write.acks]
         originals = []
         for send, record in zip(write.sends, records, strict=True):
+            send.headers = record.headers
             sequence = header.base_sequence + send.index
             original = numbered.get(sequence)
             if original and (original.key, original.value) != (send.key, send.value):

@@ -116,6 +116,7 @@ class Send:
     is_sticky: bool = False  # the sticky partitioner is known to have chosen its partition
     write: Write | None = None
     index: int = 0  # in its write
+    headers: object = None  # known only for a real client
 
     @property
     def began_us(self) -> int:

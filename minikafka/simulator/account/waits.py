@@ -65,8 +65,8 @@ class Waits:
         self.clients = Clients(account)
         self.names = short_names(account)
         self.last_reads = {read.consumer: read.moment for read in account.reads.all}
-        self._consumers = self._judge_consumers()
         self.errors = list(self._errors())
+        self._consumers = self._judge_consumers()
         sends = account.writes.sends
         self._sends = [send for send in sends if fate_of(send, account.last) == "waiting"]
 
@@ -346,6 +346,8 @@ class Case:
     def _before_first_fetch(self) -> Iterator[Wait]:
         client = self.client
         yield from self._unreachable(client.coordinator)
+        if any(error.client == client.name for error in self._waits.errors):
+            return  # that error is the reason
         if client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
             yield self._say("rebalance", words.JOINING)
         until_us = self._history.time_of(client.began) + JUST_US

@@ -24,10 +24,10 @@ HEARTBEAT = HeartbeatRequest("g", 1, "m"), HeartbeatResponse
 LEAVE = LeaveGroupRequest("g", "m"), LeaveGroupResponse
 
 
-def commit(offset):
-    offsets = {("t", 0): {"committed_offset": offset}}
+def commit(offset, index=0):
+    offsets = {("t", index): {"committed_offset": offset}}
     request = with_partitions(OffsetCommitRequest, offsets, group_id="g")
-    return request, lambda **fields: with_partitions(OffsetCommitResponse, {("t", 0): fields})
+    return request, lambda **fields: with_partitions(OffsetCommitResponse, {("t", index): fields})
 
 
 def end(epoch):
@@ -89,6 +89,7 @@ def test_a_usual_or_settled_error_is_not_named(broker, answers):
     ("exchange", "error", "success", "words"),
     [
         (commit(1), "UNKNOWN_MEMBER_ID", (JOIN,), "OffsetCommit for group g"),
+        (commit(1), "OFFSET_METADATA_TOO_LARGE", (commit(1, 1),), "OffsetCommit for group g"),
         (HEARTBEAT, "FENCED_INSTANCE_ID", (HEARTBEAT, "NONE", "B"), "Heartbeat for group g"),
         (end(0), "PRODUCER_FENCED", (end(1),), "EndTxn for transactional id till"),
     ],

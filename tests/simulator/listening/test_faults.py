@@ -1,12 +1,16 @@
 """What a real client experiences when its links are cut, or when a broker dies."""
 
 import socket
+import subprocess
+import sys
 from contextlib import ExitStack
 
 import pytest
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.errors import refused_sends
 from minikafka.wire.messages.metadata import MetadataRequest
 
 from .test_listener import PATIENCE_MS, Wire, read
@@ -129,3 +133,50 @@ def test_a_fast_failover_is_logged_once_unless_it_was_chosen(start, configs, fau
         for host in hosts:
             getattr(host, fault)()
     assert caplog.text.count("fast_failover_enable=False") == lines
+
+
+@pytest.mark.slow
+def test_a_later_process_that_a_cut_spares_is_logged(caplog):
+    sim = mk.Simulator()
+    sim.broker()
+    with sim.listen() as kafka:
+        addresses(kafka)
+        sim.cut("till", "broker-1")
+        admin = f"minikafka.Admin({kafka.bootstrap_servers!r}, client_id='till')"
+        code = f"import minikafka; {admin}.describe_cluster()"
+        subprocess.run([sys.executable, "-c", code], check=True, timeout=100)
+    assert caplog.text.count("till#2: this new process has its own links") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "refused"), [({}, 2), ({"partition": 1}, 3), ({"headers": [("a", b"b")]}, 3)]
+)
+def test_an_acknowledgement_settles_only_one_equal_record_of_a_request(change, refused):
+    sim = mk.Simulator()
+    sim.broker()
+    admin = sim.admin()
+    admin.create_topics([mk.NewTopic("t", partitions=2, configs={"cleanup.policy": "compact"})])
+    configs = {"enable_idempotence": False, "linger_ms": 10_000}
+    with sim.listen() as kafka, mk.Producer(kafka.bootstrap_servers, **configs) as shop:
+        futures = [shop.send("t", b"no key", partition=0, timestamp_ms=1) for _ in range(3)]
+        shop.flush()
+        assert all(future.error() for future in futures)
+        admin.alter_configs({("topic", "t"): {"cleanup.policy": "delete"}})
+        shop.send("t", b"no key", **{"partition": 0} | change)
+    assert len(refused_sends(account_of(sim.trace).writes)) == refused
+
+
+@pytest.mark.slow
+def test_a_refused_member_gets_no_other_explanation():
+    sim = mk.Simulator()
+    sim.broker(group_min_session_timeout_ms=60_000, offsets_topic_num_partitions=1)
+    sim.producer().send("t", b"tea").result()
+    with sim.consumer(group_id="first") as first:  # this starts the coordinator
+        first.committed([("t", 0)])
+    with sim.listen() as kafka, mk.Consumer(kafka.bootstrap_servers, group_id="g") as billing:
+        billing.subscribe("t")
+        with pytest.raises(mk.KafkaError, match="INVALID_SESSION_TIMEOUT"):
+            billing.poll(PATIENCE_MS)
+    (wait,) = (it for it in account_of(sim.trace).waits.at_end(sim) if it.group == "g")
+    assert "INVALID_SESSION_TIMEOUT" in wait.sentence
