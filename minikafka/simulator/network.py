@@ -20,6 +20,7 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
+from minikafka.engine.client.facade import warn
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.replay.recording import Recording, recorded
@@ -132,6 +133,20 @@ class Network:
                     "client.id. If a cell has run twice, close the earlier client before you "
                     "create the next. Otherwise, give each client its own id"
                 )
+
+    def _note_newcomer(self, name: str) -> None:
+        """Log if a new "billing#2" lacks the faults of "billing", and let the next fault warn.
+
+        This is no warning, because one that raises an exception would end a listener's thread.
+        """
+        self._spared.discard(name)
+        original = name.rpartition("#")[0]
+        if name not in self._namesakes(original):
+            return
+        changed = (ends for ends, link in self._links.items() if link != self.default_link(*ends))
+        faulty = {end for ends in [*self.held, *changed] for end in ends}
+        if original in faulty and self.place(name) not in faulty:
+            warn(name, f"this new client has its own links, so the faults of {original} spare it")
 
     def _link(self, source: str, target: str) -> Link:
         return self._links.get((source, target)) or self.default_link(source, target)

@@ -509,6 +509,7 @@ class Simulator(Transport):
         host = start()
         if is_consumer:
             self._consumers[node.name] = host
+            self.network._note_newcomer(node.name)
         return host
 
     def _namesakes(self, name: str) -> list[str]:

@@ -164,3 +164,20 @@ def test_a_fault_that_spares_a_namesake_takes_effect_and_warns_once(fault):
         consumer.assign([("orders", 0)])
     assert [len(consumer.poll(1_000)) for consumer in consumers] == [0, 1, 0]
     fault(sim, "a", "broker-1")
+
+
+@pytest.mark.parametrize("fault", [mk.Simulator.cut, slow_down])
+def test_a_later_namesake_that_a_fault_spares_is_logged(fault, caplog):
+    sim = mk.Simulator()
+    sim.broker()
+    sim.producer().send("orders", b"tea").result()
+    sim.consumer(client_id="a")
+    sim.consumer(client_id="a").close()
+    fault(sim, "a", "broker-1")
+    assert not caplog.messages
+    later = sim.consumer(client_id="a", auto_offset_reset="earliest")
+    later.assign([("orders", 0)])
+    assert len(later.poll(1_000)) == 1
+    assert caplog.messages == [
+        "a#2: this new client has its own links, so the faults of a spare it"
+    ]

@@ -4,6 +4,7 @@ import socket
 import subprocess
 import sys
 from contextlib import ExitStack
+from subprocess import PIPE
 
 import pytest
 
@@ -136,16 +137,22 @@ def test_a_fast_failover_is_logged_once_unless_it_was_chosen(start, configs, fau
 
 
 @pytest.mark.slow
-def test_a_later_process_that_a_cut_spares_is_logged(caplog):
+def test_each_process_that_a_cut_spares_is_logged_and_warned_of(caplog):
     sim = mk.Simulator()
     sim.broker()
     with sim.listen() as kafka:
-        addresses(kafka)
-        sim.cut("till", "broker-1")
-        admin = f"minikafka.Admin({kafka.bootstrap_servers!r}, client_id='till')"
-        code = f"import minikafka; {admin}.describe_cluster()"
-        subprocess.run([sys.executable, "-c", code], check=True, timeout=100)
-    assert caplog.text.count("till#2: this new process has its own links") == 1
+        with Wire(kafka.bootstrap_servers, "app:till") as wire:
+            assert wire.works()
+        sim.cut("app_till", "broker-1")
+        admin = f"minikafka.Admin({kafka.bootstrap_servers!r}, client_id='app:till')"
+        code = f"import minikafka; {admin}.describe_cluster(); print(flush=True); input()"
+        for _ in range(2):
+            with subprocess.Popen([sys.executable, "-c", code], stdin=PIPE, stdout=PIPE) as child:
+                assert child.stdout.readline(), "the cut spares this process"
+                with pytest.warns(UserWarning, match="but not app_till#2, with"):
+                    sim.cut("app_till", "broker-1")
+                child.communicate(b"\n")
+    assert caplog.text.count("app_till#2: this new client has its own links") == 2
 
 
 @pytest.mark.slow
