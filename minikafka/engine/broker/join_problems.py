@@ -93,7 +93,8 @@ class JoinProblems:
             case ErrorCode.DUPLICATE_BROKER_REGISTRATION if self._has_restarted():
                 other = self.member.broker_address(node_id)
                 why = f"node.id = {node_id}: waiting until this broker's earlier process at {other}"
-                why += " has been silent for broker.session.timeout.ms"
+                why += " has been silent for broker.session.timeout.ms; if this wait does not end,"
+                why += " that process is still running"
             case ErrorCode.DUPLICATE_BROKER_REGISTRATION:
                 other = self.member.broker_address(node_id)
                 why = f"node.id = {node_id}: another broker has this id, at {other}; {OTHER_ID}"

@@ -63,7 +63,8 @@ def test_a_killed_broker_is_told_to_wait_for_its_earlier_session():
     sim.run(10_000)
     assert [event.what["why"] for event in sim.trace.of("join_problem")] == [
         "node.id = 1: waiting until this broker's earlier process at broker-1:9092 has been "
-        "silent for broker.session.timeout.ms"
+        "silent for broker.session.timeout.ms; if this wait does not end, that process is still "
+        "running"
     ]
     assert not host.node.registration.is_fenced
 
