@@ -340,6 +340,17 @@ def test_groups_quotes_the_reason_for_a_leave_as_text(reason):
     assert "x" * 100 not in words(sim)
 
 
+def test_later_leaves_do_not_hide_an_earlier_reason():
+    sim = shop()
+    with sim.listen() as kafka:
+        for name, reason in zip("AABC", ["too slow", *["closed"] * 3], strict=True):
+            with Wire(kafka.bootstrap_servers, name) as wire:
+                leaver = MemberIdentity(join_alone(sim, wire), reason=reason)
+                ask(wire, LeaveGroupRequest("billing", members=[leaver]), version=5)
+            sim.run(100)
+    assert viz.Groups(sim).text().count("reason “too slow”.") == 1
+
+
 def test_a_group_without_visible_fetches_has_missed_nothing():
     sim = shop()
     with sim.listen() as kafka, Wire(kafka.bootstrap_servers, "A") as wire:

@@ -42,16 +42,43 @@ def test_a_healed_cut_does_not_count(sim):
     assert Failover(sim).text().startswith("Broker 3 was cut off from broker 1, and")
 
 
-def test_a_sentence_says_that_it_leaves_cuts_out(sim):
-    cut(sim, (2, 3), (1, 2), (1, 3))
-    assert "from the other brokers (among other cuts)" in Failover(sim).text()
+@pytest.mark.parametrize("links", [[(2, 3), (1, 2), (1, 3)], [(1, 2), (1, 3), (2, 3)]])
+def test_a_cut_between_the_followers_is_named_too(sim, links):
+    cut(sim, *links)
+    assert (
+        Failover(sim)
+        .text()
+        .startswith(
+            "Broker 1 was cut off from the other brokers, and broker 1 still leads. "
+            "Broker 2 was also cut off from broker 3."
+        )
+    )
+
+
+def test_a_later_cut_of_the_producer_is_named_until_it_is_healed(sim):
+    cut(sim, (1, 2), (1, 3))
+    sim.cut("broker-2", "shop")
+    sim.run(100)
+    assert "Broker 2 was also cut off from shop." in Failover(sim).text()
+    sim.heal("shop")
+    assert "shop" not in Failover(sim).text()
+
+
+def test_a_healed_direction_is_not_named(sim):
+    cut(sim, (1, 2), gap_ms=0)
+    sim.heal()
+    sim.cut("broker-1", "broker-2", both_ways=False)
+    sim.run(100)
+    text = Failover(sim).text()
+    assert "link from broker 1 to broker 2 was cut" in text and "also" not in text
 
 
 def test_election_says_that_the_leader_was_cut_off(sim):
     *_, won = (event for event in sim.trace.of("quorum_role") if event.what["role"] == "Leader")
     leader = won.node[-1]
     cut(sim, *((other, leader) for other in "123" if other != leader))
-    assert f"the leader, node {leader}, was cut off." in Election(sim).text()
+    others = " and ".join(other for other in "123" if other != leader)
+    assert f"the leader, node {leader}, was cut off from nodes {others}." in Election(sim).text()
 
 
 def test_a_loop_of_cuts_is_one_fault_in_a_run_that_has_listened(sim):

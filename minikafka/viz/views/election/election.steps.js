@@ -196,7 +196,7 @@ function linkSteps(scene, column) {
     const changed = scene.cuts.filter(row => row[column] === time);
     const inForce = column ? [] : scene.cuts.filter(([since, until]) => since <= time && time < until);
     const { hub, links, hasMore } = aroundHub(changed, inForce);
-    const names = nodesOf(links);
+    const names = nodesOf(links).sort((a, b) => idOf(a) - idOf(b));
     const more = hasMore ? AMONG_OTHERS : "";
     const others = nodesWord(names.filter(name => name !== hub));
     const words = hub
@@ -205,7 +205,8 @@ function linkSteps(scene, column) {
     const whom = hub ? ` ${column ? "to" : "from"} ${others}` : "";
     const hasLed = !column && hub && nodeAt(scene, hub, time).role === "Leader";
     const was = hasLed ? `the leader, ${nodeWord(hub)}, was cut off` : words.replace(" is ", " was ");
-    const past = names.length < scene.controllers.length ? was + whom : was;
+    const isAtOnce = names.length === scene.controllers.length && links.length === changed.length;
+    const past = isAtOnce ? was : was + whom;
     return { time, isFault: true, hub, hasLed, sentence: `${words}${whom}${more}.`, past: past + more };
   });
 }

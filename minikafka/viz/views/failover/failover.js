@@ -3,6 +3,7 @@
 import { button, fitting, textWidth } from "../../widgets/drawing.js";
 import { choice } from "../view.controls.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { aroundHub } from "../view.links.js";
 import { duration, shortNames } from "../view.shapes.js";
 import { ribbon, timerRing } from "../../widgets/glyphs.js";
 import theatre from "../../instruments/theatre/theatre.js";
@@ -21,6 +22,7 @@ import {
   harmOf,
   isCut,
   isCutOff,
+  isHeld,
   isInSync,
   isServer,
   isUnknown,
@@ -29,6 +31,7 @@ import {
   lagWords,
   leaderAt,
   leaderWords,
+  linkWords,
   momentBefore,
   named,
   namedAre,
@@ -107,26 +110,48 @@ function otherFaultsOf(run) {
   return past && `${past}, and ${leader} leads`;
 }
 
-function changeOf(run, failures) {
-  const { old, successor, fault, failed, tookOver, stops } = failures.at(-1);
+// A cut explains why the followers lack records, so a later kill must not hide it.
+const wasCutOff = (run, { old, fault, failed }) => fault?.verb && isCutOff(run, old, failed);
+
+// The cuts that the sentence about a failure leaves out. They count if they are in force at the takeover, in the end,
+// or beside the cut that it names.
+function otherCutsOf(run, failure) {
+  const { old, fault, failed, tookOver } = failure;
+  const keyOf = link => link.slice(2).join();
+  const told = new Set(fault?.links?.map(keyOf));
+  const isOwn = ends => ends.includes(old) && ends.every(name => isServer(run, name));
+  const isTold = link => told.has(keyOf(link)) || (wasCutOff(run, failure) && isOwn(link.slice(2)));
+  const moments = [Math.min(tookOver, run.end), run.end, ...(fault?.links ? [failed] : [])];
+  const isInForce = ([, , from, to]) => moments.some(moment => isHeld(run, from, to, moment));
+  const cuts = faultsOf(run).flatMap(each => each.links ?? []);
+  const others = cuts.filter(link => isInForce(link) && !isTold(link));
+  return others.length && linkWords(run, aroundHub(others, []), "was also", "were also");
+}
+
+// The sentences about the last failure. If a leader has survived its fault, an earlier takeover matters more.
+function failureWords(run, failures) {
   const changes = failures.filter(each => each.successor);
+  const hasSurvived = !harmOf(run, failures.at(-1).old, run.end) && !isVacant(run, run.end);
+  const failure = (hasSurvived && changes.at(-1)) || failures.at(-1);
+  return [changeOf(run, failure, changes), otherCutsOf(run, failure)];
+}
+
+function changeOf(run, failure, changes) {
+  const { old, successor, fault, failed, tookOver, stops } = failure;
   const unclean = changes.some(each => run.unclean.includes(each.tookOver)) ? " in an unclean election" : "";
+  const past = wasCutOff(run, failure) ? fault.past.replace(who(old), "$& was cut off. Then it") : fault?.past;
   if (!successor) {
     const isDown = harmOf(run, old, run.end);
-    if (!isDown && isVacant(run, run.end)) return `${fault.past}. ${capital(who(old))} is running, but nobody leads`;
-    if (changes.length && !isDown) return changeOf(run, changes);
+    if (!isDown && isVacant(run, run.end)) return `${past}. ${capital(who(old))} is running, but nobody leads`;
     const nobody = Object.keys(run.logs).length > 1 ? "nobody has taken over" : "there is no other replica";
-    return `${fault.past}, and ${isDown ? nobody : harmOf(run, old, failed) ? "it is back" : `${who(old)} still leads`}`;
+    return `${past}, and ${isDown ? nobody : harmOf(run, old, failed) ? "it is back" : `${who(old)} still leads`}`;
   }
   if (changes.length > 1) {
     const next = who(successor);
-    const last = fault ? `. The last time, ${fault.past}, and ${next} took over` : `, and ${next} leads now`;
+    const last = fault ? `. The last time, ${past}, and ${next} took over` : `, and ${next} leads now`;
     return `the leader changed ${changes.length} times${unclean && ", with an unclean election"}${last}`;
   }
   if (!fault) return `${who(successor)} took over from ${who(old)}${stops ? ", which then stopped" : unclean}`;
-  // A cut explains why the followers lack records, so a later kill must not hide it.
-  const wasCutOff = fault.verb && isCutOff(run, old, failed);
-  const past = wasCutOff ? fault.past.replace(who(old), "$& was cut off. Then it") : fault.past;
   return `${past}, and ${who(successor)} took over${unclean || ` after ${elapsed(run, failed, tookOver)}`}`;
 }
 
@@ -162,7 +187,7 @@ function summaryOf(run, failures) {
     deleted && `${who(deleted.broker)} ${isBack ? "came back, and" : "later"} deleted ${deletedOf(deleted)}`,
   ];
   const told = [...outcomes, ...(run.is_long ? [] : details)].filter(Boolean).slice(0, 2);
-  return sentences(failures.length ? changeOf(run, failures) : otherFaultsOf(run), ...told);
+  return sentences(...(failures.length ? failureWords(run, failures) : [otherFaultsOf(run)]), ...told);
 }
 
 export function filmOf(state) {

@@ -115,15 +115,16 @@ class Sentences:
             sentence = sentence.replace("was", "were").replace("topic", "topics")
             sentence = sentence.replace("a new member", "new members")
         sentence = sentence.format(who, listed(last.why.split(", "), "brokers"))
-        return paragraph(sentence, *self._quotes(changes)[:MOST_QUOTES])
+        return paragraph(sentence, *self._quotes(changes, "gave the reason"))
 
-    def _quotes(self, changes: list[Change]) -> list[str]:
-        """The members' own reasons for leaving."""
+    def _quotes(self, changes: Iterable[Change], verb: str, said: str = "") -> list[str]:
+        """Sentences with the members' own reasons for leaving, except for those already `said`."""
         givers = defaultdict(set)
         for change in changes:
             if reason := self.group.reasons.get(change.moment):
                 givers[clipped(reason.removesuffix("."))].add(change.who)
-        return [f"{self.members(who)} gave the reason “{why}”." for why, who in givers.items()]
+        new = [why for why in givers if f"“{why}”" not in said]
+        return [f"{self.members(givers[why])} {verb} “{why}”." for why in new[:MOST_QUOTES]]
 
     def _seek(self, moment: int) -> str:
         """The seeks of the member that has made the latest one up to this moment."""
@@ -152,6 +153,8 @@ class Sentences:
             self._storm() if self._is_storm else self._episodes() or [self.sharing(plot.run.last)]
         )
         said += [self._last_leaves(said), self._longest_gap(said)]
+        changes = (it for it in self.group.changes if plot.run.before < it.moment <= plot.run.last)
+        said += self._quotes(changes, "once left with the reason", paragraph(*said))
         said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
         if plot.repeats:
             said.append(self._repeats())

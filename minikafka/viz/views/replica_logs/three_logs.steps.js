@@ -75,8 +75,8 @@ function lastFault({ faults }, moment, ...nodes) {
 }
 // A label such as "killed", or nothing while the machine runs.
 export const harmOf = (run, node, moment) => LIVES[lastFault(run, moment, node)]?.[0];
-export const isCut = (run, one, other, moment) =>
-  [lastFault(run, moment, one, other), lastFault(run, moment, other, one)].includes("cut");
+export const isHeld = (run, from, to, moment) => lastFault(run, moment, from, to) === "cut"; // in this direction
+export const isCut = (run, one, other, moment) => isHeld(run, one, other, moment) || isHeld(run, other, one, moment);
 
 export function isCutOff(run, broker, moment) {
   const others = peersOf(run, broker);
@@ -148,6 +148,15 @@ function othersOf(run, hub, others) {
   return others.length > 2 ? `${others.length} other nodes` : whoOf(others);
 }
 
+// The words for links that are all cut, or all repaired. `is` and `are` give the tense.
+export function linkWords(run, { hub, links }, is, are) {
+  const [[, kind, node, to]] = links;
+  const [verb, change] = kind === "cut" ? ["cut", "cut off from"] : ["repaired", "reconnected to"];
+  if (links.length === 1) return `the link from ${who(node)} to ${who(to)} ${is} ${verb}`;
+  const others = nodesOf(links).filter(name => name !== hub);
+  return hub ? `${who(hub)} ${is} ${change} ${othersOf(run, hub, others)}` : `several links ${are} ${verb}`;
+}
+
 // The faults and repairs. Links that change together are one step. A fault also has its words in the `past`.
 // A cut is told with the earlier ones that are in force: those between servers, or those of the same client.
 export function faultSteps(run) {
@@ -170,18 +179,10 @@ export function faultSteps(run) {
     const clients = new Set(changed.map(clientOf));
     const inForce = kind === "cut" ? [...cuts.values()].filter(link => clients.has(clientOf(link))) : [];
     const { hub, links, hasMore } = aroundHub(changed, inForce);
-    const nodes = nodesOf(links);
-    const [verb, change] = kind === "cut" ? ["cut", "cut off from"] : ["repaired", "reconnected to"];
-    const others = nodes.filter(name => name !== hub);
-    function wordsWith(is, are) {
-      if (links.length === 1) return `the link from ${who(node)} to ${who(to)} ${is} ${verb}`;
-      return hub ? `${who(hub)} ${is} ${change} ${othersOf(run, hub, others)}` : `several links ${are} ${verb}`;
-    }
-    const more = hasMore ? AMONG_OTHERS : "";
-    const words = wordsWith("is", "are") + more;
-    const past = kind === "cut" && wordsWith("was", "were") + more;
+    const words = linkWords(run, { hub, links }, "is", "are") + (hasMore ? AMONG_OTHERS : "");
+    const past = kind === "cut" && linkWords(run, { hub, links }, "was", "were");
     const names = hub && nodesOf(changed).length > 2 ? [hub] : nodesOf(hasMore ? changed : links);
-    return [{ moment, rank: 1, names, words, past }];
+    return [{ moment, rank: 1, names, words, past, links }];
   });
 }
 
