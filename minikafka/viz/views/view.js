@@ -53,6 +53,7 @@ export function stillOf(view, state) {
 
 // A subclass has `buildControls()`, and may have `showControls()`, `onPointer(x, y, event)` and `onMotionEnd()`. These
 // serve only the built-in story. A change of one of the `traits` paints it again. `view` holds the two functions.
+// If it has `handOver(moment)`, that sets the instrument's traits, so that "more" opens at the moment in the picture.
 export class View {
   constructor(model, el, traits, view) {
     this.model = model;
@@ -201,16 +202,17 @@ function showAfterRun(el) {
 // A view's default export. `Subclass` extends View, and `instruments` holds the default export of each
 // instrument under the name of its files.
 export function firstOrMore(Subclass, instruments) {
-  const first = renderer((model, el) => new Subclass(model, el));
-
   function render({ model, el }) {
-    let shown, remove;
+    let shown, remove, view;
+    const first = renderer((model, el) => (view = new Subclass(model, el)));
     function swap() {
       const wanted = (model.get("more") && instruments[model.get("behind").files]) || first;
       if (wanted === shown) return;
+      const isOpening = shown === first && view.motion.film && !model.get("missing");
       shown = wanted;
       const hadFocus = el.contains(document.activeElement);
       remove?.();
+      if (isOpening) view.handOver?.(momentOf(view.motion.film, view.motion.position));
       el.replaceChildren();
       remove = shown.render({ model, el });
       if (hadFocus) el.querySelector(".mk-more").focus({ preventScroll: true });
