@@ -46,7 +46,7 @@ def test_the_lag_counts_from_the_commit(tmp_path):
     assert 0 < lag < 20
     text = str(picture(sim.trace))
     assert f"committed {committed}, lag {lag}" in text and "read" not in text
-    assert f"group billing at offset {committed}" in viz.LogStrip(sim.trace).svg()
+    assert f"group billing committed {committed}" in viz.LogStrip(sim.trace).svg()
     assert f"commit {committed}, lag {lag}" in viz.Theatre(sim, at_ms=10_500).svg()
 
 

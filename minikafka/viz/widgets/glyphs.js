@@ -141,8 +141,8 @@ export function flag(p, x, y0, y1, label, side) {
 }
 
 // A reader's next offset: a pointer from below.
-export function pointer(p, x, y) {
-  p.path(["M", x, y, "L", x + 5, y + 8, "H", x - 5, "Z"], { fill: "read" });
+export function pointer(p, x, y, fill = "read") {
+  p.path(["M", x, y, "L", x + 5, y + 8, "H", x - 5, "Z"], { fill });
 }
 
 // A lag: a ruler from a position to the high watermark.

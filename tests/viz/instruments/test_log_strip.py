@@ -199,7 +199,8 @@ def test_without_a_browser_it_is_text_and_svg(widget: LogStrip) -> None:
 
 
 def test_what_to_look_for_is_what_the_trace_has_to_show(widget: LogStrip) -> None:
-    anchors = [f"orders-0 {name}" for name in ("open", "written", "lag", "start", "index")]
+    names = "open", "written", "lag of audit", "start", "index"
+    anchors = [f"orders-0 {name}" for name in names]
     assert [item[0] for item in widget.look_for] == anchors
     assert LogStrip(Trace()).look_for == []
 

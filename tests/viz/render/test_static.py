@@ -119,7 +119,7 @@ def test_long_names_give_way_to_the_logs(width: int) -> None:
         said = next(w for w in words(picture) if w.endswith("v2-0"))
         start = next(s for s in picture.shapes if s.text == "log start 0")
         assert text_width(said, 14, bold=True) < float(start.attributes["x"])
-    assert any(re.match("b.*0002 at (offset )?15", w) for w in words(picture)), "and readers"
+    assert any(re.match("b.*0002 (at 15|reads 15 next)", w) for w in words(picture)), "and readers"
 
 
 @pytest.mark.parametrize("base", [10**9, 2**52 + 1])

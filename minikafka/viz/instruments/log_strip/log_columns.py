@@ -25,11 +25,15 @@ from bisect import bisect_right
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from minikafka.viz.shared.kills import KILLS, STOPPED
+
 NEVER_ENDED = -1
 """In an `end` column: the item still exists when the trace ends."""
 
 ABSENT = -1
 """As an offset, this means that the log no longer exists; as an epoch, that the role has ended."""
+
+ENDINGS = (STOPPED, *KILLS.values())
 
 
 @dataclass(slots=True)
@@ -95,6 +99,8 @@ class Lane:
     batches: Batches = field(default_factory=Batches)
     segments: Segments = field(default_factory=Segments)
     readers: dict[str, Steps] = field(default_factory=dict)
+    # Why a reader no longer reads, as an index of ENDINGS. It is ABSENT while it reads.
+    endings: dict[str, Steps] = field(default_factory=dict)
     # The readers that are groups, because only the commits of their members are known.
     groups: list[str] = field(default_factory=list)
     # moment of a truncation -> the log end offset before it
@@ -140,6 +146,7 @@ class Moments:
     kind: list[str] = field(default_factory=list)
     lane: list[int] = field(default_factory=list)
     text: list[str] = field(default_factory=list)
+    events: list[int] = field(default_factory=list)  # the id of the last event that each covers
 
     def __len__(self) -> int:
         return len(self.time_us)

@@ -26,6 +26,7 @@ from minikafka.simulator.account.sends import Attempt, Send
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.log_strip.log_columns import (
     ABSENT,
+    ENDINGS,
     NEVER_ENDED,
     Flights,
     HashedKey,
@@ -34,6 +35,7 @@ from minikafka.viz.instruments.log_strip.log_columns import (
     Moments,
     Steps,
 )
+from minikafka.viz.shared.kills import STOPPED, kills_in
 from minikafka.viz.shared.labels import (
     broker_name,
     file_name,
@@ -109,7 +111,8 @@ class _Builder:
         self.appending: dict[int, int] = {}  # an append's event -> its flight
         self.written: dict[tuple[int, int], int] = {}  # a lane and an offset -> the flight
         self.replicas = self.history.replicas
-        self.idents: list[int] = []  # for each moment, the id of the last event that it covers
+        self.idents = self.logs.moments.events
+        self.kills = kills_in(self.account)
         self.ident = 0  # of the event that is being read
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
@@ -245,7 +248,13 @@ class _Builder:
             for lane in lanes:
                 lane.down.set(moment, LIFE[event.kind])
 
-    on_stopped = on_crashed = on_killed = on_paused = on_resumed = _set_state
+    def _on_exit(self, ident: int, event: Event) -> None:
+        self._set_state(ident, event)
+        how = self.kills[ident].how if ident in self.kills else STOPPED
+        self._end_reading(event, self.logs.lanes, how)
+
+    on_paused = on_resumed = _set_state
+    on_stopped = on_crashed = on_killed = _on_exit
 
     def on_cut(self, _: int, event: Event) -> None:
         self._linked(event, "{} cannot reach {}", "{} and {} cannot reach each other")
@@ -527,13 +536,37 @@ class _Builder:
             return
         steps = lane.readers.setdefault(event.node, Steps())
         before = steps.last
-        if steps.value and offset == before:
+        is_reading = self._is_reading(lane, event.node)
+        if is_reading and offset == before:
             return
-        if steps.value and offset > before:
+        if is_reading and offset > before:
             text = f"{event.node} moves on from offset {before} to offset {offset} of {lane.name}"
         else:
             text = f"{event.node} will read offset {offset} of {lane.name} next"
         self._point(lane, event.node, self.moment(event, index, text), offset)
+
+    def on_partitions_revoked(self, _: int, event: Event) -> None:
+        lanes = [lane for lane in self.logs.lanes if lane.name in event.what["partitions"]]
+        self._end_reading(event, lanes, STOPPED)
+
+    on_partitions_lost = on_partitions_revoked
+
+    def _is_reading(self, lane: Lane, reader: str) -> bool:
+        last = self.logs.last
+        has_position = lane.readers.get(reader, Steps()).at(last) is not None
+        return has_position and lane.endings.get(reader, Steps()).at(last) is None
+
+    def _end_reading(self, event: Event, lanes: list[Lane], how: str) -> None:
+        lanes = [lane for lane in lanes if self._is_reading(lane, event.node)]
+        if not lanes:
+            return
+        kind, text = "reader_killed", f"{event.node} {how}"
+        if how == STOPPED:
+            kind, text = "position", f"{event.node} stops reading"
+            text += f" {lanes[0].name}" if len(lanes) == 1 else f" {len(lanes)} partitions"
+        moment = self.moment(event._replace(kind=kind), -1, text)
+        for lane in lanes:
+            lane.endings.setdefault(event.node, Steps()).set(moment, ENDINGS.index(how))
 
     def _commit(self, event: Event, group: str, partition: Partition, offset: int) -> None:
         leader = partition.leader.at(self.ident)
@@ -549,6 +582,8 @@ class _Builder:
 
     def _point(self, lane: Lane, reader: str, moment: int, offset: int) -> None:
         lane.readers.setdefault(reader, Steps()).set(moment, offset)
+        if reader in lane.endings:
+            lane.endings[reader].set(moment, ABSENT)
         for other in self.logs.lanes:  # previously it may have read from another broker
             if other is not lane and other.name == lane.name and reader in other.readers:
                 other.readers[reader].set(moment, ABSENT)

@@ -67,6 +67,7 @@ const IDEA = {
   dropped: "lost",
   recovered: "lost",
   killed: "lost",
+  reader_killed: "lost",
   paused: "lost",
   cut: "lost",
   leads: "rule",
@@ -329,9 +330,10 @@ class LogStrip extends Player {
       p.path(["M", 4, 18, "V", 2, "H", 22, "L", 26, 6.5, "L", 22, 11, "H", 4], { stroke: "ink", stroke_width: 1.4 }),
     );
     if (lanes.some(lane => lane.batches.indexed.includes(true))) add("index entry", p => pin(p, 15, 3, 14));
+    const reader = p => pointer(p, 15, 5, this.story.colours ? "ink" : "read");
     if (lanes.some(lane => Object.keys(lane.readers).length > lane.groups.length))
-      add("a consumer’s next offset", p => pointer(p, 15, 5));
-    if (lanes.some(lane => lane.groups.length)) add("a group’s committed offset", p => pointer(p, 15, 5));
+      add("a consumer’s next offset", reader);
+    if (lanes.some(lane => lane.groups.length)) add("a group’s committed offset", reader);
     if (lanes.some(lane => lane.epoch.value.length))
       add("partition leader and its epoch", p => {
         crown(p, 7, 9);
@@ -425,7 +427,7 @@ class LogStrip extends Player {
     shown.start = to("lens", lens, ZOOM_MS);
     shown.view = { ...view };
     for (const name of ["log_start", "high_watermark", "log_end", "reach"]) shown.view[name] = to(name, view[name]);
-    shown.view.readers = view.readers.map(([name, offset, before]) => [name, to(name, offset), before]);
+    shown.view.readers = view.readers.map(reader => ({ ...reader, offset: to(reader.name, reader.offset) }));
     shown.from = windowStart(lane, shown.view.reach, span, scrollTarget) + to("shift", 0, ZOOM_MS);
     const { log_start, high_watermark, log_end, readers, flights } = shown.view;
     shown.key = [
@@ -437,7 +439,7 @@ class LogStrip extends Player {
       log_start,
       high_watermark,
       log_end,
-      ...readers.map(reader => reader[1]),
+      ...readers.map(reader => reader.offset),
       ...flights.map(flight => flight.progress),
     ].join(" ");
     return shown;

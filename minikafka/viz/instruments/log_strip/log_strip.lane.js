@@ -33,6 +33,7 @@ import {
   transactionBox,
 } from "../../widgets/glyphs.js";
 import { beginningsOf, drawKey, Lens } from "./log_strip.lens.js";
+import { placeOf } from "./log_strip.moment.js";
 
 const MERGE_PX = 8;
 const MARK_GAP_PX = 4;
@@ -320,7 +321,7 @@ export class Strip {
       style = this.wordStyle(kind, state);
     const y = this.yBatch + this.height / 2 + 4,
       hasKeys = scale >= KEY_PX && this.height > 32;
-    if (scale < textWidth(`${end}`, 11) + 6) {
+    if (!this.isWide(view, scale - 6)) {
       const x0 = this.inside(this.x(base)),
         x1 = this.inside(this.x(end)),
         room = x1 - x0 - 6;
@@ -440,60 +441,62 @@ export class Strip {
     Object.keys(this.lane.readers).forEach((name, row) => {
       rows[name] = this.yReaders + this.pitch * row;
     });
-    for (const [name, offset, before] of view.readers) {
-      this.hasRead(before, offset);
+    for (const reader of view.readers) {
+      const { name, offset, tone } = reader;
+      this.hasRead(reader);
       const x = this.x(offset);
       if (this.side(offset) === 0)
-        this.picture.line(x, bottom + 3, x, rows[name], { stroke: "read", stroke_dasharray: "1.5 2" });
+        this.picture.line(x, bottom + 3, x, rows[name], { stroke: tone, stroke_dasharray: "1.5 2" });
     }
-    for (const [name, offset] of view.readers) this.reader(view, name, offset, rows[name]);
+    for (const reader of view.readers) this.reader(view, reader, rows[reader.name]);
   }
 
-  hasRead(before, offset) {
+  hasRead({ before, offset, tone }) {
     const x0 = this.clip(this.x(before)),
       x1 = this.clip(this.x(offset)),
       y = this.yBatch + this.height - 2;
-    if (offset > before) this.picture.rect(x0 + 1, y, x1 - x0 - 2, 4, { rx: 2, fill: "read" });
+    if (offset > before) this.picture.rect(x0 + 1, y, x1 - x0 - 2, 4, { rx: 2, fill: tone });
   }
 
-  reader(view, name, offset, y) {
+  reader(view, reader, y) {
+    const { name, offset, tone, textTone } = reader;
     const paint = this.picture,
       side = this.side(offset);
     const x = this.inside(this.x(offset)),
       high = this.inside(this.x(view.high_watermark));
     const lag = Math.max(0, whole(view.high_watermark) - whole(offset));
     const next = whole(offset);
-    const at = fitting([` at offset ${next}`, ` at ${next}`], this.layout.width / 5, 12, true) || ` ${next}`,
+    const at = fitting([` ${placeOf(reader)}`, ` at ${next}`], this.layout.width / 4, 12, true) || ` ${next}`,
       behind = `lag ${lag}`,
       bold = { bold: 1, halo: "surface" };
     const { width } = this.layout;
     if (side > 0) {
       const more = `${at} · ${behind} ›`,
         who = shortened(name, width - textWidth(more, 12, true) - 4, 12, true);
-      paint.text(width - 2, y + 9, who + more, "read-text", 12, { ...bold, text_anchor: "end" });
+      paint.text(width - 2, y + 9, who + more, textTone, 12, { ...bold, text_anchor: "end" });
       return;
     }
     const room = textWidth(behind, 12, true) + 8,
       hasRuler = high - x >= room + 12;
-    const read = { stroke: "read", stroke_width: 1.3 };
+    const read = { stroke: tone, stroke_width: 1.3 };
     if (hasRuler) {
       const middle = (x + high) / 2;
       paint.line(x, y + 5, middle - room / 2, y + 5, read);
       paint.line(middle + room / 2, y + 5, high, y + 5, read);
-      paint.text(middle, y + 9, behind, "read-text", 12, { bold: 1, text_anchor: "middle" });
-      paint.anchor("lag", middle + room / 2 + 8, y + 5);
+      paint.text(middle, y + 9, behind, textTone, 12, { bold: 1, text_anchor: "middle" });
+      for (const anchor of ["lag", `lag of ${name}`]) paint.anchor(anchor, middle + room / 2 + 8, y + 5);
     } else if (high - x > 12) paint.line(x, y + 5, high, y + 5, read);
     if (high - x > 12 && this.side(view.high_watermark) === 0) paint.line(high, y + 1, high, y + 9, read);
     const before = side < 0 ? "‹ " : "",
       lagWords = hasRuler ? "" : ` · ${behind}`,
       right = Math.max(x, high) + 10;
     const space = Math.max(x - 9, width - right) - textWidth(before + lagWords, 12, true);
-    const position = fitting([at], space, 12, true) || ` ${next}`;
+    const position = fitting([at, ` at ${next}`], space - textWidth(name, 12, true), 12, true) || ` ${next}`;
     const words = before + shortened(name, space - textWidth(position, 12, true), 12, true) + position + lagWords;
-    if (side === 0) pointer(paint, x, y);
+    if (side === 0) pointer(paint, x, y, tone);
     if (x - 9 - textWidth(words, 12, true) >= 0)
-      paint.text(x - 9, y + 9, words, "read-text", 12, { ...bold, text_anchor: "end" });
-    else paint.text(right, y + 9, words, "read-text", 12, bold);
+      paint.text(x - 9, y + 9, words, textTone, 12, { ...bold, text_anchor: "end" });
+    else paint.text(right, y + 9, words, textTone, 12, bold);
     paint.anchor("reader", x, y + 22);
   }
 
@@ -501,16 +504,17 @@ export class Strip {
   foldedReaders(view) {
     const paint = this.picture,
       y = this.yReaders,
-      readers = view.readers.toSorted((a, b) => a[1] - b[1]);
+      readers = view.readers.toSorted((a, b) => a.offset - b.offset);
     let taken = 0;
-    readers.forEach(([name, offset, before], i) => {
-      this.hasRead(before, offset);
+    readers.forEach((reader, i) => {
+      const { name, offset, tone, textTone } = reader;
+      this.hasRead(reader);
       if (this.side(offset)) return;
       const x = this.x(offset),
         lag = Math.max(0, whole(view.high_watermark) - whole(offset));
-      const next = i + 1 < readers.length ? this.inside(this.x(readers[i + 1][1])) - 8 : this.layout.width;
+      const next = i + 1 < readers.length ? this.inside(this.x(readers[i + 1].offset)) - 8 : this.layout.width;
       const wordings = [
-        `${name} at offset ${whole(offset)} · lag ${lag}`,
+        `${name} ${placeOf(reader)} · lag ${lag}`,
         `${name} at ${whole(offset)} · lag ${lag}`,
         `${name} at ${whole(offset)}`,
         name,
@@ -518,9 +522,9 @@ export class Strip {
       const left = fitting(wordings, x - 8 - taken, 11, true);
       const right = left ? "" : fitting(wordings, next - x - 8, 11, true);
       const bold = { bold: 1, halo: "surface" };
-      pointer(paint, x, y);
-      paint.text(x - 8, y + 9, left, "read-text", 11, { ...bold, text_anchor: "end" });
-      paint.text(x + 8, y + 9, right, "read-text", 11, bold);
+      pointer(paint, x, y, tone);
+      paint.text(x - 8, y + 9, left, textTone, 11, { ...bold, text_anchor: "end" });
+      paint.text(x + 8, y + 9, right, textTone, 11, bold);
       taken = x + 8 + textWidth(right, 11, true);
     });
   }

@@ -8,6 +8,7 @@
 
 import { fitting, plural, sizeText, span, textWidth, whole } from "../../widgets/drawing.js";
 import { controlPill, isMarker, keyShape, pointer, transactionSign } from "../../widgets/glyphs.js";
+import { placeOf } from "./log_strip.moment.js";
 
 export class Lens {
   constructor(strip, view, start) {
@@ -135,27 +136,25 @@ export class Lens {
       y = this.y + this.layout.lens + 6,
       cell = this.layout.cell;
     const end = Math.min(this.stop, view.log_end);
-    const inside = [...new Set(view.readers.map(r => r[1]).filter(o => start <= o && o <= end))].sort((a, b) => a - b);
+    const inside = [...new Set(view.readers.map(r => r.offset).filter(o => start <= o && o <= end))].sort(
+      (a, b) => a - b,
+    );
     let taken = this.layout.left;
     inside.forEach((offset, i) => {
-      const names = view.readers.filter(r => r[1] === offset).map(r => r[0]);
+      const [first, ...others] = view.readers.filter(r => r.offset === offset);
+      const { textTone } = first;
       const x = this.x(offset) + cell / 2,
-        who = names.join(", ");
-      const verb = names.length > 1 ? "read" : "reads";
-      const isCommit = names.some(name => this.lane.groups.includes(name));
-      const wordings = [
-        `${who} ${isCommit ? `at offset ${whole(offset)}` : `${verb} offset ${whole(offset)} next`}`,
-        who,
-      ];
+        who = [first, ...others].map(r => r.name).join(", ");
+      const wordings = [`${who} ${others.length ? `at ${whole(offset)}` : placeOf(first)}`, who];
       const after = i + 1 < inside.length ? this.x(inside[i + 1]) + cell / 2 - 8 : this.layout.width;
-      pointer(this.picture, x, y);
+      pointer(this.picture, x, y, others.every(r => r.tone === first.tone) ? first.tone : "ink");
       const right = fitting(wordings, after - x - 9, 11, true);
       const left = right === wordings[0] ? "" : fitting(wordings, x - 9 - taken, 11, true);
       if (left.length > right.length) {
-        this.picture.text(x - 9, y + 9, left, "read-text", 11, { bold: 1, text_anchor: "end" });
+        this.picture.text(x - 9, y + 9, left, textTone, 11, { bold: 1, text_anchor: "end" });
         taken = x + 8;
       } else {
-        this.picture.text(x + 9, y + 9, right, "read-text", 11, { bold: 1 });
+        this.picture.text(x + 9, y + 9, right, textTone, 11, { bold: 1 });
         taken = x + 9 + textWidth(right, 11, true) + 8;
       }
     });

@@ -6,11 +6,13 @@
 //                          [ from ········ from + span ]     its window; unless the reader has
 //                                                            moved it, it ends at the log end
 
-import { plural } from "../../widgets/drawing.js";
+import { plural, whole } from "../../widgets/drawing.js";
 import { transactionsAt } from "../../widgets/transactions.js";
 
 const NEVER_ENDED = -1;
 const ABSENT = -1;
+export const KILLS = ["was killed", "lost power"];
+const ENDINGS = ["stopped", ...KILLS]; // as in log_columns.py
 const FAR_PX = 44;
 export const NEAR_PX = 76; // maximum record width: initial, and zoomed in
 
@@ -65,10 +67,23 @@ export function look(story, index, moment, time = story.moments.time_us[moment])
     }
   for (const name in lane.readers) {
     const now = at(lane.readers[name], moment);
-    if (now !== null) view.readers.push([name, now, at(lane.readers[name], moment - 1) ?? now]);
+    if (now === null) continue;
+    const ending = lane.endings[name] && ENDINGS[at(lane.endings[name], moment)];
+    const verb = ending ? `${ending} at` : lane.groups.includes(name) ? "committed" : "reads";
+    const before = at(lane.readers[name], moment - 1) ?? now;
+    view.readers.push({ name, offset: now, before, verb, ...coloursOf(story, name) });
   }
   return view;
 }
+
+// Behind a view, a reader keeps the colour that it has there, and its name is written in ink.
+function coloursOf({ colours }, name) {
+  if (!colours) return { tone: "read", textTone: "read-text" };
+  return { tone: colours[name] ? `who-${colours[name]}` : "ink", textTone: "ink" };
+}
+
+// The words after a reader's name, as in Offsets: "reads 2 next", "committed 2" or "was killed at 2".
+export const placeOf = ({ verb, offset }) => `${verb} ${whole(offset)}${verb === "reads" ? " next" : ""}`;
 
 // The lanes of all replicas of this lane's partition. Outside a cluster, only the lane itself.
 export function replicasOf({ lanes }, index) {
@@ -147,7 +162,7 @@ export function describe(story, views) {
       ...(view.follows === null ? [] : [`${lane.broker} follows in epoch ${view.follows}`]),
       ...(view.transactions ? [`last stable offset ${view.transactions.stable}`] : []),
       ...(view.in_sync === 0 ? ["out of sync"] : []),
-      ...view.readers.map(([name, offset]) => `${name} at ${offset}`),
+      ...view.readers.map(({ name, offset }) => `${name} at ${offset}`),
     ];
     sentences.push(words.join(", ") + (view.down ? "; broker down" : view.is_paused ? "; broker paused" : "") + ".");
   });

@@ -149,7 +149,7 @@ def _lags(story: LogColumns) -> Iterator[LookFor]:
     for lag, name, offset, lane in sorted(readers, key=lambda reader: -reader[0]):
         kind = "committed" if name in lane.groups else "next"
         yield (
-            f"{lane.name} lag",
+            f"{lane.name} lag of {name}",
             f"{name} ends with a lag of {lag}.",
             f"Its {kind} offset in {lane.name} is {offset}, and the high watermark is "
             f"{lane.high_watermark.last}.",
