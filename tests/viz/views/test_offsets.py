@@ -22,6 +22,7 @@ from minikafka.viz.views.offsets.story import Story
 from minikafka.viz.views.run import Run
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
+from ..javascript import evaluated
 from ..opened import ADVANCE, STOP_CLOCK
 from . import replicated
 from .helpers import click, says, steps_of
@@ -43,10 +44,10 @@ def test_offsets_are_those_of_the_broker_and_the_consumers():
     for act in ["send"] * 9 + ["billing"] * 9 + ["rewind", "audit"]:
         view.act(act)
     (log,) = view.sim.broker_hosts()[0].statistics().partitions
-    assert log.log_end_offset == len(view.log["orders"]) == 12
+    assert log.log_end_offset == len(view.log["orders"]) == 15
     stored = view.story["lanes"][0]["batches"]["records"]
     assert [value for ((_, value),) in stored] == view.log["orders"]
-    assert view.log["positions"] == {"billing": 12, "audit": 1}
+    assert view.log["positions"] == {"billing": 14, "audit": 1}
     assert view.text().startswith("audit has read “tea” at offset 0.")
     with pytest.raises(ValueError, match="choose send"):
         view.act("delete")
@@ -88,8 +89,6 @@ def test_random_clicks(kafka, seed):
             said = (
                 f"“{orders[-1]}” at the end of the log. It gets the next offset, {len(old_orders)}."
             )
-        elif act == "send":
-            said = "no room"
         elif act == "rewind":
             assert positions["audit"] == 0
             said = "back to offset 0" if old["audit"] else "already at offset 0"
@@ -101,9 +100,153 @@ def test_random_clicks(kafka, seed):
             said = f"{act} has read “{orders[old[act]]}” at offset {old[act]}."
         assert said in view.text()
         labels = steps_of(view)[-1]["labels"]
-        assert [each for each in labels if each in orders] == orders
+        named = [each for each in labels if each in orders]
+        assert named == orders[-len(named) :] and len(named) >= min(len(orders), 9)
         for name, offset in positions.items():
             assert f"{name} reads {offset} next · lag {len(orders) - offset}" in labels
+
+
+@pytest.mark.slow
+@on_both
+def test_the_newest_orders_stay_readable_until_the_story_starts_again(kafka):
+    view = Offsets(kafka=kafka)
+    first = view.log
+    for count in range(7, 41):
+        view.act("send")
+        orders = view.log["orders"]
+        assert len(orders) == count
+        for width in (264, 480, 810) if count % 8 == 0 else ():
+            labels = steps_of(view, width)[-1]["labels"]
+            assert [each for each in labels if each in orders][-3:] == orders[-3:]
+            assert {"0", str(count - 1), str(count)} <= {*labels}
+    assert view.text().endswith("The shop has no more orders, but you can start again.")
+    view.act("billing")
+    assert view.text().startswith("billing has read “bun” at offset 5.")
+    view.act("send")
+    assert view.text() == "The story has started again with 6 orders."
+    assert [view.log[name] for name in ("orders", "positions")] == [
+        first["orders"],
+        first["positions"],
+    ]
+    assert view.story["lanes"][0]["log_end"]["value"][-1] == 6
+
+
+def test_a_click_that_changes_nothing_still_plays_its_answer():
+    view = Offsets()
+    for act, opening, answer in (
+        ("billing", "billing polls.", "billing has read every record."),
+        ("rewind", "audit will move.", "audit is already at offset 0."),
+    ):
+        view.act(act)
+        view.act(act)
+        first, last = view.film["steps"]
+        assert first["sentence"] == opening and last["sentence"].startswith(answer)
+
+
+BOXES = """async widths => {
+  const found = [];
+  for (const width of widths) {
+    document.querySelector("main").style.width = `${width}px`;
+    for (const _ of [1, 2]) await new Promise(requestAnimationFrame);
+    const nodes = document.querySelectorAll(".mk-first, .mk-first button");
+    found.push([...nodes].map(node => node.getBoundingClientRect().toJSON()));
+  }
+  return found;
+}"""
+
+
+@pytest.mark.slow
+def test_no_button_moves_at_any_width(show):
+    view = Offsets()
+    page = show(view)
+    page.emulate_media(reduced_motion="reduce")
+    widths = [300, 320, 360, 383, 420, 540, 603, 840]
+    first = page.evaluate(BOXES, widths)
+    assert all(root["height"] <= 440 for root, *_ in first)
+    for unseen, name, words in (
+        ([], "billing reads", "billing has read “bun”"),
+        ([], "billing reads", "every record"),
+        (["send"] * 32 + ["billing"] * 20, "billing reads", "“soup” at offset 26"),
+        (["send"], "send an order", "no more orders"),
+        ([], "rewind audit", "back to offset 0"),
+        ([], "rewind audit", "already"),
+        ([], "audit reads", "audit has read “tea”"),
+        ([], "start again", "has started again"),
+    ):
+        for act in unseen:
+            view.act(act)
+        click(page, name)
+        says(page, words)
+        assert page.evaluate(BOXES, widths) == first, words
+
+
+def places_in_the_strip(view, step):
+    """What "more" says of the readers if it is opened at this step."""
+    events = view.story["moments"]["events"]
+    moment = max(0, sum(event <= step["moment"] for event in events) - 1)
+    script = (
+        """({ story, moment }) => still({ story, moment, width: 1200 }).shapes.map(it => it.text)"""
+    )
+    return " ".join(filter(None, evaluated("log_strip", script, story=view.story, moment=moment)))
+
+
+@pytest.mark.slow
+def test_more_agrees_with_each_step():
+    sim, _ = shop()
+    cook = reader(sim, "cook", 4)
+    reader(sim, "audit", 2).close()
+    cook.seek(("meals", 0), 1)
+    cook.poll(1_000)
+    cook.host.crash()
+    story = Offsets()
+    for view in Offsets(sim), Offsets(billing(False)), story:
+        view.more = True
+        for step in view.film["steps"]:
+            said = places_in_the_strip(view, step)
+            for _, at, ended, *_ in step["rows"][0]["readers"]:
+                place = f"{ended} at {at}" if ended else f"reads {at} next"
+                assert at < 0 or place in said, step["sentence"]
+
+
+@pytest.mark.slow
+def test_more_opens_at_the_step_in_the_picture_with_the_same_colours(show):
+    view = Offsets()
+    page = show(view)
+    picture = page.locator(".mk-picture svg")
+    click(page, "step")
+    expect(picture).to_contain_text("audit reads 1 next")
+    click(page, "more")
+    expect(page.locator(".mk-strip .mk-picture svg")).to_contain_text("audit reads 1 next")
+    click(page, "less")
+    click(page, "step")
+    expect(page.locator(".mk-first .mk-picture svg")).to_contain_text("audit reads 2 next")
+    click(page, "more")
+    expect(page.locator(".mk-strip .mk-picture svg")).to_contain_text("audit reads 2 next")
+    readers = view.film["steps"][-1]["rows"][0]["readers"]
+    assert view.story["colours"] == {it[0]: it[-1] for it in readers} == {"billing": 1, "audit": 2}
+    assert "who-1" in picture.inner_html() and "who-2" in picture.inner_html()
+
+
+@pytest.mark.slow
+def test_the_call_out_is_beside_the_reader_that_it_names():
+    view = Offsets()
+    for _ in range(6):
+        view.act("send")
+    (anchor,) = [anchor for anchor, words, _ in view.look_for if "audit ends with" in words]
+    script = "({ story, moment }) => still({ story, moment, width: 800 })"
+    drawn = evaluated("log_strip", script, story=view.story, moment=view.moment)
+    (label,) = [it for it in drawn["shapes"] if it["text"] == "lag 10"]
+    assert drawn["anchors"][anchor][1] == label["attributes"]["y"] - 4
+
+
+@pytest.mark.slow
+def test_a_cell_with_room_for_some_letters_shows_its_shortened_value():
+    sim, till = shop(0)
+    for number in range(7):
+        till.send("meals", b"paid order %d" % number)
+    till.flush()
+    labels = steps_of(Offsets(sim), 560)[-1]["labels"]
+    assert [each[-2:] for each in labels if each.startswith("paid")] == [f"…{n}" for n in range(7)]
 
 
 def progress_of(page):

@@ -14,10 +14,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
+from minikafka.viz.shared.kills import KILLS, STOPPED, kills_in
 from minikafka.viz.views.run import Run, moment_of
 
-KILLED = "was killed"
-STOPPED = "stopped"
 ENDINGS = {
     "revoke": STOPPED,
     "left": STOPPED,
@@ -104,13 +103,12 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             yield Deed(moment, kind, who, partition, end=offset)
 
     def _endings(self) -> Iterator[Deed]:
-        failures = {(event.node, event.time) for event in self._run.trace.of("process_failed")}
-        for moment, (time, who, kind, _, what) in enumerate(self._account.events):
+        kills = kills_in(self._account)
+        for moment, (_, who, kind, _, what) in enumerate(self._account.events):
             if kind in ("killed", "crashed", "stopped"):
-                has_failed = (self._account.programs.get(who), time) in failures
-                is_killed = moment in self._account.deaths[who] and not has_failed
+                ending = kills[moment].how if moment in kills else STOPPED
                 for partition in self:
-                    yield Deed(moment, KILLED if is_killed else STOPPED, who, partition)
+                    yield Deed(moment, ending, who, partition)
             elif how := self._account.hang_ups.get(moment):
                 for partition in self:
                     yield Deed(moment, ENDINGS[how], who, partition)
@@ -162,7 +160,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "resume":
             has_moved = old.ended and deed.end != ABSENT
             return Cursor(deed.end if has_moved else old.next)
-        if deed.kind in (KILLED, STOPPED, *OUTSIDE_ENDINGS.values()):
+        if deed.kind in (STOPPED, *KILLS.values(), *OUTSIDE_ENDINGS.values()):
             return Cursor(old.next, deed.kind) if old.is_reading else old
         if not old.ended and _is_gap(deed, old.next, deed.end):
             return Cursor(deed.end)

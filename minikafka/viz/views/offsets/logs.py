@@ -59,8 +59,9 @@ class Lane(TypedDict):
 class Logs:
     """The clients of a run, and its logs at any moment."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: Run, most_named: int = MOST_NAMED) -> None:
         self.run = run
+        self._most_named = most_named
         starts = [call for call in run.trace.calls if call.kind == "configure"]
         self.settings = {call.node: call.what for call in starts}
         self._order = {name: place for place, name in enumerate(self.settings)}
@@ -155,7 +156,7 @@ class Logs:
     def row(self, partition: Partition, moment: int, looks: list[Look], marks: Marks) -> Row:
         """A log at a moment. `looks` has one for each offset."""
         log = partition.log_at(moment)
-        named = stored_in(partition, moment) if self._ends[partition] <= MOST_NAMED else []
+        named = stored_in(partition, moment) if self._ends[partition] <= self._most_named else []
         longest = max(self._ends.values())
         grain = longest // POOLS if longest > MOST_EXACT else 1
         covered = add_marks(looks, marks)
@@ -212,10 +213,10 @@ def record_of(batch: Batch | None, offset: int) -> Texts:
     return texts_of(batch.records[offset - batch.base])
 
 
-def chosen_steps(kinds: Sequence[object]) -> list[int]:
-    """The numbers of the steps to tell: the first of each kind, and then the last ones."""
+def chosen_steps(kinds: Sequence[object], wanted: Sequence[int] = ()) -> list[int]:
+    """The numbers of the steps to tell: the `wanted`, the first of each kind, and the last ones."""
     firsts: dict[object, int] = {}
     for number, kind in enumerate(kinds):
         firsts.setdefault(kind, number)
     backwards = reversed(range(len(kinds)))
-    return sorted(first_few([*firsts.values(), *backwards], MOST_STEPS))
+    return sorted(first_few([*wanted, *firsts.values(), *backwards], MOST_STEPS))

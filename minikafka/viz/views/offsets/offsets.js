@@ -7,6 +7,7 @@ import {
   clipped,
   partOf,
   recordAt,
+  roundUp,
   shortNames,
   smooth,
   straightArrow,
@@ -24,6 +25,7 @@ import {
   MARKER,
   marksOf,
   nameOfLane,
+  newestAxisOf,
   sizeOf,
   strongOf,
   widest,
@@ -37,7 +39,10 @@ const ORDER = 104; // the height of the order of reading
 // A record travels until this part of a step. Then the reader's position moves.
 const ARRIVED = 0.6;
 
-export const filmOf = ({ film }) => ({ key: film.key, steps: film.steps.map(step => ({ ...step, ms: 1300 })) });
+export const filmOf = ({ film }) => ({
+  key: film.key,
+  steps: film.steps.map(step => ({ ...step, ms: step.kind === "nothing" ? 500 : 1300 })),
+});
 
 // The largest lanes that fit. If none do, the lanes are *dense*: their readers stand beside them.
 function layoutOf({ lanes, steps, legend, order, key }, width) {
@@ -49,7 +54,11 @@ function layoutOf({ lanes, steps, legend, order, key }, width) {
   const count = Math.max(...lanes.map(({ end }) => end)) + 1;
   const texts = rows.flatMap(row => row.records.flat());
   const cell = Math.max(104, widest(texts, 14) + 16);
-  const axisBefore = room => axisOf(count, margin.left, width - room, cell);
+  const least = width > 500 ? 52 : 38; // the built-in story's orders have up to four letters
+  const axisBefore = room =>
+    key
+      ? newestAxisOf(count, margin.left, width - room, [least, cell])
+      : axisOf(count, margin.left, width - room, cell);
   const writers = new Set(rows.map(writersOf).filter(Boolean));
   const hasWriters = width > 500 && (isLarge || writers.size > 1);
   const roomy = axisBefore(hasWriters ? Math.min(width / 5, Math.max(62, widest([...writers], 12, true) + 8)) : 2);
@@ -58,10 +67,11 @@ function layoutOf({ lanes, steps, legend, order, key }, width) {
   const line = isLarge ? 36 : 25;
   // Only the built-in story has a key. It keeps room for a caption, so that its buttons never move.
   const captions = rows.map(row => (key || marksOf(row).length ? CAPTION : 0));
-  const below = rows.map(row => row.readers.length * line + (row.commits.length + row.losses.length) * NOTE + 10);
-  // Commits get room of their own, so that the logs look the same before and after them.
-  const commits = rows.map(row => -row.commits.length * NOTE);
-  const free = height - [...captions, ...below, ...commits].reduce((sum, each) => sum + each);
+  const notesOf = row => row.commits.length + row.kills.length;
+  const below = rows.map(row => row.readers.length * line + (notesOf(row) + row.losses.length) * NOTE + 10);
+  // Commits and kills get room of their own, so that the logs look the same before and after them.
+  const notes = rows.map(row => -notesOf(row) * NOTE);
+  const free = height - [...captions, ...below, ...notes].reduce((sum, each) => sum + each);
   const tall = Math.min(isLarge ? 52 : 42, free / lanes.length - numbers);
   const hasGroups = new Set(rows.flatMap(row => row.readers.map(([, , , group]) => group))).size > 1;
   // Readers have their colours only if keys and transactions have none.
@@ -116,7 +126,11 @@ function drawDense(p, row, layout, top) {
 // The offsets above the cells, the free slot, and who writes to it.
 function drawEnd(p, row, { axis, tall, isLarge, hasWriters }, top, end) {
   const bold = isLarge && axis.wide > 30;
-  for (let offset = 0; offset <= row.end; offset++)
+  const [older = { end: 0 }] = axis.parts ?? [];
+  for (let offset = 0; offset < older.end; offset += roundUp(20 / older.wide))
+    if (axis.middle(offset) < axis.x(older.end) - 2)
+      p.text(axis.middle(offset), top - 6, `${offset}`, "ink-2", 11, CENTRED);
+  for (let offset = older.end; offset <= row.end; offset++)
     p.text(axis.middle(offset), top - (bold ? 6 : 4), `${offset}`, "ink-2", bold ? 14 : 11, { bold, ...CENTRED });
   p.rect(axis.x(row.end) + 2, top, axis.wide - 4, tall, { ...GROUNDS.gone, rx: 7 });
   if (!hasWriters || !row.writers.length) return;
@@ -131,6 +145,19 @@ function drawTravels(p, [row, coming], { next, part }, { axis, tall, line }, top
   const y = top + tall / 2;
   const wide = axis.wide - 4;
   const readerY = top + tall + line * (row.readers.findIndex(([name]) => name === next.who) + 0.5);
+  if (next.kind === "empty poll") {
+    const x = axis.middle(row.end);
+    travellingRecord(
+      p,
+      [
+        [x, y],
+        [x, readerY],
+      ],
+      part,
+      "none",
+      { wide, look: GROUNDS.gone },
+    );
+  }
   for (const offset of coming.touched) {
     const record = coming.records[offset];
     if (!record) continue;
@@ -242,6 +269,22 @@ class Offsets extends View {
   buildControls() {
     const acts = { send: "send an order", billing: "billing reads", audit: "audit reads", rewind: "rewind audit to 0" };
     return Object.entries(acts).map(([act, words]) => button(words, () => this.ask(act)));
+  }
+
+  showControls() {
+    const [send] = this.controls;
+    send.classList.add("mk-send");
+    send.textContent = this.model.get("film").is_over ? "start again" : "send an order";
+  }
+
+  handOver({ step }) {
+    const { events } = this.model.get("story").moments;
+    this.save({
+      moment: Math.max(
+        0,
+        events.findLastIndex(event => event <= step.moment),
+      ),
+    });
   }
 }
 

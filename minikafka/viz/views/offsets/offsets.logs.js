@@ -1,7 +1,7 @@
 // Logs, as Offsets and Groups draw them. logs.py describes a `lane`, and its `row` at each step.
 //
 // All logs of a picture share one scale. As they get longer, a record is a cell with its name, then a cell without one,
-// and then a part of a stripe.
+// and then a part of a stripe. Only the built-in story of Offsets has a scale on which the newest records stay wide.
 
 import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
 import { CENTRED, clipped, recordAt, shortNames } from "../view.shapes.js";
@@ -11,6 +11,8 @@ export const CAPTION = 24; // the height of the words above marked records
 const NAMED = 22; // the least width of a cell with a name
 const SEPARATE = 7; // and of any cell
 export const MARKER = 50; // and of a marker with its whole word
+const THIN = 8; // the width of an old record, while there is room for that
+const NEWEST = 4; // the least number of wide cells, with the free slot
 const DASHED = { stroke_dasharray: "4 3" };
 const LOST = { fill: "lost-soft", ...DEAD };
 
@@ -73,6 +75,19 @@ export function axisOf(count, left, right, most) {
   return { wide, x, middle: offset => x(offset + 0.5), isNamed: wide >= NAMED };
 }
 
+// A scale on which the newest offsets are at least `least` wide, because the others get thin. Both `parts` are scales of
+// their own, for the offsets from `first` up to `end`.
+export function newestAxisOf(count, left, right, [least, most]) {
+  const room = right - left;
+  if (count * least <= room) return axisOf(count, left, right, most);
+  const newest = Math.max(NEWEST, Math.floor((room - count * THIN) / (least - THIN)));
+  const first = count - newest;
+  const older = { ...axisOf(first, left, right - newest * least, most), first: 0, end: first };
+  const newer = { ...axisOf(count, right - count * least, right, most), first, end: count };
+  const x = offset => (offset < first ? older : newer).x(offset);
+  return { ...newer, x, middle: offset => x(offset + 0.5), parts: [older, newer] };
+}
+
 // Light words on a dark ground, around the point [x, y].
 function pill(p, x, y, words, fill = "ink") {
   const wide = Math.max(18, textWidth(words) + Math.min(14, words.length * 4));
@@ -106,12 +121,24 @@ function drawStripe(p, stripe, axis, [top, tall], isSolid) {
 // Whether enough of a text fits into this width to mean something.
 export function isLegible(text, wide) {
   const short = clipped(text ?? "", wide, 11);
-  return !text || short === text || short.length > Math.min(7, Math.max(1, text.length - 3));
+  return !text || short === text || short.length > Math.min(5, Math.max(1, text.length - 3));
 }
 
 // `hasName(stripe)` says whether its cells show their records. `lookAt(offset)` may highlight a cell.
 // Keys often alternate, and outlines would hide their colours, so such a log `isSolid`.
 export function drawLog(p, row, axis, [top, tall], { hasName, lookAt, isSolid }) {
+  if (axis.parts) {
+    for (const part of axis.parts) {
+      const cut = row.stripes.map(it => ({
+        ...it,
+        first: Math.max(it.first, part.first),
+        end: Math.min(it.end, part.end),
+      }));
+      const stripes = cut.filter(it => it.first < it.end);
+      drawLog(p, { ...row, stripes }, part, [top, tall], { hasName: () => part === axis.parts[1], lookAt, isSolid });
+    }
+    return;
+  }
   const gap = axis.wide > 44 ? 4 : 2;
   const wide = axis.wide - gap;
   for (const stripe of row.stripes) {
@@ -148,7 +175,7 @@ export const marksOf = (...rows) =>
 export function drawMarks(p, row, axis, y) {
   for (const { first, end, mark } of layersOf(row)) {
     const fill = MARKS[mark]?.tone;
-    if (fill) p.rect(axis.x(first), y - 1.5, Math.max(2, (end - first) * axis.wide), 3, { fill });
+    if (fill) p.rect(axis.x(first), y - 1.5, Math.max(2, axis.x(end) - axis.x(first)), 3, { fill });
   }
 }
 

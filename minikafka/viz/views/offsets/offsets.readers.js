@@ -1,11 +1,12 @@
-// Below a log of Offsets: the position and the lag of each reader, the committed offsets, and the losses.
+// Below a log of Offsets: the position and the lag of each reader, the committed offsets, kills and losses.
 
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { between, clipped, shortNames, straightArrow } from "../view.shapes.js";
 import { commitPost } from "./offsets.logs.js";
+import { KILLS } from "../../instruments/log_strip/log_strip.moment.js";
 import { cross } from "../../widgets/glyphs.js";
 
-export const NOTE = 18; // the height of a commit or a loss
+export const NOTE = 18; // the height of a commit, a kill or a loss
 
 // The labels below a log, from the top down. A line up to the log ends at the first one in its way.
 class Labels {
@@ -47,7 +48,7 @@ function drawReader(labels, reader, short, [x, top], layout) {
   const [name, next, ended, group, lag, held, , verb, own] = reader;
   const { toneOf, line, isLarge } = layout;
   const y = top + line - 2;
-  const colour = ended === "was killed" ? "lost-text" : ended ? "ink-2" : "ink";
+  const colour = KILLS.includes(ended) ? "lost-text" : ended ? "ink-2" : "ink";
   const doing = ended ? endingOf(reader) : `${verb === "read" ? "reads" : "fetches"} ${next} next`;
   const states = [ended && !(held && !lag) ? "" : ` · ${lagOf(reader)}`];
   if (held && !lag) states.unshift(" · held up by the open transaction");
@@ -80,6 +81,14 @@ export function drawReaders(p, [row, coming, moved], layout, top) {
     commitPost(p, x, labels.ceilingAt(x), y);
     labels.beside(x, y, wordings, "ink");
   });
+  for (const [name, words, offset] of row.kills) {
+    y += NOTE;
+    if (offset < 0) continue;
+    const x = axis.middle(offset);
+    const short = names[fullNames.indexOf(name)];
+    cross(p, x, y - 4, 4);
+    labels.beside(x, y, [`${name} ${words}`, `${short} ${words}`, words, words.split(",")[0]], "lost-text");
+  }
   for (const [kind, offset, count] of row.losses) {
     y += NOTE;
     const x = axis.x(offset);

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from itertools import groupby
 
 from minikafka.simulator.account.history import ABSENT, Partition
+from minikafka.viz.shared.kills import Kill, kills_text
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
@@ -66,6 +67,8 @@ class Sentences:
             case "seek":
                 way = "back" if end < first else "on"
                 return f"{name} moved {way} from offset {first} to {end}{where}."
+            case "was killed" | "lost power":
+                return f"{name} {kind}."
             case "reset":
                 place = where or " in the log"
                 return f"Offset {first} was not{place}. {name} reset its position to {end}."
@@ -112,8 +115,10 @@ class Sentences:
             return f"{name} has moved its position back to offset {deed.end}. {lesson}"
         return self.step([deed])
 
-    def summary(self, deeds: list[Deed], notable: list[Deed], readers: set[str]) -> str:
-        """The totals, and then as many notable deeds as fit, in the order of time."""
+    def summary(
+        self, deeds: list[Deed], notable: list[Deed], readers: set[str], kills: list[Kill]
+    ) -> str:
+        """The totals, and then the kills and as many notable deeds as fit, in the order of time."""
         said = list(self._totals(deeds))
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
@@ -129,6 +134,8 @@ class Sentences:
             words = " ".join([*said, *facts, sentence]).split()
             if kind in ALWAYS_TOLD or len(words) <= MOST_WORDS:
                 facts[sentence] = same[-1].moment
+        if kills:
+            facts[kills_text(kills, self.logs.name, self.run.before)] = kills[0].moment
         said += sorted(facts, key=lambda fact: facts[fact])
         last = self.run.last
         logs = (partition.log_at(last) for partition in self.partitions)

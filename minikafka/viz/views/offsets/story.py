@@ -7,11 +7,13 @@ from itertools import groupby
 from typing import NotRequired, TypedDict
 
 from minikafka.simulator.account.history import Partition
+from minikafka.viz.shared.kills import KILLS, kills_to_tell
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.duplicates import equals_in
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.log_changes import deeds_of
 from minikafka.viz.views.offsets.logs import (
+    MOST_NAMED,
     MOST_PARTITIONS,
     Lane,
     Logs,
@@ -37,6 +39,7 @@ from minikafka.viz.views.run import (
 from minikafka.viz.views.waiting import empty_text, waits_text
 
 MOST_IN_ORDER = 40
+MOST_KILLS = 3  # that are sure to have a step
 NOTABLE = (
     "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
     "reset", "seek", "grow", "commit", "begin",
@@ -49,6 +52,7 @@ class Step(TypedDict):
     rows: list[ReadRow]
     who: str
     kind: str  # of its deeds
+    moment: int  # of its picture
 
 
 class Received(TypedDict):
@@ -65,14 +69,21 @@ class Film(TypedDict):
     legend: list[list[int | str]]  # colours and their names
     order: list[Received]
     key: NotRequired[int]  # a new one makes the built-in story play
+    is_over: NotRequired[bool]  # the built-in story has no more orders
 
 
 class Story:
     """Raises Missing."""
 
-    def __init__(self, run: Run, group: str | None = None, client: str | None = None) -> None:
+    def __init__(
+        self,
+        run: Run,
+        group: str | None = None,
+        client: str | None = None,
+        most_named: int = MOST_NAMED,
+    ) -> None:
         self.run = run
-        self.logs = Logs(run)
+        self.logs = Logs(run, most_named)
         self.choice = Choice(self.logs, group, client)
         self.partitions = [
             each for each in self.choice.partitions if first_moment(each.leader) <= run.last
@@ -84,6 +95,9 @@ class Story:
         self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
         equals = equals_in(run.account)
         deeds = [*deeds_of(run, self.partitions, equals), *self.logs.cursors.deeds]
+        readers = {name for each in self.partitions for name in self.logs.cursors[each]}
+        kills = kills_to_tell(run.account, readers & self.choice.readers, run.before)
+        self.kills = [it for it in kills if not group or self.logs.is_in(group, it.node, it.moment)]
         for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
             if deed.partition not in self.history or deed.moment > run.last:
                 continue
@@ -96,7 +110,9 @@ class Story:
         self.paint = Paint(run, list(self.tracks), equals)
         self.order = self._order()
         series = list(self._series())
-        chosen = chosen_steps([_subject_of(deeds[0]) for deeds in series])
+        subjects = [_subject_of(deeds[0]) for deeds in series]
+        fatal = [number for number, (kind, _) in enumerate(subjects) if kind in KILLS.values()]
+        chosen = chosen_steps(subjects, fatal[:MOST_KILLS])
         self.film = Film(
             lanes=[self.logs.lane(partition) for partition in self.tracks],
             steps=list(self._steps(series, chosen)),
@@ -110,7 +126,11 @@ class Story:
     def _series(self) -> Iterator[list[Deed]]:
         """Neighbouring deeds of one kind and one actor make one step, if a lane shows any."""
         acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
-        for _, neighbours in groupby(acts, key=_subject_of):
+        for moment, who, how, _ in self.kills:
+            if moment > self.run.before:
+                read = (each for each in self.partitions if who in self.logs.cursors[each])
+                acts += (Deed(moment, how, who, partition) for partition in read)
+        for _, neighbours in groupby(sorted(acts, key=moment_of), key=_subject_of):
             deeds = list(neighbours)
             if any(deed.partition in self.tracks for deed in deeds):
                 yield deeds
@@ -119,27 +139,42 @@ class Story:
         last = self.run.last
         if series:
             first = series[0][0]
-            yield self._step(first.moment - 1, [], self.say.opening(first))
+            yield self._step(self._moment_before(first), [], self.say.opening(first))
         keyless = keyless_text(self.run, self.partitions) if self.deeds else ""
-        if len(self.deeds) == 1:
+        if len(self.deeds) == 1 and not self.kills:
             lesson = self.say.lesson(self.deeds[0])
             yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
-        ends = [deeds[0].moment - 1 for deeds in series[1:]]
-        ends.append(last)
         for number in chosen:
             deeds = series[number]
-            moment = max(deeds[-1].moment, ends[number])
+            moment = deeds[-1].moment
+            if deeds[0].kind not in KILLS.values():  # a later picture may show the restart
+                is_last = deeds is series[-1]
+                moment = (
+                    last if is_last else max(moment, self._moment_before(series[number + 1][0]))
+                )
             yield self._step(moment, deeds, self.say.step(deeds))
-        summary = self.say.summary(self.deeds, self.notable, self.choice.readers)
+        summary = self.say.summary(self.deeds, self.notable, self.choice.readers, self.kills)
         if self.order and summary:
             summary += " The records were not read in the order of sending."
         yield self._step(last, [], self._ending(paragraph(summary, keyless)))
 
+    def _moment_before(self, deed: Deed) -> int:
+        """A poll reports its new position a few events before its read, and "more" shows that."""
+        events = self.run.trace.events
+        moment = deed.moment
+        while deed.kind == "read" and moment and events[moment].time == events[deed.moment].time:
+            _, node, kind, _, what = events[moment]
+            is_own = (node, kind) == (deed.who, "position") and what["offset"] >= deed.end
+            if is_own and self.run.history.partition_of(what) is deed.partition:
+                return moment - 1
+            moment -= 1
+        return deed.moment - 1
+
     def _step(self, moment: int, deeds: list[Deed], sentence: str) -> Step:
         rows = [track.row(moment, deeds, self.paint) for track in self.tracks.values()]
         kind, who = _subject_of(deeds[0]) if deeds else ("", "")
-        return Step(sentence=sentence, rows=rows, who=self.logs.name(who), kind=kind)
+        return Step(sentence=sentence, rows=rows, who=self.logs.name(who), kind=kind, moment=moment)
 
     def _order(self) -> list[Received]:
         """What a topic's only reader has got, if it has not got it in the order of sending."""
@@ -186,7 +221,7 @@ class Story:
         wanted += sorted(self.partitions, key=self.run.reach, reverse=True)
         chosen = first_few(wanted, MOST_PARTITIONS)
         return {
-            partition: Track(self.logs, partition, deeds, self.choice)
+            partition: Track(self.logs, partition, deeds, self.choice, self.kills)
             for partition, deeds in self.history.items()
             if partition in chosen
         }

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from minikafka.simulator.account.history import Partition
+from minikafka.simulator.account.history import ABSENT, Partition
+from minikafka.viz.shared.kills import Kill, counted_kills
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import Logs, Row, Stored, stored_in
@@ -22,6 +23,9 @@ class ReadRow(Row):
     which the lag counts, the verb, and the colour."""
     commits: list[list[str | int]]  # a group and its offset
     losses: list[list[str | int]]  # the kind, the first offset and the number of records
+    kills: list[list[str | int]]
+    """For each reader that reads again after a kill: its name, the words, and the offset at which
+    it was last killed. That is ABSENT until it reads again, because its label tells it so far."""
     writers: list[str]
     touched: list[int]  # the named records that this step has written or read
 
@@ -29,7 +33,9 @@ class ReadRow(Row):
 class Track:
     """Chooses what a partition's lane shows, and makes its row for each step."""
 
-    def __init__(self, logs: Logs, partition: Partition, deeds: list[Deed], choice: Choice) -> None:
+    def __init__(
+        self, logs: Logs, partition: Partition, deeds: list[Deed], choice: Choice, kills: list[Kill]
+    ) -> None:
         self.run = logs.run
         self.logs = logs
         self.partition = partition
@@ -47,6 +53,10 @@ class Track:
         self.all_readers = sorted(last, key=lambda it: (not last[it].is_reading, last[it].next))
         """Those that still read come first, and among them those that are furthest behind."""
         self.readers = sorted(self.all_readers[:MOST_READERS], key=logs.order_of)
+        self.kills: dict[str, list[Kill]] = defaultdict(list)
+        for kill in kills:
+            if kill.node in self.readers and self.cursors[kill.node].at(kill.moment - 1).is_reading:
+                self.kills[kill.node].append(kill)
         self.readings = self._readings()
         self.all_groups = []
         for group, commits in self.commits.items():
@@ -80,6 +90,7 @@ class Track:
             readers=[self._reader(name, moment) for name in self.readers],
             commits=[[name, self.commits[name].at(moment)] for name in self.groups],
             losses=list(self._losses_at(moment)),
+            kills=list(self._kills_at(moment)),
             writers=[name for name, since in self.writers.items() if since <= moment],
             touched=sorted(touched),
         )
@@ -89,6 +100,20 @@ class Track:
             deeds = [deed for deed in self.losses if deed.kind == kind and deed.moment <= moment]
             if deeds:
                 yield [kind, min(deed.first for deed in deeds), sum(deed.records for deed in deeds)]
+
+    def _kills_at(self, moment: int) -> Iterator[list[str | int]]:
+        for who, kills in self.kills.items():
+            cursor = self.cursors[who]
+            if cursor.since(self.run.last) <= kills[0].moment:
+                continue
+            past = [kill for kill in kills if kill.moment <= moment]
+            if not past or cursor.since(moment) <= kills[0].moment:
+                yield [self.logs.name(who), "", ABSENT]
+                continue
+            offset = cursor.at(past[-1].moment).next
+            place = f" at {offset}" if len(past) == 1 else f", last at {offset}"
+            words = counted_kills(past) + ("" if who in self.logs.unrecorded else place)
+            yield [self.logs.name(who), words, offset]
 
     def _marks(self, records: list[Stored], moment: int, paint: Paint) -> Marks:
         marks = {}

@@ -12,19 +12,27 @@ from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
+from minikafka.viz.views.offsets.logs import MOST_NAMED
 from minikafka.viz.views.offsets.story import Film, Story
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ClickedView, Part
 
 ORDERS = ["tea", "cake", "soup", "tea", "pie", "bun", "tea", "rice", "jam", "egg", "ham", "fig"]
+FIRST_ORDERS = 6
+MOST_ORDERS = 40
+ENDING = "The shop has no more orders, but you can start again."
 LOG = ("orders", 0)
 READERS = ("billing", "audit")
 READING: dict[str, Any] = {"auto_offset_reset": "earliest", "max_poll_records": 1}
 NOTHING_DONE = {
-    "send": "The picture has no room for more orders. Run the cell again to start over.",
-    "rewind": "audit is already at offset 0.",
-    **{name: f"{name} has read every record. It waits for the next order." for name in READERS},
+    "send": ("The story starts again.", f"The story has started again with {FIRST_ORDERS} orders."),
+    "rewind": ("audit will move.", "audit is already at offset 0. Let it read an order first."),
+    **{
+        name: (f"{name} polls.", f"{name} has read every record. It waits for the next order.")
+        for name in READERS
+    },
 }
+"""The two sentences for an act that writes, reads and moves nothing."""
 
 
 class _Clients:
@@ -83,8 +91,9 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     run. `group` and `client` choose the readers, or the logs that a producer has written to.
 
     `Offsets()` has a built-in story: a shop writes orders, which billing and audit read. `act` does
-    what a button does: "send", "billing", "audit" or "rewind". `kafka` is `minikafka.tiny` or your
-    own Kafka, whose broker and clients then make that run.
+    what a button does: "send", "billing", "audit" or "rewind". When the log has 40 orders, "send"
+    starts the story again. `kafka` is `minikafka.tiny` or your own Kafka, whose broker and clients
+    then make that run.
     """
 
     shown = ("film",)
@@ -110,13 +119,17 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         super().__init__(sim, part, title, kafka=kafka)
 
     def _play_story(self, kafka: Any) -> None:
+        self._kafka = kafka
+        self._begin(audit_reads=1)
+        self.act("audit")
+
+    def _begin(self, audit_reads: int) -> None:
         sim = Simulator(seed=7)
         self.sim = sim
-        self._clients = _Clients(sim) if kafka is None else _TinyClients(sim, kafka)
+        self._clients = _Clients(sim) if self._kafka is None else _TinyClients(sim, self._kafka)
         self._sent = 0
-        for what in ["send"] * 6 + ["billing"] * 5 + ["audit"]:
+        for what in ["send"] * FIRST_ORDERS + ["billing"] * 5 + ["audit"] * audit_reads:
             self._do(what)
-        self.act("audit")
 
     def act(self, what: str) -> None:
         """Send an order, let a reader read one, or rewind audit. Raises ValueError."""
@@ -124,9 +137,12 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             raise ValueError("a view never changes your run; use its clients, and draw it again")
         if what not in NOTHING_DONE:
             raise ValueError(f"cannot do {what!r}; choose send, billing, audit or rewind")
+        starts_again = what == "send" and self._sent == MOST_ORDERS
+        if starts_again:
+            self._begin(audit_reads=2)
         self.sim.run(1)  # so that a span of time has only this act
         since_ms = self.sim.now / MS
-        self._last: list[Any] = [what, self._do(what)]
+        self._last: list[Any] = [what, None if starts_again else self._do(what)]
         with self.hold_sync():
             self._draw(Run(self.sim, since_ms=since_ms))
             self._renew_instrument()
@@ -140,9 +156,7 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     def _do(self, what: str) -> int | None:
         """Returns the offset that the act has written, read or left, if any."""
         if what == "send":
-            if self._sent == len(ORDERS):
-                return None
-            self._clients.send(ORDERS[self._sent].encode())
+            self._clients.send(ORDERS[self._sent % len(ORDERS)].encode())
             self._sent += 1
             return self._sent - 1
         if what == "rewind":
@@ -153,7 +167,8 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         return None
 
     def _read(self, run: Run) -> dict[str, Any]:
-        story = Story(run, self._part.group, self._part.client)
+        most_named = MOST_ORDERS if self.is_built_in else MOST_NAMED
+        story = Story(run, self._part.group, self._part.client, most_named)
         traits = {"film": story.film, "note": story.note}
         if self.is_built_in:
             traits["log"] = self._note_act(story.film)
@@ -164,7 +179,12 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         what, offset = self._last
         step = film["steps"][-1]
         if offset is None or (what == "rewind" and offset == 0):
-            step["sentence"] = NOTHING_DONE[what]
+            opening, step["sentence"] = NOTHING_DONE[what]
+            step.update({"kind": "empty poll" if what in READERS else "nothing", "who": what})
+            film["steps"] = [step | {"sentence": opening}, step]
+        elif what == "send" and self._sent == MOST_ORDERS:
+            step["sentence"] = f"The last order gets offset {offset}. {ENDING}"
+        film["is_over"] = self._sent == MOST_ORDERS
         film["key"] = self.log.get("count", 0) + 1
         (row,) = step["rows"]
         return {
@@ -178,4 +198,9 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         run = self._drawn
         strip = LogStrip(run.trace, topics=sorted({each.topic for each in run.partitions}))
         strip.moment = max(0, bisect_right(strip._story.moments.time_us, run.until) - 1)
+        readers = (name for lane in strip._story.lanes for name in lane.readers)
+        colours = {name: run.colours.of_reader(name) for name in readers}
+        if self.film.get("legend"):  # keys or transactions have the colours
+            colours = dict.fromkeys(colours, 0)
+        strip.story = {**strip.story, "colours": colours}
         return strip
