@@ -1,10 +1,10 @@
 // Each fetch waits at the broker, fills, and returns. Its records then wait for poll. In its film, the time passes.
 
 import { Picture, thousands } from "../../widgets/drawing.js";
-import { cross, GROUNDS, timerRing } from "../../widgets/glyphs.js";
+import { cross, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
-import { clipped, READ, recordText, straightArrow } from "../view.shapes.js";
+import { between, clipped, partOf, READ, recordText, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, filmFrom, INSTRUMENTS } from "../view.timing.js";
 import { joined, leftOf, listed, outageText, scaleOf, STRIP_TALL, sum } from "../view.timing.js";
 import { bytesText, outagesIn, TimedView, waitText } from "../view.timing.js";
@@ -34,6 +34,7 @@ const enoughText = least => (least > 1 ? `enough: ${bytesText(least)}` : "");
 const isEmpty = ({ bars, error, back }) => !bars.length && !error && back !== null;
 const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
 const verbOf = ({ has_polls }) => (has_polls ? "got" : "fetched");
+const killsIn = ({ kills, since, until }) => kills.filter(({ time }) => since <= time && time <= until);
 
 // Each change of the broker, with the first fetch that goes to the new one.
 const movesOf = ({ fetches }) =>
@@ -63,6 +64,7 @@ function summaryOf(scene) {
     reset && `Offset ${reset.from} was out of range, so it moved to ${reset.to}.`,
     jump && `The fetches jumped from offset ${jump.from} to ${jump.to}.`,
     outageText(scene),
+    scene.killed,
     lost && `${counted(lost, "fetch")} got no answer.`,
     last.until === null && `A fetch still waits, with ${thousands(bytesIn(last.bars))} of ${counted(least, "byte")}.`,
     last.reason === "waiting" && last.until !== null && "An answer is on its way.",
@@ -87,6 +89,10 @@ function summaryOf(scene) {
 function* eventsOf(scene) {
   const { fetches, least } = scene;
   for (const { to, time } of movesOf(scene)) yield [time, `move ${to}`, `The consumer now fetches from ${to}.`];
+  for (const { time, how, restart } of killsIn(scene)) {
+    yield [time, how, `${scene.client} ${how}.`];
+    if (restart) yield [restart, "restart", `${scene.client} restarts.`];
+  }
   for (const fetch of fetches) {
     const { since, until, back, reason, error, refused, jump, records, bars, polls, offset } = fetch;
     const some = counted(records, "record");
@@ -124,7 +130,10 @@ function scaleFor(scene, width) {
     busy[i + 1]?.until ?? (isHeld(fetch) && fetch.done),
   ]);
   const [wait] = outagesIn(scene).map(it => [it.since, Math.min(it.until ?? Infinity, leavingOf(scene, it))]);
-  const times = busy.flatMap(timesOf).concat(wait ?? []);
+  const times = busy.flatMap(timesOf).concat(
+    wait ?? [],
+    killsIn(scene).map(({ time }) => time),
+  );
   const left = leftOf(width, [scene.client, enoughText(scene.least)]);
   return scaleOf(scene, [left, width - 14], { times, spans, keptUs: 1e3, wait });
 }
@@ -242,6 +251,23 @@ function drawMove({ p, x, put, top, floor }, { from, to, time }) {
   put(x(time), top - 24, [`${from} → ${to}`, `→ ${to}`], "rule-text", { size: 12, bold: 1, align: 0.5, from: x.left });
 }
 
+// A post where the consumer was killed. The strip of a large run has a cross for each kill.
+function drawKills({ p, x, put, now, scene, top, floor }) {
+  for (const { time, how } of killsIn(scene).filter(it => it.time <= now)) {
+    p.line(x(time), top - 20, x(time), floor + 12, DEAD);
+    cross(p, x(time), floor + 12, 4);
+    put(x(time), top - 24, [`${scene.client} ${how}`, how], "lost-text", {
+      size: 12,
+      bold: 1,
+      align: 0.5,
+      from: x.left,
+    });
+  }
+  const { since, until } = scene.strip ?? {};
+  for (const { time } of scene.strip ? scene.kills : [])
+    cross(p, between(x.left, x.right, partOf(time, since, until + 1)), STRIP_TALL - 22, 4);
+}
+
 function pictureOf({ scene }, width, { time: now, step, part }) {
   const p = new Picture(width);
   const { fetches, least, strip, total } = scene;
@@ -257,7 +283,7 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
   );
   const dotsY = scene.strip ? STRIP_TALL + 14 : 12;
   const moves = movesOf(scene);
-  const top = dotsY + (moves.length ? 47 : 27);
+  const top = dotsY + (moves.length || killsIn(scene).length ? 47 : 27);
   const floor = top + (isStory ? 116 : Math.max(least > 1 ? 64 : 44, most * perByte + 6));
   const axisY = floor + (hasPile ? 138 : 66);
   const frame = { p, x, put, heading, now, scene, top, floor, perByte, last: {} };
@@ -292,6 +318,7 @@ function pictureOf({ scene }, width, { time: now, step, part }) {
       put(width, y - 5, [enoughText(least)], "ink", { bold: 1, ground: "surface" });
   }
   p.group(() => ended.forEach(fetch => drawReturn(frame, fetch)));
+  p.group(() => drawKills(frame));
   const returns = ended.map(fetch => {
     const why = whyOf(scene, fetch);
     return { ...fetch, why, time: fetch.until, kind: `${why} ${isEmpty(fetch)}` };

@@ -18,6 +18,7 @@ from minikafka.node import MS
 from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.account.history import Key, Timeline
 from minikafka.support.escaping import escaped
+from minikafka.viz.shared.kills import Kill, kills_text, kills_to_tell
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
 from minikafka.viz.views.run import Missing, Run, Texts, id_of, settings_text
 from minikafka.viz.views.timing import (
@@ -87,6 +88,12 @@ class Total(TypedDict):
     are_refetched: bool  # poll has returned all of those from other fetches
 
 
+class DrawnKill(TypedDict):
+    time: int
+    how: str
+    restart: int | None
+
+
 class Scene(TypedDict):
     since: int
     until: int
@@ -103,6 +110,8 @@ class Scene(TypedDict):
     dots: list[int]  # when each batch arrives
     strip: Strip | None  # if not all fetches are drawn
     outages: list[Outage]
+    kills: list[DrawnKill]  # of this consumer
+    killed: str  # the sentences about all chosen consumers that have fetched these partitions
     total: Total
     waits: str
 
@@ -130,10 +139,13 @@ class Story:
         others = set(self.own).difference(route)
         self.other_keys = sorted({key for fetch in others for key in fetch.asked} & keys)
         self.outages = list(_outages_on(run, self.fetches))
-        self.drawn = _worth_drawing(self.fetches, self.outages)
+        self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
+        readers = {fetch.consumer for fetch in every if fetch.asked.keys() & self.keys}
+        self.kills = kills_to_tell(run.account, readers & self.choice.nodes, run.before)
+        self.own_kills = [self._draw_kill(it) for it in self.kills if self._has_struck(it, every)]
+        self.drawn = _worth_drawing(self.fetches, self.outages, self.own_kills)
         self.request = self.drawn[0].request
         self.clients = None if client is None else self.choice.nodes
-        self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
         rest = [fetches[0] for fetches in senders if fetches is not self.own]
         self.other_starts = [it for it in rest if it.habits and it.consumer == self.first.consumer]
         self.consumers = [it.consumer for it in (self.first, *rest) if it not in self.other_starts]
@@ -143,7 +155,10 @@ class Story:
         newest = self._draw(self.fetches[-1])
         marks = [(fetch.since, _kind_of(fetch)) for fetch in self.fetches]
         until = max(fetch["done"] for fetch in fetches)
-        strip = strip_of(marks, self.first.since, max(until, newest["done"]))
+        end = max(until, newest["done"], *(kill["time"] for kill in self.own_kills))
+        if self.drawn[-1] is self.fetches[-1]:
+            until = end
+        strip = strip_of(marks, self.first.since, end)
         stride = sum(len(fetch.pieces) for fetch in self.drawn) // MOST_DOTS + 1
         return Scene(
             since=self.drawn[0].since,
@@ -161,6 +176,8 @@ class Story:
             dots=[piece.time for fetch in self.drawn for piece in fetch.pieces[::stride]],
             strip=strip if len(fetches) < len(marks) else None,
             outages=self.outages,
+            kills=self.own_kills,
+            killed=escaped(kills_text(self.kills, self.choice.names.__getitem__, self.run.before)),
             total=_total(self.run, self.fetches),
             waits="" if self.is_built_in else waits_text(self.run, "fetches", self.clients),
         )
@@ -238,7 +255,23 @@ class Story:
             if event.node == self.first.consumer and event.time <= self.first.sent
         )
 
+    def _has_struck(self, kill: Kill, every: list[Fetch]) -> bool:
+        """Whether a kill has ended the drawn consumer, and not another one with its name."""
+        time = self.run.history.time_of(kill.moment)
+        earlier = [it for it in every if it.consumer == kill.node and it.sent <= time]
+        return (
+            time >= self.first.since and bool(earlier) and earlier[-1].sender == self.first.sender
+        )
+
+    def _draw_kill(self, kill: Kill) -> DrawnKill:
+        time_of = self.run.history.time_of
+        restart = kill.restart and time_of(kill.restart)
+        return DrawnKill(time=time_of(kill.moment), how=kill.how, restart=restart)
+
     def _draw(self, fetch: Fetch) -> DrawnFetch:
+        is_killed = fetch.reason == "closed" and any(
+            it["time"] == fetch.until for it in self.own_kills
+        )
         has_polls = fetch.settings and fetch.back is not None
         times = [fetch.back or fetch.until or self.run.until, *fetch.polls]
         if fetch.jump:
@@ -251,7 +284,7 @@ class Story:
             since=fetch.since,
             until=fetch.until,
             back=fetch.back,
-            reason=fetch.reason,
+            reason="lost" if is_killed else fetch.reason,
             error=fetch.error,
             limit=min(fetch.limits, default="").replace("_", "."),
             refused=fetch.refused,
@@ -348,8 +381,8 @@ def _kind_of(fetch: Fetch) -> str:
     return "busy" if fetch.pieces else "idle"
 
 
-def _worth_drawing(fetches: list[Fetch], down: list[Outage]) -> list[Fetch]:
-    """All fetches if they fit, or else those around a new leader, failure, outage or record."""
+def _worth_drawing(fetches: list[Fetch], down: list[Outage], kills: list[DrawnKill]) -> list[Fetch]:
+    """All fetches if they fit, or those around a new leader, failure, outage, restart or record."""
     failed = [number for number, fetch in enumerate(fetches) if _kind_of(fetch) == "failed"]
     times = [fetch.since for fetch in fetches]
     stalled = [bisect(times, each["since"]) - 1 for each in down if each["since"] >= times[0]]
@@ -357,6 +390,9 @@ def _worth_drawing(fetches: list[Fetch], down: list[Outage]) -> list[Fetch]:
     if len(fetches) <= MOST_FETCHES and len(busy) <= MOST_BUSY:
         return fetches
     first = min(failed or stalled or busy, default=0) - 1
+    restarts = [bisect(times, kill["time"]) for kill in kills if kill["time"] < times[-1]]
+    if restarts and not failed and not stalled:
+        first = restarts[0] - ENLARGED // 2
     moved = [number for number, fetch in enumerate(fetches) if fetch.broker != fetches[0].broker]
     if moved and not _has_reset(fetches):
         first = moved[0] - ENLARGED // 2
