@@ -76,6 +76,61 @@ def test_impatient_clicks_start_python_and_send_one_order(open_page):
     assert drawing(cell) == after  # no cell has run twice
 
 
+# Asks for the code of each module again, and prints the files that Python must compile for that.
+COMPILED = """
+import colorsys, sys
+compiled = set()
+sys.addaudithook(lambda event, arguments: event == "compile" and compiled.add(arguments[1]))
+for module in [*sys.modules.values()]:
+    spec = getattr(module, "__spec__", None)
+    if spec and spec.has_location and spec.origin.endswith((".py", ".pyc")):
+        spec.loader.get_code(spec.name)
+print(*filter(None, compiled))
+"""
+
+
+def test_python_starts_from_bytecode_and_still_shows_the_source(open_page):
+    """Python starts only once, because that takes most of the time."""
+    page = open_page(GAME)
+    cell = page.locator(".cell").first
+    editor = cell.get_by_role("textbox")
+
+    def run(code):
+        editor.fill(code)
+        editor.press("Shift+Enter")
+        page.wait_for_selector("[data-kernel=ready], [data-kernel=failed]")
+        return cell.locator(".outputs").inner_text().strip()
+
+    # No page needs colorsys, so it shows that the test notices a module without bytecode.
+    assert re.fullmatch(r"\S+/colorsys\.py", run(editor.input_value() + COMPILED))
+
+    run("import inspect, json, traitlets, minikafka as mk")
+    for name, source in {
+        "json": "def loads(",
+        "json.loads": "def loads(",
+        "json.JSONDecoder": "class JSONDecoder(",
+        "traitlets.HasTraits": "class HasTraits(",
+        "mk.Simulator": "class Simulator",
+        "mk.Simulator.run": "def run(",
+    }.items():
+        assert source in run(f"print(inspect.getsource({name}))")
+    for code, file in {
+        "json.loads('{')": "python314.zip/json/decoder.py",
+        "traitlets.Int().validate(None, 'a')": "site-packages/traitlets/traitlets.py",
+        "mk.Simulator().run('a')": "site-packages/minikafka/simulator/",
+    }.items():
+        assert re.search(rf'File "/lib/\S*{file}\S*", line \d+, in \w+\n    \w', run(code))
+
+
+def test_the_page_says_so_if_minikafka_cannot_be_downloaded(browser, server):  # noqa: F811
+    visit = Visit(browser, server, GAME)
+    visit.context.route("**/minikafka.zip", lambda route: route.fulfill(status=404))
+    visit.page.get_by_role("button", name="Run this chapter here").click()
+    visit.page.wait_for_selector("[data-kernel=failed]", timeout=300_000)
+    assert "minikafka.zip: HTTP 404" in visit.page.inner_text("#status")
+    visit.context.close()
+
+
 def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(open_page):
     page = open_page(PRODUCER)
     first = page.locator(".cell").first

@@ -7,5 +7,6 @@
                                                markup.py     Markdown and code as HTML
 
 build.py writes these files into the site, together with minikafka and its dependencies.
+bytecode.py compiles the modules that every page loads, which shortens the start.
 JupyterLite would do the same job, but it would replace the page with a whole JupyterLab.
 """

@@ -6,7 +6,7 @@
         anywidget.zip, plotly.zip, …                downloaded with pip, loaded on first import
 
 The Python packages use the versions and hashes in requirements.lock. Downloads are cached in
-~/.cache/minikafka.
+~/.cache/minikafka. The archives also get bytecode for the modules that every page loads.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ import tarfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from zipfile import ZIP_DEFLATED, ZipFile
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from minikafka.bench.servers import CACHE
 
@@ -48,25 +48,48 @@ UNUSED = re.compile(r"\.js(\.map)?$|labextension|/tests/|/datasets/")
 
 
 class DownloadError(Exception):
-    """A package cannot be downloaded, or does not have the pinned hash."""
+    """npm, pip or Node.js has failed, or a package does not have the pinned hash."""
 
 
 def add_kernel(site: Path) -> str:
     """Returns the path of the worker's script within the site. Raises DownloadError."""
-    downloads = _cached_downloads()
-    folder = shutil.copytree(downloads, site / "kernel")
+    folder = shutil.copytree(_cached_downloads(), site / "kernel")
     shutil.copy(HERE / "worker.js", folder)
+    own_files = {
+        path.relative_to(package.parent).as_posix(): path.read_bytes()
+        for package in (ROOT / "minikafka", HERE)
+        for path in package.rglob("*")
+        if path.is_file() and "__pycache__" not in path.parts
+    }
+    _add_files(folder / "minikafka.zip", own_files)
+    try:
+        _add_bytecode(folder)
+    except DownloadError as error:
+        print(f"Building without bytecode, so Python will start slowly: {error}", file=sys.stderr)
     # The folder name contains a content hash, so a browser never mixes files from two builds.
-    checksum = hashlib.sha256(downloads.name.encode())
-    with ZipFile(folder / "minikafka.zip", "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
-        for package in (ROOT / "minikafka", HERE):
-            for path in sorted(package.rglob("*")):
-                if path.is_file() and "__pycache__" not in path.parts:
-                    archive.write(path, path.relative_to(package.parent))
-                    checksum.update(path.read_bytes())
+    checksum = hashlib.sha256(b"".join(path.read_bytes() for path in sorted(folder.iterdir())))
     name = f"kernel-{checksum.hexdigest()[:8]}"
     folder.rename(site / name)
     return f"{name}/worker.js"
+
+
+def _add_files(path: Path, files: dict[str, bytes]) -> None:
+    """Add files to an archive. They get a fixed date, so that two builds have the same bytes."""
+    with ZipFile(path, "a") as archive:
+        for name, content in sorted(files.items()):
+            archive.writestr(ZipInfo(name), content, ZIP_DEFLATED)
+
+
+def _add_bytecode(folder: Path) -> None:
+    """Compile from the archives themselves, and cache nothing, so the result cannot be stale."""
+    pyodide = npm_files(PYODIDE, PYODIDE_SHA512, PYODIDE_FILES)
+    with TemporaryDirectory() as scratch:
+        result = Path(scratch, "bytecode.json")
+        paths = HERE / "bytecode.mjs", pyodide, folder, result
+        _run("node", ["node", *(str(path.resolve()) for path in paths)], Path(scratch))
+        added = json.loads(result.read_bytes())
+    for archive, files in added.items():
+        _add_files(folder / archive, {name: bytes.fromhex(text) for name, text in files.items()})
 
 
 def _requirements() -> str:

@@ -22,9 +22,26 @@ function download(name, responseType) {
   return request.response;
 }
 
+// A blob, because the browser keeps receiving one while the worker is busy.
+async function downloadInBackground(name) {
+  const response = await fetch(name);
+  if (!response.ok) throw new Error(`${name}: HTTP ${response.status}`);
+  return response.blob();
+}
+
+let minikafka; // the promise of its archive
+
 // Streaming needs a server that knows the .wasm MIME type, and Pyodide does not report its failure.
-WebAssembly.instantiateStreaming = (response, imports) => Promise.resolve(response)
-  .then(file => file.arrayBuffer()).then(bytes => WebAssembly.instantiate(bytes, imports)).catch(fail);
+WebAssembly.instantiateStreaming = async (response, imports) => {
+  try {
+    const bytes = await (await response).arrayBuffer();
+    // minikafka arrives while Python boots. An earlier request would take bandwidth from Python itself.
+    minikafka ??= downloadInBackground("minikafka.zip");
+    return await WebAssembly.instantiate(bytes, imports);
+  } catch (error) {
+    fail(error);
+  }
+};
 
 async function start() {
   const python = await loadPyodide({
@@ -41,7 +58,7 @@ async function start() {
       fail(error); // it is not the fault of the cell whose `import` has asked for it
     }
   }
-  unpack("minikafka.zip");
+  python.unpackArchive(await (await minikafka).arrayBuffer(), "zip", { extractDir });
   python.pyimport("kernel.standins").install(python.toPy(download("modules.json", "json")), unpack, code => (0, eval)(code));
   const kernel = python.pyimport("kernel.cells").Kernel(text => postMessage(JSON.parse(text)));
   onmessage = ({ data }) => {
