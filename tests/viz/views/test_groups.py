@@ -13,11 +13,13 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Groups, GroupView, Offsets, Overview
+from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS
 from minikafka.viz.views.groups.widget import SCENES
 from minikafka.viz.views.run import duration
 from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
 
+from .controls import places_of, resize
 from .helpers import click, says, steps_of
 from .helpers import show as show
 from .log_programs import ODD, PROTOCOLS, Cook, colours_of, kitchen, marked, shop, state_of
@@ -142,10 +144,64 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
     page.keyboard.press("Tab")
     page.keyboard.press("Space")
     says(page, "B was killed")
-    page.keyboard.press("Space")
-    says(page, "Add a consumer first")
     click(page, "more")
     page.locator(".mk-widget:not(.mk-first)").get_by_text("B is killed").first.wait_for()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("width", [300, 370, 520, 840])
+def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, width):
+    page = show(Groups(), is_live=False)
+    page.emulate_media(reduced_motion="reduce")
+    resize(page, width)
+    buttons = page.locator(".mk-controls button")
+    places = places_of(page)
+    for at, limit, sentences in (
+        (0, "room for four consumers", ["D joined"]),
+        (1, "last consumer", ["C left", "B left"]),
+        (2, "last consumer", ["C was killed", "B was killed"]),
+    ):
+        for sentence in sentences:
+            buttons.nth(at).click()
+            says(page, sentence)
+            assert places_of(page) == places
+        assert buttons.nth(at).inner_text() == "start again"
+        assert limit in page.get_by_role("status").inner_text()
+        assert width < 840 or page.locator(".mk-widget").bounding_box()["height"] <= 440
+        buttons.nth(at).click()
+        says(page, "C joined")
+
+
+@pytest.mark.slow
+@on_both
+def test_more_has_the_same_clock_pause_rebalances_and_words(kafka):
+    view = groups_of(kafka)
+    for view.scene in SCENES:
+        labels, times, details = labels_of(view), view.film["times"], view._made.svg()
+        assert times["since"] == WARM_UP_MS * 1_000 and {"0 s", "5 s"} <= {*labels}
+        rebalances = [round(time / 1_000) - WARM_UP_MS for time in times["rebalances"]]
+        assert view.story["lanes"][0]["rebalances"] == rebalances != []
+        longest = max(max(gaps_of(view, index), default=0) for index in range(3))
+        if longest >= 50_000:
+            number, unit = re.search(r"pause, up to ([\d.]+) (m?s)", details).groups()
+            assert f"{float(number):g} {unit}" == duration(longest)
+        for word in ("killed", "stopped") if longest > 1e6 else ():
+            assert (word in labels) == (f"{view.scene[-1]} {word}" in details)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_own", [False, True])
+def test_more_opens_at_the_step_that_the_reader_has_seen(show, is_own):
+    view = Groups(Groups().sim) if is_own else Groups()
+    page = show(view, is_live=is_own)
+    origin_s = 0 if is_own else WARM_UP_MS / 1_000
+    for step in view.film["steps"]:
+        click(page, "step")
+        click(page, "more")
+        seconds = step["time"] / 1e6 - origin_s
+        clock = page.locator(".mk-clock", has_text=" s").inner_text()
+        assert float(clock.split()[0]) == pytest.approx(seconds, abs=0.000_6)
+        click(page, "less")
 
 
 @each_protocol

@@ -63,6 +63,7 @@ class MemberHistory:
     """
 
     states: list[tuple[int, str]] = field(default_factory=list)
+    deaths: list[tuple[int, str]] = field(default_factory=list)  # "killed" or "stopped"
     heartbeats: list[int] = field(default_factory=list)
     poll_gaps: list[tuple[int, int]] = field(default_factory=list)  # start, end
     polled_at: int | None = None
@@ -143,12 +144,14 @@ class GroupHistory:
                     "name": name,
                     "colour": self._colours.of_reader(name),
                     "states": each.states,
+                    "deaths": each.deaths,
                     "heartbeats": each.heartbeats,
                     "pollGaps": each.poll_gaps,
                 }
                 for name, each in self.members.items()
             ],
             "generations": self.generations,
+            "rebalances": [at for at in map(self._ms, self._group.rebalances()) if at > 0],
             "events": [event for event in self.events if event[0] > 0],
             "cost": self.cost._asdict(),
         }
@@ -181,6 +184,8 @@ class GroupHistory:
                 silence = "disconnected" if why else "dead"
                 if why:
                     self.events.append((now, "rule", HANG_UPS[why].format(name)))
+                else:
+                    member.deaths.append((now, self._death_of(name, moment)))
                 member.enter("gone" if member.state == "removed" else silence, now)
             case "old removal":
                 self.events.append((now, "lost", f"the group removes the old {name} ({why})"))
@@ -189,6 +194,11 @@ class GroupHistory:
                 member.enter("gone" if has_ended else "removed", now)
                 if why != "left":
                     self.events.append((now, "lost", f"the group removes {name} ({why})"))
+
+    def _death_of(self, name: str, moment: int) -> str:
+        """A member has no state if it ends before the coordinator has heard of it."""
+        is_silent = name in self._group.states and self._group.states[name].at(moment) == "silent"
+        return "stopped" if is_silent or self._events[moment].kind == "stopped" else "killed"
 
     def _on_work(self, moment: int, member: MemberHistory, kind: str, fields: Any) -> None:
         """The programs of group_run.py record their polls and their work."""

@@ -40,6 +40,7 @@ import {
   memberAt,
   ownerBar,
   pollGapBar,
+  rebalanceMark,
   remarksOn,
   revokedMark,
 } from "./group_view.picture.js";
@@ -85,12 +86,13 @@ function signsIn({ lanes, isAlone }) {
   return [
     ["owned by A", bar("A", "read")],
     has("slow") && ["slow owner", bar("A", "slow")],
-    has("dead") && ["unread: dead owner", bar("A", "dead")],
-    has("disconnected") && ["unread: disconnected owner", bar("A", "disconnected")],
-    ["unread: no owner", bar("", "new")],
+    has("dead") && ["no reader: owner killed or stopped", bar("A", "dead")],
+    has("disconnected") && ["no reader: owner disconnected", bar("A", "disconnected")],
+    ["no reader: no owner", bar("", "new")],
     has("revoked") && ["revoked", (p, x, y) => revokedMark(p, x + 15, y + 2, 14)],
     (has("lost") || isAlone) && ["out of the group", (p, x, y) => cross(p, x + 15, y + 9, 3)],
     ["generation or epoch", (p, x, y) => generationMark(p, x + 6, y + 9.5, 2)],
+    isAlone && lanes[0].rebalances.length && ["rebalance", (p, x, y) => rebalanceMark(p, x + 15, y + 9, lanes[0].name)],
     ["heartbeat", (p, x, y) => diamond(p, x + 15, y + 9)],
     isAlone && ["waiting to join", (p, x, y) => parked(p, x + 1, y + 2, 28, 14, "")],
     isAlone && has("slow") && ["time between polls", (p, x, y) => pollGapBar(p, x + 1, y + 2, 28, 14)],
@@ -115,7 +117,8 @@ function stepsOf(story, lanes) {
 }
 
 class GroupView extends Player {
-  constructor(model, root) {
+  // `openingMs` is the time that the view in front has shown, if there is one.
+  constructor(model, root, openingMs) {
     super(model, [0]);
     this.story = model.get("story");
     this.only = -1; // the only visible lane, or -1 for all
@@ -131,7 +134,8 @@ class GroupView extends Player {
     };
     for (const name in this.listeners) model.on(name, this.listeners[name]);
     this.begin();
-    this.listeners["change:at_ms"]();
+    if (openingMs === undefined) this.listeners["change:at_ms"]();
+    else this.moveTo(openingMs);
     if (!this.story.isRecorded && !this.hasKernel) this.send("hello");
   }
 
@@ -300,14 +304,14 @@ class GroupView extends Player {
   showCosts() {
     const { lanes, isRecorded } = this.story,
       shown = cells => cells.slice(0, isRecorded ? 2 : 3);
-    const note = `Seconds without a live owner, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that were processed again"}.`;
+    const note = `Seconds without a reader, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that were processed to the end twice"}.`;
     this.costs.replaceChildren(
       element("caption", {}, note),
       element(
         "tr",
         {},
         element("td"),
-        ...shown(["unread, sum", "revoked", "again"]).map(words => element("th", { scope: "col" }, words)),
+        ...shown(["no reader, sum", "revoked", "done twice"]).map(words => element("th", { scope: "col" }, words)),
       ),
       ...lanes.map(({ name, cost }) =>
         element(
@@ -419,4 +423,4 @@ class GroupView extends Player {
   }
 }
 
-export default renderer((model, el) => new GroupView(model, el));
+export default renderer((model, el, time) => new GroupView(model, el, time));

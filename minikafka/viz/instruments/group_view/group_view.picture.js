@@ -3,7 +3,7 @@
 //                    C joins      B is killed              acts, the same for all lanes
 //     eager        |generation 2        |g3                 one lane per protocol, with generations
 //     orders-0   A────┤░ A────────┃────────┤░ A────    0   A reads 0 1
-//     orders-1   B────┤░ B────✕▒▒▒┃▒▒▒▒▒▒▒▒░░ C────   ▬7   B died 2.0 s ago
+//     orders-1   B────┤░ B────✕▒▒▒┃▒▒▒▒▒▒▒▒░░ C────   ▬7   B was killed 2.0 s ago
 //                the whole run    playhead           lag and members at the playhead
 //
 // A lane that is shown alone also gets a row per member, and a chart of the lag.
@@ -24,10 +24,14 @@ const BEAT_SHOWN_MS = 250;
 
 export const stepAt = (steps, time) => steps.findLast(([at]) => at <= time);
 export const inSeconds = ms => `${(ms / 1000).toFixed(1)} s`;
+const lengthText = ms => (ms < 1000 ? `${ms} ms` : inSeconds(ms));
 const isUnread = state => state !== "read" && state !== "slow";
 const indexOfPartition = ({ name }) => name.slice(name.lastIndexOf("-") + 1);
 export const totalLag = (lane, time) => lane.partitions.reduce((sum, { lag }) => sum + stepAt(lag, time)[1], 0);
 const stateOf = (member, time) => stepAt(member.states, time)?.[1];
+const memberOf = (lane, name) => lane.members.find(each => each.name === name);
+// The word for a state. A dead member was "killed" or "stopped", as in the view `Groups`.
+const wordFor = (member, state, time) => (state === "dead" ? (stepAt(member.deaths, time)?.[1] ?? state) : state);
 
 // Steps as [from, until, …values], excluding zero-length ones.
 const spansOf = (steps, end) =>
@@ -73,8 +77,9 @@ function activityOf(lane, member, time) {
   const reads = `${owned.length === 1 ? "owns partition" : "owns partitions"} ${numbers}`;
   const gap = member.pollGaps.find(([from, until]) => from <= time && time <= until);
   if (state === "gone") return ["is gone"];
-  if (state === "dead") return [`died ${inSeconds(time - since)} ago`, "is dead"];
-  if (state === "disconnected") return [`disconnected ${inSeconds(time - since)} ago`, "disconnected", "is away"];
+  const word = wordFor(member, state, time);
+  if (SILENT.includes(state))
+    return [`${word === "killed" ? "was " : ""}${word} ${inSeconds(time - since)} ago`, word, "is away"];
   if (state === "removed") return ["is out of the group", "is out"];
   if (gap) return [`polled ${inSeconds(time - gap[0])} ago`, "is busy"];
   if (state === "joining")
@@ -88,7 +93,7 @@ export function describeLane(lane, time, end) {
   const members = lane.members
     .filter(member => stateOf(member, time))
     .map(member => `${member.name} ${activityOf(lane, member, time)[0]}`);
-  return `${lane.name}: the longest pause of a partition is ${inSeconds(longestUnread(lane, end))}. At ${inSeconds(time)}: ${[...members, `lag ${totalLag(lane, time)}`].join("; ")}.`;
+  return `${lane.name}: the longest pause of a partition is ${lengthText(longestUnread(lane, end))}. At ${inSeconds(time)}: ${[...members, `lag ${totalLag(lane, time)}`].join("; ")}.`;
 }
 
 // Remarks about this run: at most one of each kind, with its call-out position.
@@ -98,7 +103,7 @@ export function remarksOn(lanes, end) {
     const add = (kind, { from, until, row }, first, rest) =>
       found.has(kind) || found.set(kind, { kind, index, row, from, until, first, rest });
     const gaps = gapsOf(lane, end),
-      length = gap => (gap.until - gap.from < 100 ? `${gap.until - gap.from} ms` : inSeconds(gap.until - gap.from));
+      length = gap => lengthText(gap.until - gap.from);
     const ownerAt = (gap, time) => stepAt(gap.partition.owners, time)[1];
     const revoked = gaps.filter(gap => gap.state === "revoked" && ownerAt(gap, gap.until));
     const returns = gap => gap.from > 0 && ownerAt(gap, gap.from - 1) === ownerAt(gap, gap.until);
@@ -112,7 +117,7 @@ export function remarksOn(lanes, end) {
       add(
         "dead",
         dead,
-        `${dead.member} is ${dead.state} but keeps its partitions`,
+        `${dead.member} is ${wordFor(memberOf(lane, dead.member), dead.state, dead.from)} but keeps its partitions`,
         `for ${length(dead)}: the group waits for its heartbeats.`,
       );
     if (needless)
@@ -213,9 +218,7 @@ export function memberAt(layout, px, py) {
 
 // ---- symbols -----------------------------------------------------------------------------------------
 
-const colourOf = (lane, name) => lane.members.find(each => each.name === name)?.colour;
-
-export function ownerBar(p, x, y, w, h, member, state, isChosen = false, colour = 1) {
+export function ownerBar(p, x, y, w, h, member, state, { isChosen = false, colour = 1, word = state } = {}) {
   if (!member) return p.hatch(x, y, w, h, "ink-2", 4);
   const { fill, stroke } = whoLook(colour);
   const isSilent = SILENT.includes(state);
@@ -226,7 +229,7 @@ export function ownerBar(p, x, y, w, h, member, state, isChosen = false, colour 
   }[isSilent ? "dead" : state];
   p.rect(x, y, w, h, { rx: 2, stroke_width: 0.8, ...look, ...(isChosen ? { stroke: "ink", stroke_width: 1.8 } : {}) });
   const words =
-    fitting(state === "read" ? [] : [`${member} ${state}`], w - 16, 11, true) || shortened(member, w - 7, 11, true);
+    fitting(state === "read" ? [] : [`${member} ${word}`], w - 16, 11, true) || shortened(member, w - 7, 11, true);
   if (isSilent)
     p.hatch(x + textWidth(words, 11, true) + 8, y, Math.max(0, w - textWidth(words, 11, true) - 8), h, "lost", 5);
   p.text(x + 5, y + h / 2 + 4, words, isSilent ? "lost-text" : "ink", 11, { bold: 1 });
@@ -240,6 +243,13 @@ export function generationMark(p, x, y, number, room = 28, word = "generation") 
   p.text(x + 3, y + 4, fitting([`${word} ${number}`, `${word[0]}${number}`], room, 11), "read-text", 11, {
     halo: "surface",
   });
+}
+
+// A rebalance on a time axis has the shape of the generation that it begins. It is hollow with KIP-848, where the
+// members do not wait for each other.
+export function rebalanceMark(p, x, y, protocol) {
+  const outline = ["M", x - 6, y, "l", 3, -5.2, "h", 6, "l", 3, 5.2, "l", -3, 5.2, "h", -6, "Z"];
+  p.path(outline, { fill: protocol === "KIP-848" ? "surface" : "ink", stroke: "ink" });
 }
 
 export const pollGapBar = (p, x, y, w, h) => p.rect(x, y, w, h, { rx: 2, fill: "cell", stroke: "edge" });
@@ -271,6 +281,8 @@ export function drawRun(layout, chosen) {
       p.line(x(time), bottom, x(time), bottom + 4, { stroke: "edge" });
       p.text(x(time), bottom + 15, `${time / 1000} s`, "ink-3", 11, { text_anchor: "middle" });
     }
+    const [{ rebalances, name }] = layout.lanes;
+    if (layout.isAlone) for (const at of rebalances) rebalanceMark(p, x(at), bottom, name);
   });
   return p.shapes[0];
 }
@@ -288,7 +300,7 @@ function drawOwners(p, layout, lane, index, chosen) {
   const unread = longestUnread(lane, story.end);
   const paused = lane.partitions.filter(partition => pauseOf(partition, story.end) > 0).length;
   if (unread >= 50)
-    p.text(width, y + 16, `${paused} of ${lane.partitions.length} pause, up to ${inSeconds(unread)}`, "ink", 12, {
+    p.text(width, y + 16, `${paused} of ${lane.partitions.length} pause, up to ${lengthText(unread)}`, "ink", 12, {
       bold: 1,
       text_anchor: "end",
       halo: "surface",
@@ -314,8 +326,11 @@ function drawOwners(p, layout, lane, index, chosen) {
       11,
       { text_anchor: "end" },
     );
-    for (const [from, until, member, state] of spansOf(partition.owners, story.end))
-      ownerBar(p, x(from), top, x(until) - x(from), h, member, state, member === chosen, colourOf(lane, member));
+    for (const [from, until, member, state] of spansOf(partition.owners, story.end)) {
+      const owner = memberOf(lane, member);
+      const look = owner && { isChosen: member === chosen, colour: owner.colour, word: wordFor(owner, state, from) };
+      ownerBar(p, x(from), top, x(until) - x(from), h, member, state, look);
+    }
     for (const [at, , state] of partition.owners) {
       // A revocation lasts for milliseconds, and is easy to miss without its word.
       if (

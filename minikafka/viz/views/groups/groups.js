@@ -1,7 +1,8 @@
 // A group's members, and the logs whose positions and commits they hand over.
 
-import { button, fitting, Picture, textWidth, thousands } from "../../widgets/drawing.js";
+import { button, element, fitting, Picture, textWidth, thousands, whole } from "../../widgets/drawing.js";
 import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
+import { momentOf } from "../view.motion.js";
 import { between, CENTRED, clipped, shortNames, smooth } from "../view.shapes.js";
 import {
   axisOf,
@@ -25,11 +26,15 @@ import { DEAD, whoLook } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/group_view/group_view.js";
 
 const NAMES = "ABCD";
+const FIRST_SCENE = "join C";
+const ACTS = { join: "add", leave: "stop", kill: "kill" };
 const HEIGHT = 190; // for all logs
-const BUILT_IN_HEIGHT = 280; // enough for every scene, so that the buttons never move
 const DASHED = { stroke_dasharray: "3 4", stroke_width: 1.2 };
 
 export const filmOf = ({ film, films, scene }) => ({ ...(films?.[scene] ?? film), key: scene, from: 1 });
+
+// The clock of the built-in story begins when its group has formed, as it does in "more".
+const originOf = ({ is_built_in }, { times }) => (is_built_in ? times.since : 0);
 
 // A member without a partition is idle if every partition has a reader. Otherwise, it may still get one.
 function stateOf([, state, count], rows) {
@@ -160,8 +165,8 @@ function pictureOf(state, width, moment, film) {
   drawNotes(p, rows, layout);
   members.forEach((member, at) => member[1] && drawMember(p, member, at, rows, layout));
   p.height = CAPTION + layout.height;
-  drawTimes(p, film.times, moment.time, layout.margin);
-  if (state.is_built_in) p.height = Math.max(p.height, BUILT_IN_HEIGHT);
+  drawTimes(p, film.times, moment.time, layout.margin, originOf(state, film));
+  p.height = Math.max(p.height, state.leastHeight ?? 0);
   return p;
 }
 
@@ -174,6 +179,19 @@ class Groups extends View {
     super(model, el, ["film", "films", "scene", "scenes"], VIEW);
   }
 
+  get state() {
+    return { ...super.state, leastHeight: this.leastHeight };
+  }
+
+  // Each scene gets the height of the tallest, so that the buttons never move.
+  paint() {
+    if (this.isBuiltIn && this.room && this.width !== this.painted?.width) {
+      const heightOf = film => pictureOf(super.state, this.width, momentOf(film), film).height;
+      this.leastHeight = Math.max(...Object.values(this.state.films).map(heightOf));
+    }
+    super.paint();
+  }
+
   // The scene in which a button acts on the group as it is now. It need not exist.
   sceneOf(what) {
     const [before, name] = this.state.scene.split(" ");
@@ -181,18 +199,33 @@ class Groups extends View {
     return `${what} ${NAMES[what === "join" ? count : count - 1]}`;
   }
 
+  canDo(what) {
+    return this.sceneOf(what) in this.state.scenes;
+  }
+
+  // "more" draws the story, and may have no kernel.
+  act(what) {
+    const scene = this.canDo(what) ? this.sceneOf(what) : FIRST_SCENE;
+    this.save({ scene, story: this.state.scenes[scene] });
+  }
+
+  handOver({ time }) {
+    return whole((time - originOf(this.state, this.motion.film)) / 1e3);
+  }
+
   buildControls() {
-    return Object.entries({ join: "add", leave: "stop", kill: "kill" }).map(([what, verb]) => {
-      const node = button(`${verb} a consumer`, () => {
-        const scene = this.sceneOf(what);
-        const story = this.state.scenes[scene];
-        if (story)
-          this.save({ scene, story }); // "more" draws the story, and may have no kernel
-        else this.say(what === "join" ? "The picture has room for four consumers." : "Add a consumer first.");
-      });
-      const show = () => node.setAttribute("aria-disabled", !this.state.scenes[this.sceneOf(what)]);
+    const buttons = Object.entries(ACTS).map(([what, verb]) => {
+      const node = button("", () => this.act(what), { class: "mk-steady" });
+      const show = () => (node.textContent = this.canDo(what) ? `${verb} a consumer` : "start again");
       return Object.assign(node, { show });
     });
+    this.limit = element("small", { role: "status" });
+    return [...buttons, this.limit];
+  }
+
+  showControls() {
+    const atMost = this.canDo("join") ? "" : "The picture has room for four consumers.";
+    this.limit.textContent = this.canDo("kill") ? atMost : "The story keeps its last consumer.";
   }
 }
 

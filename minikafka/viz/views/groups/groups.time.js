@@ -4,6 +4,7 @@ import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { CENTRED, clipped, duration, roundUp, tickOf, unitOf } from "../view.shapes.js";
 import { Line, strongOf } from "../offsets/offsets.logs.js";
 import { whoLook } from "../../widgets/glyphs.js";
+import { rebalanceMark } from "../../instruments/group_view/group_view.picture.js";
 
 // What has happened to a member, a broker or a topic. The first kinds get their labels first.
 export const EVENTS = {
@@ -102,18 +103,12 @@ function drawTicks(p, { since, until }, x, y) {
   }
 }
 
-// A rebalance. It is hollow with KIP-848, where the members do not wait for each other.
-function drawRebalance(p, x, y, protocol) {
-  const fill = protocol === "KIP-848" ? "surface" : "ink";
-  p.path(["M", x - 5, y, "L", x, y - 5, "L", x + 5, y, "L", x, y + 5, "Z"], { fill, stroke: "ink" });
-}
-
 // The number of rebalances, and the longest gap of each hatching if its own place is too small for its words.
 // If `x` is 0, they stand below each other.
 function drawTotals(p, [count, protocol], gaps, x, y) {
   const words = [plural(count, "rebalance"), protocol].filter(Boolean).join(" · ");
   if (count) {
-    drawRebalance(p, x + 6, y - 4, protocol);
+    rebalanceMark(p, x + 6, y - 4, protocol);
     p.text(x + 17, y, words, "ink", 12, { bold: count > 3 });
   }
   gaps.sort((a, b) => b.length - a.length);
@@ -126,8 +121,8 @@ function drawTotals(p, [count, protocol], gaps, x, y) {
   }
 }
 
-// Draws the time up to `now` at the bottom of the picture, unless nothing has ever changed.
-export function drawTimes(p, times, now, margin) {
+// Draws the time up to `now` at the bottom of the picture, unless nothing has ever changed. The clock is 0 at `origin`.
+export function drawTimes(p, times, now, margin, origin) {
   const { since, until, lanes, protocol } = times;
   if (!times.events.length && lanes.every(lane => lane.length === 1 && !lane[0].lacks)) return;
   const scale = (p.width - 6 - margin.left) / Math.max(1, until - since);
@@ -149,8 +144,8 @@ export function drawTimes(p, times, now, margin) {
     return drawLane(p, lane, [now, x], y, tall);
   });
   const rebalances = times.rebalances.filter(time => time <= now);
-  drawTicks(p, times, x, bottom);
-  for (const time of rebalances) drawRebalance(p, x(time), bottom, protocol);
+  drawTicks(p, { since: since - origin, until: until - origin }, time => x(origin + time), bottom);
+  for (const time of rebalances) rebalanceMark(p, x(time), bottom, protocol);
   const isNarrow = p.width < margin.left + 570;
   drawTotals(p, [times.earlier + rebalances.length, protocol], gaps, isNarrow ? 0 : margin.left, bottom + 35);
   p.height = bottom + (isNarrow ? 71 : 39);
