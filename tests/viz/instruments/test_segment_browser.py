@@ -513,9 +513,9 @@ def stored(opened: Opened) -> str:
 
 def test_the_reader_asks_for_another_offset_without_a_kernel(opened: Opened) -> None:
     last = opened.moment
-    assert last == 10 and "105..106 holds 105" in stored(opened)
+    assert last == 10 and "Found offset 105 in batch 105..106" in stored(opened)
     opened.page.get_by_label("Offset", exact=True).fill("7")
-    assert "holds 7" in stored(opened) and opened.moment > 0
+    assert "Found offset 7 " in stored(opened) and opened.moment > 0
     opened.page.get_by_label("Offset", exact=True).fill("100000")
     opened.drawn()
     assert "OFFSET_OUT_OF_RANGE" in opened.text()

@@ -13,6 +13,7 @@ from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
 from minikafka.viz import Segments
 from minikafka.viz.instruments.segment_browser.directory import read
 
+from .controls import places_of, resize
 from .helpers import click, says, steps_of
 from .helpers import show as show
 from .log_programs import large, shop, state_of
@@ -80,6 +81,50 @@ def test_a_reader_appends_and_asks_for_offsets(show):
     says(page, "to record 5, and walks past 2 records to record 7")
     page.get_by_role("slider").press("ArrowRight")
     says(page, "For offset 8")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kafka", "width"), [(None, 300), (None, 840), (tiny, 520)])
+def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, kafka, width):
+    view = Segments(kafka=kafka)
+    first = view.log, view.story
+    page = show(view)
+    page.emulate_media(reduced_motion="reduce")
+    resize(page, width)
+    places = places_of(page)
+    for offset in range(23, 36):
+        click(page, "append a record")
+        says(page, f"Record {offset} ")
+        assert places_of(page) == places
+    assert "no room for more records" in page.get_by_role("status").inner_text()
+    assert width < 840 or page.locator(".mk-widget").bounding_box()["height"] <= 440
+    click(page, "start again")
+    says(page, "For offset 20")
+    assert (view.log, view.story) == first and places_of(page) == places
+    click(page, "append a record")
+    says(page, "Record 23 went")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_own", [False, True])
+def test_more_continues_the_search_at_the_same_stage(show, is_own):
+    view = Segments(Segments().sim) if is_own else Segments()
+    view.offset = 20
+    page = show(view)
+    for words in "Where is offset 20?", "open …0012.log", "byte 5,000: go there", "Found offset 20":
+        click(page, "step")
+        click(page, "more")
+        page.locator(".mk-segments .mk-now", has_text=words).wait_for()
+        click(page, "less")
+
+
+@pytest.mark.slow
+def test_after_an_append_more_shows_the_new_record(show):
+    page = show(Segments())
+    click(page, "append a record")
+    says(page, "Record 23")
+    click(page, "more")
+    says(page, "Found offset 23")
 
 
 @pytest.mark.slow

@@ -242,7 +242,7 @@ function unread(run, segment, position) {
   return -2;
 }
 
-// Skip the batches first..end-1. If there are many, the middle ones share one step.
+// Walk past the batches first..end-1. If there are many, the middle ones share one step.
 function hops(run, segment, first, end, why, brief) {
   const hop = (from, until) => {
     const batch = segment.batches[from],
@@ -250,7 +250,9 @@ function hops(run, segment, first, end, why, brief) {
     run.addStep(
       "log",
       "hop",
-      count === 1 ? `${why(batch)}: skip its ${bytesText(batch.size)}` : `the next ${count} batches end before it, too`,
+      count === 1
+        ? `${why(batch)}: walk past its ${bytesText(batch.size)}`
+        : `the next ${count} batches end before it, too`,
       { batch: from, until, brief: count === 1 ? brief(batch) : "", read: HEADER_BYTES * count },
     );
   };
@@ -303,7 +305,7 @@ function offsetFound(run, segment, batch, offset) {
   const holds =
     batch.base > offset
       ? `${offset} is gone (compacted); the next record is in ${spanOf(batch)}`
-      : `${spanOf(batch)} holds ${offset}`;
+      : `Found offset ${offset} in batch ${spanOf(batch)}`;
   const bad = batch.bad ? ` The broker does not check the batch, but a consumer rejects it: ${batch.bad}` : "";
   run.addStep("log", "found", `${holds}: read from byte ${thousands(batch.position)} on.${bad}`, {
     batch: batch.i,
@@ -583,7 +585,7 @@ function looksOf({ segments, cut, log_end }, by, { steps, found, segment: at, ou
     looks.push([
       "header",
       `The broker reads ${plural(skipped + 1, "header")}.`,
-      `It skips ${batchesText(skipped)} and stops at batch ${spanOf(segment.batches[found.batch])}.`,
+      `It walks past ${batchesText(skipped)} and stops at batch ${spanOf(segment.batches[found.batch])}.`,
     ]);
   }
   if (cut)

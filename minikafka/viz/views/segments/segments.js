@@ -8,11 +8,13 @@ import { between, CENTRED, clipped, duration, partOf, READ } from "../view.shape
 import { recordText, smooth, straightArrow, valueOf } from "../view.shapes.js";
 import { arrowHead, callOut, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
 import detailed from "../../instruments/segment_browser/segment_browser.js";
+import { searchResult } from "../../instruments/segment_browser/segment_browser.search.js";
 import { labelsOn } from "../view.labels.js";
 import { drawRuler, overdueUs, RULER_TALL } from "./segments.ruler.js";
 
 const NARROW = 480; // below this width, a file's name stands above it
 const TALL = 28;
+const BUILT_IN_FILES = 3; // when the built-in story has all its records
 // The three stages of a search share the top line in these parts.
 const COLUMNS = [0, 0.33, 0.7, 1];
 // Why a file was closed or deleted: in full, and for a narrow picture.
@@ -114,10 +116,7 @@ function searchSentences(log, offset) {
 
 export function filmOf({ log, offset, last, is_built_in }) {
   const now = log.steps.at(-1);
-  if (last === "no room")
-    return {
-      steps: [{ ...now, sentence: "The picture has no room for more records. Run the cell again to start over." }],
-    };
+  if (last === "no room") return { steps: [{ ...now, sentence: "The picture has no room for more records." }] };
   if (last === "find" && log.searches[offset]) {
     const steps = searchSentences(log, offset).map((sentence, stage) => ({
       ...now,
@@ -151,8 +150,8 @@ const cutIn = (file, { cut }) => (!file.deleted && cut?.base === file.base ? cut
 const dropOf = (file, step) => (cutIn(file, step) && step.end > step.cut.offsets[0] ? TALL + 32 : 0);
 
 // The middle of each row, and the picture's height. A row has room only for what some step draws in it. The index is
-// drawn in a search, or if the picture has no other subject.
-function layoutOf({ log, offset }, width) {
+// drawn in a search, or if the picture has no other subject. There is room for at least `leastRows`.
+function layoutOf({ log, offset, leastRows = 0 }, width) {
   const hasRuler = Object.keys(log.rulers).length > 0;
   const hasLoss = log.steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
   const isSearch = offset !== null;
@@ -166,6 +165,7 @@ function layoutOf({ log, offset }, width) {
     height = middle + 22 + Math.max(...log.steps.map(step => (step.files[row] ? below(step.files[row], step) : 0)));
     return middle;
   });
+  height += Math.max(0, leastRows - middles.length) * (81 + extra);
   return { middles, height, hasIndex, extra };
 }
 
@@ -315,10 +315,11 @@ function drawSearch(p, file, y, { x, isNarrow }, { start, entry, walked, found, 
   });
 }
 
-function pictureOf({ log, offset, is_built_in }, width, { step, next, part, index }, { steps }) {
+function pictureOf(state, width, { step, next, part, index }, { steps }) {
+  const { log, offset, is_built_in } = state;
   const p = new Picture(width);
   const scale = scaleOf(log, width);
-  const { middles, height, hasIndex, extra } = layoutOf({ log, offset }, width);
+  const { middles, height, hasIndex, extra } = layoutOf(state, width);
   const search = "stage" in step && !("compacted" in log) ? log.searches[offset] : null;
   const isLast = index === steps.length - 1;
   const isNew = first => (is_built_in || !isLast) && first >= steps[index - 1]?.end;
@@ -369,6 +370,29 @@ class Segments extends View {
     super(model, el, ["log", "offset", "last"], VIEW);
   }
 
+  // A new file must not push the controls down.
+  get state() {
+    return { ...super.state, leastRows: this.isBuiltIn ? BUILT_IN_FILES : 0 };
+  }
+
+  get isFull() {
+    const { steps, searches } = this.state.log;
+    return steps.at(-1).end >= searches.length;
+  }
+
+  // "more" continues the search at the same stage. After an append, it shows the new record.
+  // It has only the latest files, so it cannot continue the history of a reader's run.
+  handOver({ step, next, part, index }) {
+    const isSearch = "stage" in step;
+    if (!isSearch && !this.isBuiltIn) return;
+    const asked = { by: "offset", value: isSearch ? this.state.offset : this.state.log.steps.at(-1).end - 1 };
+    const kinds = searchResult({ story: this.model.get("story"), ...asked }).steps.map(({ kind }) => kind);
+    const moments = [0, kinds.indexOf("file") + 1, kinds.indexOf("jump") + 1];
+    const { stage } = part && next.isEarly ? next : step;
+    this.save(asked); // the kernel answers a new search with its last moment, so ours must come later
+    this.save({ moment: isSearch && index < this.motion.end ? moments[stage] : kinds.length });
+  }
+
   // All searches are stored, so this needs no kernel. `by` and `value` are for "more".
   find(offset) {
     this.save({ offset, last: "find", by: "offset", value: offset });
@@ -383,6 +407,8 @@ class Segments extends View {
   }
 
   buildControls() {
+    this.appendButton = button("", () => this.ask(this.isFull ? "start again" : "append"), { class: "mk-steady" });
+    this.hint = element("small", { role: "status" });
     return [
       slider({
         stops: [...this.state.log.searches.keys()],
@@ -390,9 +416,14 @@ class Segments extends View {
         value: () => this.state.offset,
         choose: offset => this.find(offset),
       }),
-      button("append a record", () => this.ask("append")),
-      element("small", {}, "You can also click a record."),
+      this.appendButton,
+      this.hint,
     ];
+  }
+
+  showControls() {
+    this.appendButton.textContent = this.isFull ? "start again" : "append a record";
+    this.hint.textContent = this.isFull ? "The picture has no room for more records." : "You can also click a record.";
   }
 }
 

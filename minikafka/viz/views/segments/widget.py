@@ -77,7 +77,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
     offset = traitlets.Int(None, min=0, allow_none=True).tag(sync=True)
     last = traitlets.Enum(["find", "append", "no room"], "find").tag(sync=True)
     """What the reader has done last."""
-    _is_tiny = False  # whether a tiny Kafka plays the built-in story
+    _kafka: Any = None  # the tiny Kafka that plays the built-in story
 
     def __init__(
         self,
@@ -115,6 +115,14 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         last = self.log["steps"][-1]
         records = counted(self._files.record_count, "record")
         return f"Segments({records} in {counted(last['count'], 'file')})"
+
+    @traitlets.observe("request")
+    def _on_request(self, _: object = None) -> None:
+        if self.request["act"] == "start again":
+            with self.hold_sync():
+                self._play_story(self._kafka)
+        else:
+            self.act(self.request["act"])
 
     @traitlets.validate("offset")
     def _check_offset(self, proposal: Any) -> Any:
@@ -160,7 +168,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
 
     def _searches(self) -> list[Search] | dict[str, Search]:
         """The built-in story stores all searches, so that its slider needs no kernel."""
-        search = self._watch_search if self._is_tiny else self._files.search
+        search = self._files.search if self._kafka is None else self._watch_search
         if self.is_built_in:
             return [search(offset) for offset in range(MOST_RECORDS)]
         if self.offset is None:
@@ -182,7 +190,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
     def _play_story(self, kafka: Any) -> None:
         sim = Simulator(seed=7)
         self.sim = sim
-        self._is_tiny = kafka is not None
+        self._kafka = kafka
         if kafka is None:
             self._broker: Any = sim.broker()
             configs = {"internal.segment.bytes": str(SEGMENT_BYTES)}
@@ -200,14 +208,15 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         for _ in range(FIRST_RECORDS):
             self._append()
         self.offset = 20
+        self.last = "find"
         self._draw(Run(sim))
-        self._open_instrument()
+        self._renew_instrument()
 
     def _append(self) -> None:
-        if self._is_tiny:
-            self._shop.send(VALUE)
-        else:
+        if self._kafka is None:
             self._shop.send(TOPIC, VALUE)
+        else:
+            self._shop.send(VALUE)
         self._shop.flush()
         self._count += 1
 
