@@ -46,8 +46,9 @@ class ChosenArrivals(Arrivals):
 
 
 class _Story(Microscope):
-    def __init__(self, read: Any, producer: Any, kafka: Any, **options: Any) -> None:
+    def __init__(self, read: Any, lesson: str, producer: Any, kafka: Any, **options: Any) -> None:
         self._read = read
+        self._lesson = lesson
         self._producer = producer
         self._kafka = kafka
         super().__init__(**options)
@@ -83,15 +84,25 @@ class TimedView(StoryView, instrument=Microscope):
 
     def _make_instrument(self) -> Microscope | SpaceTime:
         if self.is_built_in:
-            return _Story(self._read_story, **self._story)
-        run = self._drawn
-        first = run.trace.events[0].time if run.trace else 0
-        since = self.scene.get("since", run.since) - first
-        until = self.scene.get("until", run.until) - first
-        return SpaceTime(run.trace, since_ms=max(0, since / MS - 1), until_ms=until / MS + 1)
+            return _Story(self._read_story, self.files, **self._story)
+        return _messages_of(self._drawn, self.scene)
 
     def _store(self) -> None:
         self._made.store()
+
+
+def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
+    """Its clock begins at its "origin". That is the beginning of the run, if the scene is near."""
+    first = run.trace.events[0].time if run.trace else 0
+    since = scene.get("since", run.since) - first
+    until = scene.get("until", run.until) - first
+    is_near = since <= until - since and not run.since
+    since_ms = 0 if is_near else max(0, since // MS - 1)
+    origin = first + since_ms * MS
+    caption = f"this clock begins at {origin / MS:,.0f} ms of the run" if origin else ""
+    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS + 1, caption=caption)
+    made.story = {**made.story, "origin": origin}
+    return made
 
 
 def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> dict[str, list[Call]]:

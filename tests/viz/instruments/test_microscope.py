@@ -169,7 +169,7 @@ def test_a_fetch_that_waits_beyond_the_picture_runs_out_of_it() -> None:
     view = a_microscope(fetch_min_bytes=20_000)
     last = view.runs["a"].fetches[-2]
     assert last.why == "timeout" and last.answered is not None and last.answered > 500 * MS
-    assert f"timed out at {last.answered / MS:.1f} ms" in " ".join(words_of(view))
+    assert f"time is over at {last.answered / MS:.1f} ms" in " ".join(words_of(view))
     said = evaluated("microscope", """(({ story }) => {
       const sides = sidesOf(story), end = endOf(story, sides);
       return [momentWords(story, sides, end, end), momentWords(story, sides, end - 1, end)];
@@ -569,7 +569,7 @@ def test_scrubbing_shows_what_was_there_and_zooming_a_part(browser: Any, tmp_pat
     assert opened.press("Home") == 0
     opened.press("ArrowRight")
     early = opened.text()
-    assert "9 rec" not in early and "9 rec" in whole
+    assert "9 records" not in early and "9 records" in whole
     assert opened.press("End") > 100
     assert opened.text() == whole
     span = float(opened.widget.get_attribute("data-span"))

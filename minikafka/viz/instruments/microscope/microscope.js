@@ -78,7 +78,8 @@ function allSettings(story) {
 // ---- the live widget --------------------------------------------------------------------------------
 
 class Microscope extends Player {
-  constructor(model, root) {
+  // `openingUs` is the time that the view in front has shown, if there is one.
+  constructor(model, root, openingUs) {
     super(model, [0, 1]);
     this.pointedAt = null;
     this.isLive = false;
@@ -97,6 +98,10 @@ class Microscope extends Player {
     this.begin();
     const knobs = model.get("knobs"); // the view in front may have changed them
     if (model.get("stored").names?.some(name => knobs.a[name] !== this.story.knobs.a[name])) this.takeStored(knobs);
+    if (openingUs !== undefined) {
+      this.seek((openingUs / this.endUs) * PLAY_MS);
+      model.set("moment", this.moment);
+    }
     model.set("asked", `${Math.random()}`);
     model.save_changes();
   }
@@ -166,6 +171,7 @@ class Microscope extends Player {
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowText);
     this.knobs = element("div", { class: "mk-knobs" });
     this.moreKnobs = element("div", { class: "mk-knobs" });
+    this.moreSection = foldingSection("More settings", false, this.moreKnobs);
     const bar = this.buildBar();
     bar.append(
       ...[
@@ -177,15 +183,7 @@ class Microscope extends Player {
       this.model,
       "mk-microscope",
       this.buildKeys(),
-      element(
-        "div",
-        { class: "mk-column" },
-        this.figure,
-        bar,
-        this.knobs,
-        this.now,
-        foldingSection("More settings", false, this.moreKnobs),
-      ),
+      element("div", { class: "mk-column" }, this.figure, bar, this.knobs, this.now, this.moreSection),
       this.buildSide(),
     );
     this.headline = this.root.querySelector("header p");
@@ -204,8 +202,7 @@ class Microscope extends Player {
       " step, ",
       kbd("↑ ↓"),
       " select a batch, ",
-      kbd("A B"),
-      " switch sides, ",
+      ...(this.model.get("story").b ? [kbd("A B"), " switch sides, "] : []),
       kbd("Esc"),
       " deselects, ",
       kbd("+ − 0"),
@@ -334,6 +331,7 @@ class Microscope extends Player {
         ...movable.filter(each => !front.includes(each)).map(each => this.slider(each)),
         ...(movable.length < list.length ? [this.fixedWords()] : []),
       );
+      this.moreSection.hidden = !this.moreKnobs.children.length;
     }
     for (const each of list) this.showKnob(each);
     if (this.fixedList)
@@ -614,4 +612,4 @@ class Microscope extends Player {
   }
 }
 
-export default renderer((model, el) => new Microscope(model, el));
+export default renderer((model, el, time) => new Microscope(model, el, time));

@@ -9,7 +9,7 @@
 //
 // The left and right columns paint over shapes outside the view, because static pictures cannot clip.
 
-import { fitting, Picture, sizeText, textWidth, thousands, whole } from "../../widgets/drawing.js";
+import { fitting, Picture, plural, sizeText, textWidth, thousands, whole } from "../../widgets/drawing.js";
 import { closedBecause, parked } from "../../widgets/glyphs.js";
 import {
   CLOSE_REASONS,
@@ -22,7 +22,9 @@ import {
   knobText,
   lateWords,
   ms,
+  returnedFetches,
   sidesOf,
+  whyReturned,
 } from "./microscope.story.js";
 
 const NUMBERS_BESIDE = 660;
@@ -35,6 +37,7 @@ export const LANE_TALL = 20;
 const READ_TALL = 28;
 const NUMBERS_TALL = 186;
 export const GAP = 8;
+const FETCH_OUTLINE = { fill: "none", stroke: "read", stroke_width: 1.4 }; // the colour of a fetch in `Fetching`
 
 // Assign rows so that no two batches overlap between their first record and their acknowledgement.
 function rowsOf(batches, pad) {
@@ -161,7 +164,8 @@ class Plot {
     story.arrivals.forEach((at, i) => {
       if (!this.shows(at, at)) return;
       const isOwn = chosen && i >= chosen.first && i < chosen.first + chosen.count;
-      (isOwn ? own : points).push("M", this.x(at), isOwn ? top - 4 : top, "V", AXIS + TICKS + 6);
+      if (story.lesson) picture.circle(this.x(at), top + 7, 4.5, { fill: isOwn ? "ink" : "write" });
+      else (isOwn ? own : points).push("M", this.x(at), isOwn ? top - 4 : top, "V", AXIS + TICKS + 6);
     });
     if (points.length) picture.path(points, { stroke: "write-text", stroke_width: 1.2 });
     if (own.length) picture.path(own, { stroke: "ink", stroke_width: 2 });
@@ -270,7 +274,8 @@ class Plot {
           (batch.wire / batch.size) * Math.min(8, h / 2),
         );
       if (isTall && !isAtOnce(batch)) signs.push([x1, y + Math.min(2, h / 6), batch.why]);
-      if (x1 - x0 > 46 && h >= 15) words.push([x0 + 4, y + 11.5, `${batch.count} rec`]);
+      if (x1 - x0 > 46 && h >= 15)
+        words.push([x0 + 4, y + 11.5, fitting([plural(batch.count, "record"), `${batch.count}`], x1 - x0 - 6, 11)]);
       if (batch.left > view.time) continue;
       const back = Math.min(batch.acked, view.time);
       if (side.settings.acks === "0") this.drawWithoutAck(lines, rings, batch, middle);
@@ -360,7 +365,7 @@ class Plot {
     const {
         picture,
         view,
-        layout: { left, right, end },
+        layout: { story, left, right, end },
       } = this,
       y = side.broker + 2,
       h = LANE_TALL - 4;
@@ -372,7 +377,7 @@ class Plot {
       const x0 = Math.max(left - 20, this.x(fetch.parked)),
         w = this.near(until) - x0,
         seen = Math.max(x0, left) - x0;
-      const why = isOver ? ({ bytes: "enough bytes", timeout: "timed out" }[fetch.why] ?? fetch.why) : "";
+      const why = isOver ? whyReturned(fetch) : "";
       const then = why && fetch.answered > end ? `${why} at ${ms(fetch.answered)}` : why;
       const words = fitting(
         [
@@ -388,6 +393,7 @@ class Plot {
       );
       if (seen) parked(picture, left, y, w - seen, h, words, 1.1, true);
       else parked(picture, x0, y, Math.max(3, w), h, words);
+      if (story.lesson) picture.rect(x0, y, Math.max(3, w), h, { rx: Math.min(8, w / 2), ...FETCH_OUTLINE });
     }
     const marks = [];
     for (const { appended } of side.batches)
@@ -417,7 +423,7 @@ class Plot {
       words.push([x0, x1, poll.end - poll.first]);
     }
     words.forEach(([x0, x1, count], i) => {
-      const wordings = [`poll() returns ${count}`, `${count} rec`, `${count}`],
+      const wordings = [`poll() returns ${count}`, plural(count, "record"), `${count}`],
         within = fitting(wordings, x1 - Math.max(x0, this.layout.left) - 8, 11);
       const behind = fitting(wordings, (words[i + 1]?.[0] ?? this.layout.right) - x1 - 8, 11);
       if (within)
@@ -535,7 +541,7 @@ class Plot {
         picture.text(0, y, words, "ink-2", 11);
       return;
     }
-    picture.text(14, side.top + 18, "producer", "ink-2", 11);
+    picture.text(side.label ? 14 : 0, side.top + 18, "producer", "ink-2", 11);
     layout.names.slice(0, 2).forEach((name, i) => {
       const y = side.top + 35 + i * 30;
       if (y + 14 > side.wire) return;
@@ -649,21 +655,28 @@ function histogram(p, { x, y, w, h, title, latencies, scale, spread, fill, highe
   p.text(x + w, base + 12, ends, "ink-2", 11, { text_anchor: "end" });
 }
 
-// The four large numbers, each [value, unit, labels]. They describe the consumer if fetch settings are
-// compared.
-function keyNumbers(story, { measured: m, settings }) {
+// The large numbers, each [value, unit, labels]. They describe the consumer if the run is about fetch settings.
+// A lesson has no rate, because its few records arrive at fixed times, so any wait would seem to lower the throughput.
+function keyNumbers(story, side) {
+  const { measured: m, settings } = side;
   const short = v => (v >= 100 ? thousands(whole(v)) : v >= 10 ? v.toFixed(1) : v.toFixed(2));
   const latency = ({ p50, p99 }, until) => [
     [short(p50), "ms", [`median ${until}`, `p50 ${until}`, "median"]],
     [short(p99), "ms", [`p99 ${until}`, "p99"]],
   ];
-  if (isAboutConsumer(story))
-    return [...latency(m.polled, "to poll()"), [`${m.fetches}`, "", ["fetches"]], [`${m.polls}`, "", ["polls"]]];
+  const fetches = story.lesson ? returnedFetches(side).length : m.fetches;
+  if (isAboutConsumer(story) || story.lesson === "fetching")
+    return [...latency(m.polled, "to poll()"), [`${fetches}`, "", ["fetches"]], [`${m.polls}`, "", ["polls"]]];
   const isAcked = settings.acks !== "0",
     rate = m.records_per_second;
-  return [
+  const noun = story.lesson ? "batches" : "requests";
+  const numbers = [
     ...latency(m.acknowledged, isAcked ? "to ack" : "until sent"),
-    [`${m.requests}`, "", [`requests, ${sizeText(m.sent_bytes)}`, "requests"]],
+    [`${m.requests}`, "", [`${noun}, ${sizeText(m.sent_bytes)}`, noun]],
+  ];
+  if (story.lesson) return numbers;
+  return [
+    ...numbers,
     [
       ...(rate >= 1000 ? [(rate / 1000).toFixed(1), "k/s"] : [`${whole(rate)}`, "/s"]),
       [isAcked ? "records acked" : "records sent", "records"],
@@ -691,15 +704,16 @@ function numbersOf(picture, { story, isWide, isBrief, sides, scales }, side) {
   });
   if (isBrief) return;
   const acked = side.settings.acks === "0" ? ["time until sent", "until sent"] : ["time to ack", "to ack"];
-  [
+  const histograms = [
     ["acks", acked, m.acknowledged, "ink-2"],
     ["read", ["time to poll()", "to poll()"], m.polled, "read"],
-  ].forEach(([key, title, spread, fill], i) => {
+  ].slice(story.lesson === "fetching" ? 1 : 0);
+  histograms.forEach(([key, title, spread, fill], i) => {
     const highest = Math.max(...sides.flatMap(each => binsOf(each[key], scales[key].most)));
     histogram(picture, {
       x: x + i * column,
       y: y + 91,
-      w: column - 12,
+      w: w / histograms.length - 12,
       h: 94,
       title,
       latencies: side[key],
@@ -766,6 +780,7 @@ export function draw(layout, view) {
   plot.playhead();
   plot.columns();
   for (const side of layout.sides) numbersOf(picture, layout, side);
-  picture.height = layout.hasBatches ? legendLine(picture, layout) : layout.bottom;
+  picture.height =
+    layout.hasBatches && layout.story.lesson !== "fetching" ? legendLine(picture, layout) : layout.bottom;
   return picture;
 }

@@ -1,6 +1,9 @@
 // Turns the microscope's data (viz/instruments/microscope/timeline.py) into objects and sentences.
 //
 //     story.a.batches [[1752, 0, 21752, "linger", …], …] ─► sides [{ batches: [{ opened: 1752, … }], … }]
+//
+// Behind a view, `story.lesson` is "batching" or "fetching". The microscope then has one side without a letter, and it
+// counts what the view counts.
 
 import { plural, sizeText, thousands, whole } from "../../widgets/drawing.js";
 
@@ -99,7 +102,7 @@ export function sidesOf(story) {
       }
       return {
         name,
-        label: name.toUpperCase(),
+        label: story.lesson ? "" : name.toUpperCase(),
         settings,
         taken,
         fetches,
@@ -136,10 +139,14 @@ export function instantsOf(story, sides, end) {
 // ---- descriptions ------------------------------------------------------------------------------
 
 export const ms = us => `${(us / 1000).toFixed(us < 10_000 ? 2 : 1)} ms`;
+const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "es"}`; // batches or fetches
+export const returnedFetches = ({ fetches }, time = Infinity) =>
+  fetches.filter(({ fetched }) => fetched !== null && fetched <= time);
 const whichRecords = (first, count) => (count === 1 ? `record ${first}` : `records ${first} to ${first + count - 1}`);
 
 export function headline(story) {
   const records = plural(story.arrivals.length, "record");
+  if (story.lesson) return `${records}.`;
   if (!story.b) return `${records}, one configuration.`;
   const names = differing(story.knobs).map(name => (isConfig(name) ? `\`${knobName(name)}\`` : knobName(name)));
   return `The same ${records}, two configurations. ${names.length ? `Only ${names.join(" and ")} differ${names.length > 1 ? "" : "s"}.` : "Nothing differs."}`;
@@ -166,37 +173,64 @@ function sideWords({ label, measured: m, settings }, names) {
 
 export function inWords({ story }) {
   const names = story.differ;
+  if (story.lesson) return lessonLook(story).slice(1).join(" ");
   return [headline(story).replaceAll("`", ""), ...sidesOf(story).map(side => sideWords(side, names))].join("\n");
 }
 
 const CONSUMER_KNOBS = ["fetch_min_bytes", "fetch_max_wait_ms", "max_poll_records", "handle_us"];
 export const isAboutConsumer = ({ differ }) => differ.length > 0 && differ.every(name => CONSUMER_KNOBS.includes(name));
-const FETCH_ENDS = { bytes: "waited for enough bytes", timeout: "timed out", "at once": "returned at once" };
+const FETCH_ENDS = {
+  bytes: "had enough bytes",
+  timeout: "waited for fetch.max.wait.ms",
+  "at once": "returned at once",
+};
 const stillWaiting = ({ fetches, fetches_because }) =>
   fetches > Object.values(fetches_because).reduce((a, b) => a + b, 0);
 
+const byCount = (counts, format) =>
+  Object.entries(counts)
+    .sort((x, y) => y[1] - x[1])
+    .map(format)
+    .join(", ");
+const fetchEnds = m =>
+  `Of these, ${byCount(m.fetches_because, ([why, count]) => `${count} ${FETCH_ENDS[why] ?? why}`)}.`;
+const closeReasons = m => byCount(m.batches, ([why, count]) => `${CLOSE_REASONS[why] ?? why} (${count})`);
+
+function lessonLook(story) {
+  const [side] = sidesOf(story);
+  const m = side.measured;
+  const records = plural(m.records, "record");
+  if (story.lesson === "fetching")
+    return [
+      "a.broker",
+      `The consumer gets ${records} with ${counted(returnedFetches(side).length, "fetch")}.`,
+      fetchEnds(m),
+    ];
+  return [
+    "a",
+    `The producer sends ${records} in ${counted(m.requests, "batch")}.`,
+    `Each batch leaves in its own request. Why they closed: ${closeReasons(m)}.`,
+  ];
+}
+
 // The "Look for" items for this run, each [anchor, first words, the rest].
 export function looksOf({ story }) {
+  if (story.lesson) return [lessonLook(story)];
   const sides = ["a", "b"]
     .filter(name => story[name])
     .map(name => ({ name, label: name.toUpperCase(), ...story[name].measured }));
-  const isConsumer = isAboutConsumer(story),
-    listed = (counts, format) =>
-      Object.entries(counts)
-        .sort((x, y) => y[1] - x[1])
-        .map(format)
-        .join(", ");
+  const isConsumer = isAboutConsumer(story);
   const looks = sides.map(({ name, label, ...m }) =>
     isConsumer
       ? [
           `${name}.broker`,
-          `${label} needs ${m.fetches} fetch${m.fetches === 1 ? "" : "es"} for ${plural(m.records, "record")}.`,
-          `Of these, ${listed(m.fetches_because, ([why, count]) => `${count} ${FETCH_ENDS[why] ?? why}`)}.${stillWaiting(m) ? " The last one is still waiting." : ""}`,
+          `${label} needs ${counted(m.fetches, "fetch")} for ${plural(m.records, "record")}.`,
+          `${fetchEnds(m)}${stillWaiting(m) ? " The last one is still waiting." : ""}`,
         ]
       : [
           name,
           `${label} sends ${plural(m.records, "record")} in ${plural(m.requests, "request")}.`,
-          `Why its batches closed: ${listed(m.batches, ([why, count]) => `${CLOSE_REASONS[why] ?? why} (${count})`)}.`,
+          `Why its batches closed: ${closeReasons(m)}.`,
         ],
   );
   for (const side of sides.filter(each => each.blocked_ms))
@@ -224,13 +258,15 @@ export function looksOf({ story }) {
 // With linger.ms 0 and a free slot, a batch closes immediately and gets no symbol.
 export const isAtOnce = ({ why, opened, closed }) => why === "linger" && closed - opened < 100;
 
+export const whyReturned = ({ why }) => ({ bytes: "enough bytes", timeout: "time is over" })[why] ?? why;
+
 // Describe a batch from its first record to its last poll.
 export function batchWords(side, batch) {
   const wire = batch.wire < batch.size ? ` (${sizeText(batch.wire)} on the wire)` : "",
     waited = batch.sent - batch.closed,
     worked = batch.left - batch.sent;
   const parts = [
-    `${side.label}, batch ${batch.index + 1}: ${whichRecords(batch.first, batch.count)}, ${sizeText(batch.size)}${wire}.`,
+    `${side.label ? `${side.label}, batch` : "Batch"} ${batch.index + 1}: ${whichRecords(batch.first, batch.count)}, ${sizeText(batch.size)}${wire}.`,
     isAtOnce(batch)
       ? "Closed at once."
       : `Open for ${ms(batch.closed - batch.opened)}, closed because: ${CLOSE_REASONS[batch.why] ?? batch.why}.`,
@@ -246,7 +282,9 @@ export function batchWords(side, batch) {
       : `In flight for ${ms(batch.acked - batch.left)}, ${ms(batch.answered - batch.arrived)} of it at the broker; acknowledged at ${ms(batch.acked)}.`,
   );
   if (batch.fetch?.parked != null)
-    parts.push(`Its fetch was parked for ${ms(batch.fetch.answered - batch.fetch.parked)} (${batch.fetch.why}).`);
+    parts.push(
+      `Its fetch was parked for ${ms(batch.fetch.answered - batch.fetch.parked)} (${whyReturned(batch.fetch)}).`,
+    );
   if (batch.polled !== undefined) parts.push(`Polled at ${ms(batch.polled)}.`);
   return parts.join(" ");
 }
@@ -254,7 +292,8 @@ export function batchWords(side, batch) {
 // Describe the state at a time.
 export function momentWords(story, sides, time, end) {
   const arrived = story.arrivals.filter(at => at <= time).length;
-  const sentences = sides.map(({ label, batches, polls, settings }) => {
+  const sentences = sides.map(side => {
+    const { label, batches, polls, settings } = side;
     const gone = batches.filter(batch => batch.left <= time),
       acked = batches.filter(batch => batch.acked <= time);
     const polled = polls.filter(poll => poll.at <= time).at(-1)?.end ?? 0,
@@ -263,8 +302,14 @@ export function momentWords(story, sides, time, end) {
     const ackText =
       settings.acks === "0"
         ? "none acknowledged"
-        : `${acked.reduce((sum, batch) => sum + batch.count, 0)} acknowledged`;
-    return `${label}: ${plural(gone.length, "request")} sent, ${ackText}, ${polled} polled${rest}`;
+        : `${plural(
+            acked.reduce((sum, batch) => sum + batch.count, 0),
+            "record",
+          )} acknowledged`;
+    if (story.lesson === "fetching")
+      return `${counted(returnedFetches(side, time).length, "fetch")} returned, ${plural(polled, "record")} polled${rest}`;
+    const sent = story.lesson ? counted(gone.length, "batch") : `${label}: ${plural(gone.length, "request")}`;
+    return `${sent} sent, ${ackText}, ${polled} polled${rest}`;
   });
   return `${ms(time)}: ${arrived} of ${plural(story.arrivals.length, "record")} arrived. ${sentences.join(". ")}.`;
 }

@@ -100,6 +100,7 @@ class Microscope(Played, files="microscope"):
     _producer: Any = None  # see `Batching`
     _kafka: Any = None  # see `Fetching`
     _read: Any = None  # see `TimedView`
+    _lesson = ""  # "batching" or "fetching", if that view is in front
 
     def __init__(
         self,
@@ -186,6 +187,7 @@ class Microscope(Played, files="microscope"):
         self.story = {
             "knobs": {**sides, "arrivals": {name: getattr(arrivals, name) for name in ARRIVING}},
             "differ": list(self.differ),
+            "lesson": self._lesson,
             "arrivals": self.runs["a"].arrivals,
             "window_ms": arrivals.window_ms,
             "burst": [arrivals.burst, *arrivals.burst_ms],
