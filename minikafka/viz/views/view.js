@@ -53,7 +53,8 @@ export function stillOf(view, state) {
 
 // A subclass has `buildControls()`, and may have `showControls()`, `onPointer(x, y, event)` and `onMotionEnd()`. These
 // serve only the built-in story. A change of one of the `traits` paints it again. `view` holds the two functions.
-// If it has `handOver(moment)`, that sets the instrument's traits, so that "more" opens at the moment in the picture.
+// With `handOver(moment)`, "more" opens at the moment in the picture. It sets the instrument's traits, or returns the
+// `time` for the instrument's `render`.
 export class View {
   constructor(model, el, traits, view) {
     this.model = model;
@@ -92,6 +93,7 @@ export class View {
     this.watch = new ResizeObserver(([entry]) => {
       this.room = entry.contentRect.width;
       this.paint();
+      this.fitSentence();
     });
     this.watch.observe(figure);
     this.onPainted = coverWhenReplaced(this.root);
@@ -128,7 +130,17 @@ export class View {
   }
 
   say(words) {
-    if (this.now.textContent !== words) this.now.replaceChildren(element("span", {}, words));
+    if (this.now.textContent === words) return;
+    this.now.replaceChildren(element("span", {}, words));
+    this.fitSentence();
+  }
+
+  // A sentence that needs another line would push the controls from under the pointer, so it gets smaller letters.
+  fitSentence() {
+    const { now, controls } = this;
+    if (!controls.length) return;
+    now.classList.remove("mk-long");
+    now.classList.toggle("mk-long", now.offsetHeight > parseFloat(getComputedStyle(now).minHeight) + 1);
   }
 
   save(values) {
@@ -204,7 +216,12 @@ function showAfterRun(el) {
 export function firstOrMore(Subclass, instruments) {
   function render({ model, el }) {
     let shown, remove, view;
-    const first = renderer((model, el) => (view = new Subclass(model, el)));
+    const first = renderer(() => {
+      const { film, position } = view?.motion ?? {}; // "less" returns to the picture that the reader has left
+      view = new Subclass(model, el);
+      Object.assign(view.motion, { film, position });
+      return view;
+    });
     function swap() {
       const wanted = (model.get("more") && instruments[model.get("behind").files]) || first;
       if (wanted === shown) return;
@@ -212,16 +229,18 @@ export function firstOrMore(Subclass, instruments) {
       shown = wanted;
       const hadFocus = el.contains(document.activeElement);
       remove?.();
-      if (isOpening) view.handOver?.(momentOf(view.motion.film, view.motion.position));
+      const time = isOpening ? view.handOver?.(momentOf(view.motion.film, view.motion.position)) : undefined;
       el.replaceChildren();
-      remove = shown.render({ model, el });
+      remove = shown.render({ model, el, time });
       if (hadFocus) el.querySelector(".mk-more").focus({ preventScroll: true });
     }
     swap();
     requestAnimationFrame(() => requestAnimationFrame(() => showAfterRun(el))); // it has its height by then
-    for (const name of ["more", "behind"]) model.on(`change:${name}`, swap);
+    // An instrument's traits arrive together with `behind`, and it must not take them for later changes.
+    const swapSoon = () => queueMicrotask(swap);
+    for (const name of ["more", "behind"]) model.on(`change:${name}`, swapSoon);
     return () => {
-      for (const name of ["more", "behind"]) model.off(`change:${name}`, swap);
+      for (const name of ["more", "behind"]) model.off(`change:${name}`, swapSoon);
       remove();
     };
   }

@@ -2,6 +2,7 @@
 
 import random
 import re
+from itertools import cycle
 
 import pytest
 
@@ -59,13 +60,13 @@ def test_a_reader_kills_two_leaders_and_restarts_one(show):
     page = show(view)
     page.evaluate(STOP_CLOCK)
     page.locator(".mk-picture").get_by_text("node 3").click()
-    says(page, "Node 3 is dead")
+    says(page, "Node 3 is killed")
     for _ in range(7):
         page.get_by_role("button", name="next step").press("ArrowRight")
     finish_motion(page)
     says(page, "Node 1 is the leader")
     page.get_by_role("button", name="kill the leader").press("Enter")
-    says(page, "Node 1 is dead")
+    says(page, "Node 1 is killed")
     click(page, "next step")
     click(page, "next step")
     finish_motion(page)
@@ -89,7 +90,7 @@ def test_a_kill_plays_on_until_there_is_a_leader_or_no_majority(show, kafka, mot
     page.evaluate(STOP_CLOCK)
     for outcome in ("has won term", "No answer arrives"):
         click(page, "kill the leader")
-        says(page, outcome if motion == "reduce" else "is dead")
+        says(page, outcome if motion == "reduce" else "is killed")
         for _ in range(10):
             finish_motion(page)
         says(page, outcome)
@@ -257,7 +258,11 @@ CLAIMS = {
     r"Node \d has not heard from a majority, .*": lambda f, who: f.has(who, "Resigned"),
     r"Node \d has restarted": lambda f, who: who in f.alive,
     r"It remembers its term, (\d+)": lambda f, who, term: f.roles[who][1] == int(term),
-    r"Node \d is dead": lambda f, who: who not in f.alive,
+    r"Node \d is killed": lambda f, who: who not in f.alive,
+    r"Node (\d) is back, and follows it in term (\d+)": lambda f, who, node, term: (
+        f.has(node, "Follower", term) and f.fetches(node, who)
+    ),
+    r"The story ends here": lambda f, who: f.time > 21_000_000,
     r"It answers no more fetches": lambda f, who: f.roles[who][0] == "Leader",
     r"The leader still has a majority": lambda f, who: (
         len(f.alive) == 2 and any(f.has(each, "Leader") for each in f.alive)
@@ -291,7 +296,7 @@ def test_random_clicks(kafka, seed):
         labels = [shape.text for shape in still("election", width=810, **view._shown).shapes]
         terms = [f"term {facts.roles[node][1]}" for node in sorted(facts.alive)]
         assert [each for each in labels if re.fullmatch(r"term \d+", each)] == terms
-        assert labels.count("dead") == 3 - len(facts.alive)
+        assert labels.count("killed") == 3 - len(facts.alive)
         assert labels.count("leader") == sum(facts.has(node, "Leader") for node in "123")
         if later and draw.random() < 0.75:
             view.at_ms = later[0]["ms"]
@@ -320,17 +325,44 @@ def test_a_split_vote_and_a_leader_that_is_cut_off():
 
 
 @pytest.mark.slow
-def test_without_a_kernel_the_first_crash_plays_at_a_readers_pace(show):
+def test_without_a_kernel_a_click_shows_the_first_crash_and_replay_tells_it(show):
     page = show(Election(), is_live=False)
     page.evaluate(STOP_CLOCK)
     click(page, "kill the leader")
     page.evaluate(ADVANCE, 4_000)
-    says(page, "Node 3 is dead")
+    says(page, "Node 3 is killed")
+    page.evaluate(ADVANCE, 3_200)
+    assert page.inner_text(".mk-now").startswith("Node 1 has won")
+    click(page, "replay")
+    finish_motion(page)
+    says(page, "The timer of node 2 has run out")
     for _ in range(4):
         finish_motion(page)
     says(page, "Node 1 has won")
     click(page, "kill the leader")
     says(page, "This is a recording")
+
+
+@pytest.mark.slow
+@either_kafka
+def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show, kafka):
+    view = Election(kafka=kafka)
+    page = show(view)
+    page.emulate_media(reduced_motion="reduce")
+    first_acts, opening = view.acts, page.inner_text(".mk-now")
+    for name, outcome in cycle(
+        [("kill the leader", "has won"), ("restart", "is back, and follows")]
+    ):
+        click(page, name)
+        says(page, re.compile(f"{outcome}|The story ends here"))
+        if "The story ends here" in page.inner_text(".mk-now"):
+            break
+    assert len(view.acts) >= 8
+    page.get_by_role("button", name="start again").last.click()
+    says(page, opening)
+    click(page, "kill the leader")
+    says(page, "has won term 2")
+    assert view.acts == first_acts
 
 
 @pytest.mark.slow
@@ -400,7 +432,7 @@ def test_a_majority_is_missed_only_after_the_second_death():
     for host in sim.cluster(3)[:2]:
         host.kill()
     sim.run(9_000)
-    deaths = [it["sentence"] for it in steps_of(Election(sim)) if "is dead" in it["sentence"]]
+    deaths = [it["sentence"] for it in steps_of(Election(sim)) if "is killed" in it["sentence"]]
     assert ["not a majority" in each for each in deaths] == [False, True]
 
 

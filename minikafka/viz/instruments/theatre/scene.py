@@ -109,6 +109,7 @@ class Scene:
     programs: dict[str, list[Row]] = field(default_factory=dict)  # [time, state, error]
     replicas: list[Replica] = field(default_factory=list)
     life: dict[str, list[Row]] = field(default_factory=dict)
+    harms: dict[str, list[Row]] = field(default_factory=dict)  # [time, "killed", "crashed", …]
     cuts: list[Row] = field(default_factory=list)  # [since, until, from, to]
     slow: list[Row] = field(default_factory=list)  # same format as `cuts`
     quorum: dict[str, list[Row]] = field(default_factory=dict)  # [time, role, term, leader]
@@ -315,6 +316,8 @@ class _SceneBuilder:
             words = f"{event.node} {NODE_BEATS[event.kind]}"
             self._beat(event.time, "rule" if life == UP else "lost", words)
         self.scene.life.setdefault(event.node, []).append([event.time, life])
+        if life != UP and not is_client:
+            self.scene.harms.setdefault(event.node, []).append([event.time, event.kind])
 
     on_paused = on_killed = on_crashed = on_stopped = _set_life
 

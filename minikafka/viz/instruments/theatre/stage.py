@@ -67,7 +67,7 @@ class Stage(Widget):
     view = traitlets.Enum(VIEWS, "auto").tag(sync=True)
     """What the picture shows; see `Theatre`."""
     request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The reader's latest act, such as {"id": 1, "act": "5000k3"}."""
+    """The reader's latest act, such as {"id": 1, "act": "5000k3"}, or all "acts" of a run."""
     response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The id of that request, and an "error" that is empty on success."""
     scope = traitlets.Unicode().tag(sync=True)
@@ -179,7 +179,10 @@ class Stage(Widget):
         try:
             if self.request.get("preview"):
                 return {"preview": self._preview(self.request["act"])}
-            self.act(self.request["act"])
+            if "acts" in self.request:
+                self.play(self.request["acts"])
+            else:
+                self.act(self.request["act"])
         except Exception as error:  # a fault can make the reader's own story raise anything
             return {"error": f"{type(error).__name__}: {error}"}
         return {}

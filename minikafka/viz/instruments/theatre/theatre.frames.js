@@ -99,7 +99,7 @@ function drawSmallRing(p, state, node, { x, y, r }) {
   const isDeposed = isLeader && state.nodes.some(other => other.role === "Leader" && other.term > node.term);
   p.circle(x, y, r, {
     fill: "surface",
-    stroke: isDead ? "lost" : "rule",
+    stroke: isDead ? "lost" : isLeader ? "rule" : "edge",
     stroke_width: isLeader ? 3 : 1.5,
     ...(isDead || isDeposed ? { stroke_dasharray: "4 3" } : {}),
   });
@@ -119,7 +119,7 @@ function drawSmallBox(p, state, broker, names, { x, y, w, h }) {
       : { stroke: "ink-2", stroke_width: 1.5 }),
   });
   p.text(x + 7, y + 15, broker.id, "ink", 12, { bold: 1 });
-  const words = isDead ? ["down"] : broker.life === PAUSED ? ["paused"] : [];
+  const words = isDead ? [broker.harm, "down"] : broker.life === PAUSED ? ["paused"] : [];
   p.text(x + 20, y + 15, fitting(words, w - 26, 11), isDead ? "lost-text" : "ink-2", 11);
   names.forEach((name, i) => {
     const partition = state.partitions.find(each => each.name === name),

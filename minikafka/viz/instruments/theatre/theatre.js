@@ -53,7 +53,8 @@ export function inWords({ story, time, partitions, view }) {
 }
 
 class Theatre extends ForkingStage {
-  constructor(model, root) {
+  // Behind a view, it opens at the `time` of that view's picture, which is more exact than `at_ms`.
+  constructor(model, root, time) {
     super(model, AUTO);
     const [view] = this.views;
     const side = element(
@@ -77,6 +78,7 @@ class Theatre extends ForkingStage {
     );
     if (this.chosen.view === "plain") this.root.querySelector(".mk-more").before(view.tally);
     else this.acts.append(view.tally);
+    if (time !== undefined) this.seek(time / 1000);
   }
 
   arrange(scene, width, tallest) {
@@ -134,4 +136,4 @@ function signsOf(scene) {
   return list;
 }
 
-export default renderer((model, el) => new Theatre(model, el));
+export default renderer((model, el, time) => new Theatre(model, el, time));

@@ -167,6 +167,9 @@ function* raftLooks({ raft, majority }) {
   }
 }
 
+const harmText = ({ nodes }, name) =>
+  `Broker ${idOf(name)} ${nodes.find(node => node.name === name).harmed ?? "is isolated"}.`;
+
 // The same without Kafka's terms, for a reader's first picture.
 function* plainLooks(state, { name, replicas, leader, isLed }) {
   const brokers = Object.keys(replicas).filter(each => replicas[each].isInSync),
@@ -180,7 +183,7 @@ function* plainLooks(state, { name, replicas, leader, isLed }) {
       7,
       leader ?? brokers[0],
       `No leader for ${name}.`,
-      head && silent ? `Broker ${idOf(silent)} is down. ${wait}` : "The controller has to choose one.",
+      head && silent ? `${harmText(state, silent)} ${wait}` : "The controller has to choose one.",
     ];
   else if (silent) yield [5, silent, `Broker ${idOf(silent)} does not respond.`, wait];
   else if (head)
@@ -209,7 +212,7 @@ function* partitionLooks(state, partition) {
           : !successors.length
             ? "No in-sync replica is running. Another replica may lack committed records."
             : head
-              ? `Broker ${idOf(leader)} is down. The controller will choose an in-sync replica: ${successors.map(idOf).join(" or ")}.`
+              ? `${harmText(state, leader)} The controller will choose an in-sync replica: ${successors.map(idOf).join(" or ")}.`
               : "The controller's decision has not reached all brokers yet.";
     yield [7, leader ?? inSync[0] ?? brokers[0], `No leader for ${name}.`, why];
     return;

@@ -267,7 +267,7 @@ function drawController(p, state, layout, broker, isSelected) {
   }
   p.circle(x, y, r, {
     fill: "surface",
-    stroke: isDead ? "lost" : "rule",
+    stroke: isDead ? "lost" : isLeader ? "rule" : "edge",
     stroke_width: isLeader ? 3 : 1.5,
     ...(isDead || isDeposed ? { stroke_dasharray: "4 3" } : {}),
   });
@@ -275,11 +275,11 @@ function drawController(p, state, layout, broker, isSelected) {
   if (isLeader && !isDeposed && !layout.shown?.length) crown(p, x, y - r + 9);
   p.text(x, y - 1, broker.id, "ink", 14, { bold: 1, text_anchor: "middle" });
   const role = isDead
-    ? (broker.trouble ?? "down")
+    ? (broker.trouble ?? broker.harm)
     : broker.life === PAUSED
       ? "paused"
       : ({ Unattached: "no leader", Prospective: "pre-vote" }[broker.role] ?? broker.role.toLowerCase());
-  p.text(x, y + 12, fitting([role], 2 * r + 6, 11), isDead ? "lost-text" : "ink-2", 11, {
+  p.text(x, y + 12, fitting([role], 2 * r + 16, 11), isDead ? "lost-text" : "ink-2", 11, {
     text_anchor: "middle",
     halo: "surface",
   });
@@ -355,19 +355,21 @@ export function drawBroker(p, state, layout, broker, isSelected) {
   const { x, y, w, h } = layout.boxes[broker.name],
     isDead = broker.life === DOWN,
     isPaused = broker.life === PAUSED;
+  // With one partition, its leader has the same outline as in Replication and Failover.
+  const isLeader = layout.lanes && layout.shown.length === 1 && layout.logOf(state).leader === broker.name;
   if (isSelected) p.rect(x - 3, y - 3, w + 6, h + 6, { rx: 9, ...HIGHLIGHT });
   p.rect(x, y, w, h, {
     rx: 6,
     fill: "surface",
     ...(isDead
       ? { stroke: "lost", stroke_width: 1.6, stroke_dasharray: "5 3" }
-      : { stroke: "ink-2", stroke_width: 1.8 }),
+      : { stroke: isLeader ? "rule" : "ink-2", stroke_width: isLeader ? 3 : 1.8 }),
   });
   if (isPaused) p.rect(x, y, w, h, { rx: 6, fill: "cell", stroke: "ink", stroke_width: 3, stroke_dasharray: "2 3" });
   const status = broker.trouble
     ? [broker.trouble] // a watched cluster does not tell why a broker is silent
     : isDead
-      ? [`down since ${clockText(broker.lifeSince)}`, "down"]
+      ? [`${broker.harm} at ${clockText(broker.lifeSince)}`, broker.harm, "down"]
       : isPaused
         ? ["paused"]
         : state.isIsolated(broker.name)

@@ -9,6 +9,14 @@ export const DROPPED = -1; // as in scene.py
 export const DELAY_FACTOR = 5; // a message counts as delayed if it takes this many times the usual latency
 const OVERDUE_US = 700_000; // a healthy quorum fetches every 500 ms
 export const QUORUM_FETCH = "Fetch in the quorum"; // as in viz/shared/trace_index.py
+// For each harm to a machine: its label, its verb in the present, and its verb in the past.
+export const HARMS = {
+  killed: ["killed", "is killed", "was killed"],
+  crashed: ["lost power", "loses power", "lost power"],
+  stopped: ["stopped", "stops", "stopped"],
+  paused: ["paused", "is paused", "was paused"],
+};
+const NOT_STARTED = ["down", "is down", "is down"];
 const BY_CLIENT = ["life", "programs", "waiting", "targets", "positions", "commits", "groups"];
 
 // The number of rows in a column up to a given time. Each row begins with its start time.
@@ -61,10 +69,12 @@ export function lookAt(scene, time) {
   const nodes = nodeNames(scene).map(name => {
     const [since = 0, role = "", term = 0, leader = -1] = rowAt(scene.quorum[name], time) ?? [];
     const [lifeSince, life] = rowAt(scene.life[name], time) ?? [0, DOWN];
+    const [harm, , harmed] = HARMS[valueAt(scene.harms[name], time)] ?? NOT_STARTED;
     return {
       name,
       id: idOf(name),
       life,
+      ...(life !== UP && { harm, harmed }),
       lifeSince,
       since,
       role,

@@ -110,6 +110,7 @@ class Quorum:
             end=end,
             fetch_timeout_us=self.timeout_us,
             cuts=self._cuts(),
+            harms=whole.harms,
             timeouts=whole.timeouts,
         )
         for name in self.voters:

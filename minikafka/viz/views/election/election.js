@@ -16,12 +16,16 @@ const RADIUS = 42;
 const ROLES = { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" };
 const VOTE = { fill: "commit-soft", stroke: "commit" };
 const STEP_MS = 1600;
+const ELECTION_US = 4e6; // with less time than this, the built-in story cannot show another election
+const THE_END = "The story ends here.";
+const AGAIN = "start again";
 const HINTS = ["Click a node to kill it.", "At 0, a follower tries to become leader."];
 
 // All steps, and the index of the one at `at_ms`.
 export function electionOf({ quorum, at_ms }) {
   const steps = stepsOf(quorum);
   if (!steps.length) steps.push({ time: quorum.until, ms: 0, arrows: [], sentence: "No node asks for votes." });
+  steps.at(-1).isLast = true;
   const reached = steps.findLastIndex(step => step.ms <= at_ms);
   const at = Math.max(0, reached);
   return { steps, at, step: steps[at] };
@@ -42,6 +46,8 @@ function withWays(steps) {
   });
 }
 
+const isOver = (quorum, step) => step.time + ELECTION_US > quorum.until;
+
 // After a click, `from_ms` is the step from which the film plays.
 export function filmOf(state) {
   const { quorum, from_ms = Infinity } = state;
@@ -49,15 +55,18 @@ export function filmOf(state) {
   if (!state.is_built_in) return { steps: withWays(storyOf(quorum, steps)) };
   const fault = steps.findLastIndex((each, i) => i <= at && each.isFault && each.ms <= from_ms);
   const film = withWays(steps.slice(Math.max(0, fault - 1), at + 1));
+  if (isOver(quorum, step)) film.at(-1).sentence += ` ${THE_END}`;
   const from = film.findLastIndex(each => each.sentence && each.goal.ms <= from_ms);
   return { steps: film, key: `${step.ms} ${step.sentence}`, from: Math.max(0, from) };
 }
 
 // The step at which a kill or a restart has had its effect: there is a leader, or too few nodes are left to elect one.
+// After a restart, the node must also have found that leader, or have taken part in its election.
 function outcomeOf(quorum, steps) {
-  const isOutcome = ({ time, arrows }) => {
+  const isOutcome = ({ time, since, arrows, summaries, isBack }) => {
     const { active, nodes, majority } = lookAt(quorum, time);
-    return active || (arrows.length && nodes.filter(node => node.life === UP).length < majority);
+    if (active) return steps[0].isFatal || isBack || (summaries && since > steps[0].time);
+    return arrows.length && nodes.filter(node => node.life === UP).length < majority;
   };
   return steps.find(isOutcome) ?? steps.at(-1);
 }
@@ -113,7 +122,7 @@ function drawArrow(p, [x0, y0], [x1, y1], idea, part) {
   return [0.5, 0.6, 0.4, 0.7, 0.3].map(along => at(along * length, 19)).map(([x, y]) => [x, y + 5, Math.sign(dy)]);
 }
 
-function drawNode(p, [x, y], { name, life, role, term, timer }, harm, isReplaced) {
+function drawNode(p, [x, y], { name, life, harm, role, term, timer }, isReplaced) {
   const isUp = life === UP;
   const fill = role === "Leader" && !isReplaced ? "rule-soft" : "surface";
   if (!isUp) p.circle(x, y, RADIUS, { fill: "surface", ...DEAD });
@@ -122,7 +131,7 @@ function drawNode(p, [x, y], { name, life, role, term, timer }, harm, isReplaced
   if (isUp && role === "Leader") crown(p, x, y - 29);
   p.text(x, y - 7, nodeWord(name), isUp ? "ink" : "lost-text", 15, { bold: 1, ...CENTRED });
   if (isUp) p.text(x, y + 9, ROLES[role] ?? "voter", "ink-2", 13, CENTRED);
-  else p.text(x, y + 9, ["paused", "stopped"].includes(harm) ? harm : "dead", "lost-text", 13, CENTRED);
+  else p.text(x, y + 9, harm, "lost-text", 13, CENTRED);
   if (isUp) ribbon(p, x - (textWidth(`term ${term}`, 11) + 10) / 2, y + 15, `term ${term}`);
   p.taken.push([x - RADIUS, y - RADIUS, x + RADIUS, y + RADIUS]);
 }
@@ -207,10 +216,8 @@ function pictureOf({ quorum, is_built_in }, width, { time, part, step, next }, {
     return grown ? [[words, drawArrow(p, centreOf(from), centreOf(to), idea, grown), colour]] : [];
   });
   nodes.forEach((node, i) => {
-    const [, , harm] =
-      quorum.faults.findLast(([at, name, kind]) => at === node.lifeSince && name === node.name && kind !== "cut") ?? [];
     const isReplaced = leaders.includes(node) && leaders.some(each => each.term > node.term);
-    drawNode(p, centres[i], node, harm, isReplaced);
+    drawNode(p, centres[i], node, isReplaced);
     const note = time === goal.time && node.name === goal.name && goal.note;
     drawNote(p, centres[i], node, isReplaced ? "old leader" : note);
   });
@@ -263,11 +270,27 @@ class Election extends View {
     this.paint();
   }
 
+  get isOver() {
+    return isOver(this.model.get("quorum"), this.step);
+  }
+
+  handOver({ time }) {
+    return time;
+  }
+
+  // Without a kernel, the reader cannot have left the first run.
+  startAgain() {
+    const { steps } = electionOf(this.state);
+    const opening = steps.find(step => step.isQuiet) ?? steps[0];
+    this.awaited = null;
+    this.playSteps(opening, opening);
+    if (this.isLive) this.save({ request: { id: Math.random(), acts: this.model.get("quorum").first_acts } });
+  }
+
   go(by) {
     const { steps, at } = electionOf({ ...this.state, at_ms: this.step.ms });
     const goal = steps[at + by];
-    if (!goal)
-      return by > 0 && this.say("Nothing more happens in this run. Kill or restart a node, or run the cell again.");
+    if (!goal) return by > 0 ? this.startAgain() : this.say("This is the first step.");
     this.motion.stopAt(this.motion.film.steps.findLastIndex(each => each.goal === this.step));
     this.playSteps(by > 0 ? steps[at] : goal, goal);
     this.isStepping = this.motion.isPlaying;
@@ -285,9 +308,10 @@ class Election extends View {
   }
 
   // Kill a running node, or restart a dead one. A crash that the run already has needs no kernel.
-  toggle(node) {
+  toggle(node, otherwise) {
     const { steps, at, step } = electionOf({ ...this.state, at_ms: this.step.ms });
-    if (!node) return;
+    if (!node) return otherwise && this.say(otherwise);
+    if (this.isOver) return this.say(`${THE_END} Press “${AGAIN}”.`);
     if (steps[at + 1]?.isFatal && steps[at + 1].struck === node.name) return this.playFault(steps[at + 1].time);
     this.motion.stopAt(this.motion.position);
     this.needKernel();
@@ -316,22 +340,22 @@ class Election extends View {
   }
 
   buildControls() {
-    this.killButton = button("kill the leader", () => this.toggle(this.leader));
-    this.restartButton = button("", () => this.toggle(this.dead));
-    return [
-      button("← back", () => this.go(-1)),
-      button("next step →", () => this.go(1)),
-      this.killButton,
-      this.restartButton,
-    ];
+    const kill = () => (this.isOver ? this.startAgain() : this.toggle(this.leader, "There is no leader to kill."));
+    const restart = () => this.toggle(this.dead, "All nodes are running. Click one to kill it.");
+    const others = [() => this.go(1), kill, restart].map(act => button("", act, { class: "mk-steady mk-short" }));
+    return [button("← back", () => this.go(-1)), ...others];
   }
 
   showControls() {
-    const { leader, dead } = this;
-    const words = dead ? `restart ${nodeWord(dead.name)}` : "restart";
-    this.killButton.setAttribute("aria-disabled", !leader);
-    this.restartButton.setAttribute("aria-disabled", !dead);
-    if (this.restartButton.textContent !== words) this.restartButton.textContent = words;
+    const { leader, dead, isOver } = this;
+    const [, next, kill, restart] = this.controls;
+    const show = (control, words, isEnabled) => {
+      if (control.textContent !== words) control.textContent = words;
+      control.setAttribute("aria-disabled", !isEnabled);
+    };
+    show(next, this.step.isLast ? AGAIN : "next step →", true);
+    show(kill, isOver ? AGAIN : "kill the leader", isOver || leader);
+    show(restart, dead ? `restart ${nodeWord(dead.name)}` : "restart", dead && !isOver);
   }
 }
 

@@ -8,13 +8,22 @@
 import { AMONG_OTHERS, aroundHub, nodesOf } from "../view.links.js";
 import { duration } from "../view.shapes.js";
 import { capital, sentences } from "../replica_logs/three_logs.steps.js";
-import { DOWN, idOf, listOf, lookAt, PAUSED, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
+import {
+  DOWN,
+  HARMS,
+  idOf,
+  listOf,
+  lookAt,
+  PAUSED,
+  rowAt,
+  UP,
+  valueAt,
+} from "../../instruments/theatre/theatre.state.js";
 
 const MOST_STEPS = 10;
 const SETTLED_US = 1_200_000;
 const FETCH_US = 20_000; // only the arrival of a fetch is known, so its arrow grows for this long
 const NUMBERS = ["no", "one", "two", "three", "four", "five"];
-const HARMS = { killed: "was killed", crashed: "lost power", stopped: "stopped", paused: "was paused" };
 const ROUNDS = {
   Prospective: { title: "Pre-vote", words: ["would you vote for me?", "could I win?"] },
   Candidate: { title: "Vote", words: ["vote for me!"] },
@@ -162,6 +171,18 @@ function fetchStep(scene, time, remark = "Each answer resets a follower’s time
   return { time, arrows, isQuiet: true, sentence: `Node ${active.id} is the leader. ${remark}` };
 }
 
+// A quiet moment soon after a restart tells that the node has found the leader.
+function quietStep(scene, time) {
+  const step = fetchStep(scene, time);
+  const isBack = ({ name, lifeSince }) =>
+    lifeSince > 0 &&
+    time - lifeSince <= SETTLED_US &&
+    step?.arrows.some(arrow => arrow.to === name && arrow.idea === "commit");
+  const back = lookAt(scene, time).nodes.findLast(isBack);
+  if (!back) return step;
+  return { ...fetchStep(scene, time, `Node ${back.id} is back, and follows it in term ${back.term}.`), isBack: true };
+}
+
 function shortageOf({ nodes, majority }) {
   const count = nodes.filter(node => node.life === UP).length;
   if (!count) return "No node is left.";
@@ -174,20 +195,19 @@ function lifeStep(scene, name, [time, life], before) {
   const look = lookAt(scene, time);
   const step = { time, struck: name, isFault: true, isFatal: life !== UP };
   if (life === UP && before === PAUSED) return { ...step, past: `${who} resumed`, sentence: `${who} has resumed.` };
-  const [, , kind] = scene.faults.findLast(([at, node, what]) => at <= time && node === name && HARMS[what]);
+  const [, present, harmed] = HARMS[valueAt(scene.harms[name], time)];
   const hasLed = ["Leader", "Resigned"].includes(nodeAt(scene, name, time - 1).role);
-  const past = `${hasLed ? `the leader, ${who},` : who} ${HARMS[kind]}`;
+  const past = `${hasLed ? `the leader, ${who},` : who} ${harmed}`;
   if (life === UP)
     return {
       ...step,
       past: `${who} restarted`,
       sentence: `${who} has restarted. It remembers its term, ${nodeAt(scene, name, time).term}.`,
     };
-  const fate = { paused: "is paused", stopped: "has stopped" }[kind] ?? "is dead";
   const effect = look.active
     ? "The leader still has a majority."
     : shortageOf(look) || (hasLed ? "It answers no more fetches." : "No leader has a majority.");
-  return { ...step, past, hasLed, effect, sentence: `${who} ${fate}.` };
+  return { ...step, past, hasLed, effect, sentence: `${who} ${present}.` };
 }
 
 // The links that are cut together, or repaired together. `column` is that of the time in `scene.cuts`.
@@ -251,7 +271,7 @@ export function stepsOf(scene) {
   const quiet = new Set(
     steps.filter(step => step.isFault || step.summaries).map(step => (step.since ?? step.time) + SETTLED_US),
   );
-  const all = [...steps, ...[...quiet].map(time => fetchStep(scene, time))];
+  const all = [...steps, ...[...quiet].map(time => quietStep(scene, time))];
   const ordered = all.filter(step => step && isShown(step.since ?? step.time)).sort((a, b) => a.time - b.time);
   let summaries = [];
   ordered.forEach((step, i) => {
@@ -311,7 +331,7 @@ function mainSteps(steps, win) {
 // Faults in the past tense.
 function faultsText(faults) {
   const [first, second] = faults;
-  const killed = faults.filter(step => step.past.endsWith(HARMS.killed)).map(step => step.struck);
+  const killed = faults.filter(step => step.past.endsWith("was killed")).map(step => step.struck);
   const isAlike = new Set(killed).size === faults.length;
   if (faults.length > 2) return isAlike ? `${nodesWord(killed)} were killed` : listOf(faults.map(step => step.past));
   if (!second || second.past === first.past) return first.past;

@@ -78,6 +78,7 @@ class Election(StoryView, instrument=Theatre, files="election"):
         theatre = self._open_instrument()
         if not acts:
             _kill_leader(theatre)
+        self._first_acts = theatre.acts
         self._draw(Run(theatre.sim))
         theatre.observe(self._on_fork, ["fork", "forks"])
 
@@ -94,7 +95,9 @@ class Election(StoryView, instrument=Theatre, files="election"):
         span = Span(0, run.until) if self.is_built_in else quorum.last_election()
         scene, details = quorum.draw(span)
         traits: dict[str, Any] = {"quorum": scene.to_json() | details}
-        if not self.is_built_in:
+        if self.is_built_in:
+            traits["quorum"]["first_acts"] = self._first_acts  # for "start again"
+        else:
             timeout = duration(quorum.timeout_us)
             traits["settings"] = f"controller.quorum.fetch.timeout.ms = {timeout}"
             traits["note"] = " ".join(quorum.notes(span))
@@ -104,7 +107,7 @@ class Election(StoryView, instrument=Theatre, files="election"):
         if self.is_built_in:
             return self._theatre(view="raft")
         view = "auto" if self.missing else "raft"
-        return Auditorium(self.sim, view=view, at_ms=self.quorum.get("since", 0) // MS)
+        return Auditorium(self.sim, view=view, at_ms=-(-self.quorum.get("until", 0) // MS))
 
     def _on_fork(self, _: object) -> None:
         theatre = self._made

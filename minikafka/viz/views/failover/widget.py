@@ -106,7 +106,7 @@ class Failover(ThreeLogs, files="failover"):
 
     @traitlets.observe("acks", "fault")
     def _on_choice(self, _: object = None) -> None:
-        self._stage(f"{self.acks}:{self.fault}", FAULT_MS)
+        self._stage(f"{self.acks}:{self.fault}", TIMES_MS[-1] if self.fault else FAULT_MS)
 
 
 def _plans(kafka: Any) -> dict[str, Plan]:

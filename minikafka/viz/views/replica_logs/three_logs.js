@@ -258,6 +258,11 @@ export class ThreeLogs extends Picture {
 
 // Its `view` also has `runOf(state)`, which returns the chosen run.
 export class ThreeLogsView extends View {
+  // A step between two events may have the time of the later one, which has not happened in its picture.
+  handOver({ time, part, step }) {
+    return !part && step.moment % 1 ? time - 1 : time;
+  }
+
   // "more" must show the chosen run without a kernel too.
   choose(changes) {
     this.save({ ...changes, ...this.view.runOf({ ...this.state, ...changes }).theatre });

@@ -171,7 +171,5 @@ class ThreeLogs(StoryView, instrument=Theatre):
         if self.missing or self.runs[""]["name"].startswith("__"):
             return Auditorium(self.sim)
         scene = self.runs[""]
-        focus = scene["writes"][scene["focus"]]
-        left = focus["tries"][0]["left"]
-        at_ms = self._drawn.history.time_of(left) // MS
+        at_ms = -(-scene["until_us"] // MS)  # rounded up, so that it includes the last event
         return Auditorium(self.sim, view="replicas", partitions=[scene["name"]], at_ms=at_ms)
