@@ -84,9 +84,9 @@ Offsets(shop(b"tea", b"cake", b"soup"), title="The log")
 # shop does care whether it has arrived, so `result()` waits for the broker's answer, the
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
-# In pictures like this one, **replay** and **step** tell the run from its beginning. **more** opens
-# details that you do not need yet. If a cell's last line is just a simulator, such as `sim`, you
-# get an overview of its whole run.
+# A picture shows its result quickly. **replay** explains it slowly from the beginning, and **step**
+# goes one sentence at a time. **more** opens details that you do not need yet. If a cell's last
+# line is just a simulator, such as `sim`, you get an overview of its whole run.
 #
 # ## How do I read it?
 #

@@ -25,9 +25,10 @@ Replication()
 # **You need:** chapters [04](04_the_producer.ipynb) and [05](05_the_fetcher.ipynb). **Time:** 75
 # minutes, with a break.
 #
-# Each copy of a partition is a [replica](glossary.ipynb#replica), and the number of replicas is the
-# topic's *replication factor*. If all three accepted orders, they would soon disagree about which
-# order came first. So the shop writes only to one of them, the [leader](glossary.ipynb#leader). The
+# Press **replay** to follow the order slowly. Each copy of a partition is a
+# [replica](glossary.ipynb#replica), and the number of replicas is the topic's *replication factor*.
+# If all three accepted orders, they would soon disagree about which order came first. So the shop
+# writes only to one of them, the [leader](glossary.ipynb#leader). The
 # [followers](glossary.ipynb#follower) read its log as any consumer would, with a
 # [fetch](glossary.ipynb#fetch). When both have the order, it is
 # [committed](glossary.ipynb#committed-record), and the shop gets its

@@ -26,8 +26,8 @@ Election()
 # **You need:** chapter [06](06_replication.ipynb). **Time:** 70 minutes, with a break.
 #
 # These three machines, or *nodes*, are the controllers. They are also called *voters*, and together
-# they are the [quorum](glossary.ipynb#quorum). Go through the election with **back** and **next
-# step**:
+# they are the [quorum](glossary.ipynb#quorum). Press **replay** to see the election slowly, or go
+# through it with **back** and **next step**:
 #
 # 1. Nobody tells the followers that their leader is dead. But they keep asking it for news, and
 #    each answer resets a timer of two seconds, so they notice the silence.

@@ -27,9 +27,9 @@ Failover()
 #
 # Another replica has taken over, which is called a [failover](glossary.ipynb#failover), and the pie
 # is lost. It was orange because only the leader had it. With `acks=1`, as you know from chapter 06,
-# the leader acknowledged it anyway, so the shop forgot it. That is *data loss*. Now press **cut off
-# the leader**. This is even worse, because the leader is still running, and acknowledges more
-# orders. Then choose `all`, and try both again.
+# the leader acknowledged it anyway, so the shop forgot it. That is *data loss*, and **replay**
+# explains it slowly. Now press **cut off the leader**. This is even worse, because the leader is
+# still running, and acknowledges more orders. Then choose `all`, and try both again.
 #
 # One rule explains all that you saw, and all that follows: **the new leader's log is the truth**.
 # An order that is not in it is gone, unless the shop still has it and sends it again.

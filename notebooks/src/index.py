@@ -23,8 +23,8 @@ from minikafka.viz import Failover
 Failover(acks="all", title="Press “kill the leader”. Is an order lost?")
 
 # %% [markdown]
-# Read 00 to 09 in order; 03 is optional. If you only write programs, read 00, 01, 04, 05, 09 and
-# 15.
+# If that is too quick, **replay** explains it slowly. Read 00 to 09 in order; 03 is optional. If
+# you only write programs, read 00, 01, 04, 05, 09 and 15.
 
 # %%
 from minikafka.lab import contents
