@@ -62,6 +62,7 @@ export class View {
     this.view = view;
     this.isBuiltIn = model.get("is_built_in") && !model.get("missing");
     this.motion = new Motion(
+      moment => this.pictureOf(moment),
       moment => this.draw(moment),
       () => this.isBuiltIn && this.onMotionEnd?.(),
     );
@@ -184,11 +185,16 @@ export class View {
     this.onPainted();
   }
 
+  pictureOf(moment) {
+    const { state, width } = this.painted;
+    return drawingOf(this.view, state).pictureOf(state, width, moment, this.motion.film);
+  }
+
   // Draw one frame.
   draw(moment) {
-    const { state, width, scale } = this.painted;
-    const { film, position, end } = this.motion;
-    const picture = drawingOf(this.view, state).pictureOf(state, width, moment, film);
+    const { state, scale } = this.painted;
+    const { position, end } = this.motion;
+    const picture = this.pictureOf(moment);
     if (!state.missing) this.height = picture.height;
     picture.height = this.height ?? 0; // under a slider, a run with nothing to draw leaves the room free
     const size = `${picture.width} ${picture.height} ${scale}`;
