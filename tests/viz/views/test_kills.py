@@ -120,3 +120,9 @@ def test_the_kill_of_another_member_is_told_unless_a_client_is_chosen(draw):
     sim = kitchen("kill", partitions=2)
     assert "Bob was killed." in draw(sim).text()
     assert "killed" not in draw(sim, client="Ann").text()
+
+
+def test_a_picture_of_a_programs_output_tells_its_kill():
+    view = Offsets(billing(False, lambda meal: b"bill for " + meal), topic="bills")
+    assert "billing was killed and restarted. 2 records are equal to earlier ones." in view.text()
+    assert "billing was killed." in told(view)[0]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 from typing import NotRequired, TypedDict
@@ -95,8 +96,8 @@ class Story:
         self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
         equals = equals_in(run.account)
         deeds = [*deeds_of(run, self.partitions, equals), *self.logs.cursors.deeds]
-        readers = {name for each in self.partitions for name in self.logs.cursors[each]}
-        kills = kills_to_tell(run.account, readers & self.choice.readers, run.before)
+        self.places = self._places()
+        kills = kills_to_tell(run.account, self.places, run.before)
         self.kills = [it for it in kills if not group or self.logs.is_in(group, it.node, it.moment)]
         for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
             if deed.partition not in self.history or deed.moment > run.last:
@@ -122,14 +123,27 @@ class Story:
         )
         self.note = self._note(skipped=len(series) - len(chosen))
 
+    def _places(self) -> dict[str, list[Partition]]:
+        """The logs to which each consumer matters: it reads them, or its program writes to them."""
+        account = self.run.account
+        written = {(account.programs.get(it.producer), it.partition) for it in account.writes.all}
+        consumers = {read.consumer for read in account.reads.all if not self.choice.clients}
+        places = defaultdict(list)
+        for partition in self.partitions:
+            for who in self.logs.cursors[partition].keys() & self.choice.readers:
+                places[who].append(partition)
+            for who in consumers:
+                if (program := account.programs.get(who)) and (program, partition) in written:
+                    places[who].append(partition)
+        return places
+
     # --- steps ---
     def _series(self) -> Iterator[list[Deed]]:
         """Neighbouring deeds of one kind and one actor make one step, if a lane shows any."""
         acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
         for moment, who, how, _ in self.kills:
             if moment > self.run.before:
-                read = (each for each in self.partitions if who in self.logs.cursors[each])
-                acts += (Deed(moment, how, who, partition) for partition in read)
+                acts += (Deed(moment, how, who, partition) for partition in self.places[who])
         for _, neighbours in groupby(sorted(acts, key=moment_of), key=_subject_of):
             deeds = list(neighbours)
             if any(deed.partition in self.tracks for deed in deeds):
