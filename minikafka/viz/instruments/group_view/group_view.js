@@ -86,8 +86,8 @@ function signsIn({ lanes, isAlone }) {
   return [
     ["owned by A", bar("A", "read")],
     has("slow") && ["slow owner", bar("A", "slow")],
-    has("dead") && ["no reader: owner killed or stopped", bar("A", "dead")],
-    has("disconnected") && ["no reader: owner disconnected", bar("A", "disconnected")],
+    has("dead") && ["no reader: killed or stopped owner", bar("A", "dead")],
+    has("disconnected") && ["no reader: disconnected owner", bar("A", "disconnected")],
     ["no reader: no owner", bar("", "new")],
     has("revoked") && ["revoked", (p, x, y) => revokedMark(p, x + 15, y + 2, 14)],
     (has("lost") || isAlone) && ["out of the group", (p, x, y) => cross(p, x + 15, y + 9, 3)],
