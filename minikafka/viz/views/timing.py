@@ -92,16 +92,13 @@ class TimedView(StoryView, instrument=Microscope):
 
 
 def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
-    """Its clock begins at its "origin". That is the beginning of the run, if the scene is near."""
+    """The messages during a scene, on the clock of the whole run."""
     first = run.trace.events[0].time if run.trace else 0
     since = scene.get("since", run.since) - first
     until = scene.get("until", run.until) - first
-    is_near = since <= until - since and not run.since
-    since_ms = 0 if is_near else max(0, since // MS - 1)
-    origin = first + since_ms * MS
-    caption = f"this clock begins at {origin / MS:,.0f} ms of the run" if origin else ""
-    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS + 1, caption=caption)
-    made.story = {**made.story, "origin": origin}
+    since_ms = max(0, since // MS - 1)
+    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS + 1)
+    made.story = {**made.story, "origin": first + since_ms * MS}
     return made
 
 

@@ -174,12 +174,6 @@ export function filmFrom(scene, events, summary) {
   return { key: "", steps: [...steps, { time: scene.until, sentence: summary, ms: 2000 }] };
 }
 
-// The last moment of a space-time diagram at or before a time. Each different time in its story is a moment.
-function momentAt({ messages, marks, waits }, time) {
-  const times = [...messages, ...marks, ...waits].flatMap(it => [it.sent, it.arrived, it.at, it.since, it.until]);
-  return new Set(times.filter(each => each > 0 && each <= time)).size;
-}
-
 export class TimedView extends View {
   constructor(model, el, view) {
     super(model, el, ["scene", "knobs", "trouble"], view);
@@ -201,10 +195,7 @@ export class TimedView extends View {
   }
 
   handOver({ time, index }) {
-    const isLast = index === this.motion.end;
-    if (this.isBuiltIn) return isLast ? Infinity : time - this.state.scene.origin;
-    const story = this.model.get("story");
-    this.save({ moment: isLast ? -1 : momentAt(story, time - story.origin) });
+    return index === this.motion.end ? Infinity : time - (this.state.scene.origin ?? 0);
   }
 
   sliderOf(name, wordsOf = value => `${name.replaceAll("_", ".")} ${thousands(value)}`) {

@@ -77,17 +77,12 @@ def test_more_opens_at_the_step_that_the_reader_has_seen(show, kind):
 
 
 @each_view
-@pytest.mark.parametrize("idle_ms", [0, 500])
+@pytest.mark.parametrize("idle_ms", [0, 5_000])
 def test_more_opens_a_readers_run_at_the_step_that_the_reader_has_seen(show, kind, idle_ms):
     view = kind(shop(idle_ms))
     page = show(view)
     for step in steps_of(view)[:-1]:
         click(page, "step")
         click(page, "more")
-        shown = clock_us(page)
-        origin = view._made.story["origin"]
-        assert step["time"] - origin == pytest.approx(shown, abs=100), step["sentence"]
-        assert (f"begins at {origin // 1_000} ms" in page.inner_text("footer")) == (origin > 0)
+        assert step["time"] == pytest.approx(clock_us(page), abs=100), step["sentence"]
         click(page, "less")
-    if kind is Batching:  # the first fetch is never near the beginning of this run
-        assert (origin > 0) == (idle_ms > 0)

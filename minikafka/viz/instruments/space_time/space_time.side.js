@@ -4,7 +4,7 @@
 import { element, glyph, numeral, plural, sizeText, thousands } from "../../widgets/drawing.js";
 import { arrowHead, cross, parked } from "../../widgets/glyphs.js";
 import { markFill, markPoints } from "./space_time.picture.js";
-import { LOST, timeText, whenOf } from "./space_time.story.js";
+import { clockOf, LOST, timeText, whenOf } from "./space_time.story.js";
 
 const MARKED = { append: "appended", high_watermark: "committed", position: "the next offset to read" };
 
@@ -18,7 +18,8 @@ export function causesAndEffects(story, { steps }) {
 
 // The "Look for" items, each [anchor, first words, the rest]: the author's sentences, or facts about the visible
 // messages. These may be only a part of the run.
-export function looksOf({ lanes }, { messages, waits }, given) {
+export function looksOf(story, { messages, waits }, given) {
+  const { lanes } = story;
   if (given.length) return given.map(([first, rest]) => ["", first, rest]);
   const looks = [],
     counts = new Map(),
@@ -39,13 +40,13 @@ export function looksOf({ lanes }, { messages, waits }, given) {
     looks.push([
       "parked",
       `Here, requests wait for up to ${timeText(length(longest))}.`,
-      `The longest wait ends at ${timeText(longest.until)} on ${lanes[longest.lane].name}.`,
+      `The longest wait ends at ${clockOf(story, longest.until)} on ${lanes[longest.lane].name}.`,
     ]);
   if (lost.length)
     looks.push([
       "lost",
       `Here, the network loses ${plural(lost.length, "message")}.`,
-      `The first is sent ${route(lost[0])} at ${timeText(lost[0].sent)}.`,
+      `The first is sent ${route(lost[0])} at ${clockOf(story, lost[0].sent)}.`,
     ]);
   return looks;
 }
@@ -58,7 +59,8 @@ const stepList = (story, title, steps, first) =>
     element("ol", { class: "mk-look" }, ...steps.map(({ thing }, i) => stepOf(story, thing, first + i))),
   );
 
-function stepOf({ lanes }, thing, number) {
+function stepOf(story, thing, number) {
+  const { lanes } = story;
   const isMessage = thing.sent !== undefined,
     what = isMessage ? thing.more : MARKED[thing.kind];
   const lost = isMessage && thing.arrived === LOST ? ", lost in transit" : "";
@@ -72,7 +74,7 @@ function stepOf({ lanes }, thing, number) {
       {},
       element("b", {}, thing.title),
       ...(what ? [`, ${what}`] : []),
-      element("small", {}, `${where} · ${timeText(whenOf(thing))}`),
+      element("small", {}, `${where} · ${clockOf(story, whenOf(thing))}`),
     ),
   );
 }
