@@ -27,8 +27,7 @@ Batching()
 #
 # The producer works like a bus, and not like a taxi. It collects records in a
 # [batch](glossary.ipynb#batch), which leaves when it is full, or when its first passenger has
-# waited long enough. Later, press **more** to follow each batch on to the consumer, and to measure
-# what other settings do.
+# waited long enough. Later, press **more** to follow each batch on to the consumer.
 #
 # ## Why does one order take so long?
 #
