@@ -238,6 +238,7 @@ export function firstOrMore(Subclass, instruments) {
       const time = isOpening ? view.handOver?.(momentOf(view.motion.film, view.motion.position)) : undefined;
       el.replaceChildren();
       remove = shown.render({ model, el, time });
+      if (shown !== first) el.querySelector(".mk-widget").classList.add("mk-behind");
       if (hadFocus) el.querySelector(".mk-more").focus({ preventScroll: true });
     }
     swap();

@@ -168,7 +168,7 @@ function* raftLooks({ raft, majority }) {
 }
 
 const harmText = ({ nodes }, name) =>
-  `Broker ${idOf(name)} ${nodes.find(node => node.name === name).harmed ?? "is isolated"}.`;
+  `Broker ${idOf(name)} ${nodes.find(node => node.name === name).harmed ?? "is cut off"}.`;
 
 // The same without Kafka's terms, for a reader's first picture.
 function* plainLooks(state, { name, replicas, leader, isLed }) {
@@ -270,7 +270,7 @@ function* partitionLooks(state, partition) {
     yield [
       6,
       leader,
-      `The leader of ${name} is ${head.life === PAUSED ? "paused" : "isolated"}.`,
+      `The leader of ${name} is ${head.life === PAUSED ? "paused" : "cut off"}.`,
       successors.length
         ? `HW stays at ${head.high}. The active controller replaces the leader when its heartbeats time out.`
         : "No in-sync replica can replace it.",

@@ -373,7 +373,7 @@ export function drawBroker(p, state, layout, broker, isSelected) {
       : isPaused
         ? ["paused"]
         : state.isIsolated(broker.name)
-          ? ["isolated"]
+          ? ["cut off"]
           : [];
   const name = w < 150 && status.length ? broker.id : (layout.named?.(broker.name) ?? `broker ${broker.id}`),
     used = textWidth(name, 14, true) + 18;

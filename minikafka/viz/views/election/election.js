@@ -314,8 +314,8 @@ class Election extends View {
     if (this.isOver) return this.say(`${THE_END} Press “${AGAIN}”.`);
     if (steps[at + 1]?.isFatal && steps[at + 1].struck === node.name) return this.playFault(steps[at + 1].time);
     this.motion.stopAt(this.motion.position);
-    this.needKernel();
-    this.awaited = { id: Math.random(), time: (step.ms + 1) * 1000 };
+    if (this.needKernel()) this.say(`${node.life === DOWN ? "Restarting" : "Killing"} ${nodeWord(node.name)} …`);
+    this.awaited = { id: Math.random(), time: (step.ms + 1) * 1000, since: performance.now() };
     this.save({ request: { id: this.awaited.id, act: `${step.ms + 1}${node.life === DOWN ? "m" : "k"}${node.id}` } });
   }
 
@@ -324,8 +324,10 @@ class Election extends View {
     const { id, error } = this.model.get("response") ?? {};
     if (!awaited || awaited.id !== id) return super.paint();
     this.awaited = null;
-    if (error) this.say(error);
-    else this.playFault(awaited.time);
+    if (error) return this.say(error);
+    this.motion.waitedMs = performance.now() - awaited.since;
+    this.playFault(awaited.time);
+    this.motion.waitedMs = 0;
   }
 
   draw(moment) {

@@ -258,9 +258,18 @@ export class ThreeLogs extends Picture {
 
 // Its `view` also has `runOf(state)`, which returns the chosen run.
 export class ThreeLogsView extends View {
-  // A step between two events may have the time of the later one, which has not happened in its picture.
+  // The theatre shows all events of a microsecond. If the picture is before one that matters, it opens just before them.
   handOver({ time, part, step }) {
-    return !part && step.moment % 1 ? time - 1 : time;
+    const run = this.view.runOf(this.state);
+    const [fault] = run.faults.find(([moment]) => timeOf(run, moment) === time) ?? [];
+    if (run.theatre) this.selectFork(run.theatre.forks[run.theatre.fork].token);
+    return !part && (step.moment % 1 || fault > step.moment) ? time - 1 : time;
+  }
+
+  // The reader may have left this run in the theatre, which keeps only so many.
+  selectFork(token) {
+    const fork = this.model.get("forks").findIndex(each => each.token.join() === token.join());
+    this.save(fork < 0 ? { request: { id: Math.random(), acts: token.slice(2) } } : { fork });
   }
 
   // "more" must show the chosen run without a kernel too.
