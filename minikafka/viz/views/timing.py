@@ -24,6 +24,7 @@ from minikafka.trace import Call
 from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.instruments.microscope.widget import Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
+from minikafka.viz.shared.trace_index import IN_TRANSIT
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
 from minikafka.viz.views.view import StoryView
 
@@ -92,13 +93,26 @@ class TimedView(StoryView, instrument=Microscope):
 
 
 def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
-    """The messages during a scene, on the clock of the whole run."""
+    """The messages during a scene, on the clock of the whole run.
+
+    A consumer sends its next fetch as soon as it has an answer. `Fetching` ends with that answer,
+    so its diagram ends there too, and leaves out a fetch that has not reached the broker.
+    """
     first = run.trace.events[0].time if run.trace else 0
     since = scene.get("since", run.since) - first
     until = scene.get("until", run.until) - first
     since_ms = max(0, since // MS - 1)
-    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS + 1)
-    made.story = {**made.story, "origin": first + since_ms * MS}
+    has_fetches = "fetches" in scene
+    until += 1 if has_fetches else MS
+    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS)
+    story = made._story
+    if has_fetches:
+        story.messages = [
+            it
+            for it in story.messages
+            if it.api != "Fetch" or it.is_answer or it.arrived != IN_TRANSIT
+        ]
+    made.story = {**story.to_json(), "origin": first + since_ms * MS}
     return made
 
 

@@ -15,6 +15,15 @@ from minikafka.viz import GroupView
 from minikafka.viz.instruments.group_view.group_run import PROTOCOLS
 from tests.viz.opened import Opened
 
+LINES = """table => [
+  table.offsetWidth <= table.parentNode.offsetWidth,
+  ...[...table.querySelectorAll("th[scope=row]")].map(cell => {
+    const range = document.createRange();
+    range.selectNodeContents(cell);
+    return range.getClientRects().length;
+  }),
+]"""
+
 
 def owners(lane: dict[str, Any]) -> str:
     return "".join(sorted(partition["owners"][-1][1] for partition in lane["partitions"]))
@@ -141,4 +150,14 @@ def test_keys_and_clicks_change_the_group(browser: Any, tmp_path: Path) -> None:
         top, bar = (page.locator(part).bounding_box() for part in (".mk-picture", ".mk-bar"))
         assert bar["y"] + bar["height"] - top["y"] <= 600
     assert "member C" in opened.text() and "cooperative" not in opened.text()
+    opened.close()
+
+
+@pytest.mark.slow
+def test_the_table_keeps_each_protocol_on_one_line(browser: Any, tmp_path: Path) -> None:
+    opened = Opened.of(browser, GroupView([(500, "kill", "B")], seconds=8), tmp_path)
+    for width in (1440, 1000, 900, 390):
+        opened.page.set_viewport_size({"width": width, "height": 900})
+        opened.drawn()
+        assert opened.page.locator(".mk-costs").evaluate(LINES) == [True, 1, 1, 1]
     opened.close()

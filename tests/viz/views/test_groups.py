@@ -10,6 +10,8 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
+from playwright.sync_api import expect
+
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Groups, GroupView, Offsets, Overview
@@ -202,6 +204,57 @@ def test_more_opens_at_the_step_that_the_reader_has_seen(show, is_own):
         clock = page.locator(".mk-clock", has_text=" s").inner_text()
         assert float(clock.split()[0]) == pytest.approx(seconds, abs=0.000_6)
         click(page, "less")
+
+
+@pytest.mark.slow
+@on_both
+def test_more_counts_the_records_that_the_view_marks_as_read_twice(kafka):
+    view = groups_of(kafka)
+    counts = {}
+    for view.scene in SCENES:
+        marks = re.findall(r"(\d+) records? read twice", str(labels_of(view)))
+        counts[view.scene] = view.story["lanes"][0]["readTwice"]
+        assert counts[view.scene] == sum(map(int, marks))
+    assert counts["kill C"] == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_kernel_ended", [False, True])
+def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, has_kernel_ended):
+    view = Groups()
+    page = show(view)
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "kill a consumer")
+    click(page, "more")
+    expect(page.locator(".mk-costs tr")).to_have_text([re.compile("read twice$"), "eager6.3 s21"])
+    click(page, "add a member")
+    expect(page.locator(".mk-controls p")).to_have_text(
+        "The run was over, so this change happens at 7.0 s."
+    )
+    added = page.get_by_role("button", name="Choose member D")
+    added.wait_for()
+    assert view.run.acts[-1] == (7_000, "join", "D")
+    if has_kernel_ended:
+        view.set_state = lambda _: None
+    click(page, "less")
+    says(page, "B got partition 2")
+    click(page, "more")
+    expect(page.locator(".mk-picture")).to_contain_text("member C")
+    expect(page.locator(".mk-picture")).not_to_contain_text("member D")
+    if not has_kernel_ended:
+        assert view.story == view.scenes["kill C"] and len(view.run.acts) == 1
+
+
+@pytest.mark.slow
+def test_a_busy_kernel_undoes_the_readers_acts_but_not_those_of_a_program():
+    view = Groups()
+    view.act(7_000, "join")
+    view.set_state({"greeting": "first"})
+    assert len(view.run.acts) == 2
+    view.set_state({"more": True, "request": {"what": "kill", "at_ms": 8_000, "member": "A"}})
+    assert len(view.run.acts) == 3
+    view.set_state({"more": True, "greeting": "second"})  # "less" and "more" in one message
+    assert view.story == view.scenes[view.scene] and len(view.run.acts) == 1
 
 
 @each_protocol

@@ -12,7 +12,7 @@ from minikafka import tiny
 from minikafka.viz import Batching, Fetching, Microscope
 from tests.viz.javascript import evaluated
 
-from .helpers import click, steps_of
+from .helpers import click, says, steps_of
 from .helpers import show as show
 
 pytestmark = pytest.mark.slow
@@ -22,6 +22,10 @@ LABELS = """({ story, runs }) => runs.map(a => {
   const { shapes, label } = still({ story: { ...story, a }, width: 800 });
   return [label, shapes.map(it => it.text).filter(Boolean).join("|")];
 })"""
+WORDS = """({ story, run, times }) => {
+  const own = { ...story, a: run };
+  return times.map(us => momentWords(own, sidesOf(own), openingOf(own, us), Infinity));
+}"""
 
 
 @cache
@@ -55,6 +59,47 @@ def test_more_counts_what_the_view_counts_and_has_no_rate(kind, kafka):
         count = run["drawn"]["scene"]["total"][key]
         assert re.search(rf"12 records \w+ {count} {noun}", label) and f"|{count}|{noun}" in texts
         assert not re.search(r"\|(k?/s\||requests|A\|)", texts)
+
+
+@each_view
+@pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
+def test_more_has_counted_each_return_batch_and_acknowledgement_when_the_view_shows_it(kind, kafka):
+    view = kind(kafka=kafka)
+    for run in view.get_state()["stored"]["runs"]:
+        scene = run["drawn"]["scene"]
+        if kind is Fetching:
+            series = {r"(\d+) fetch": [(it["until"], 1) for it in scene["fetches"] if it["back"]]}
+        else:
+            batches = scene["batches"]
+            series = {
+                r"(\d+) batch": [(it["tries"][0]["left"], 1) for it in batches],
+                r"(\d+) records? ack": [(it["ended"], it["count"]) for it in batches],
+            }
+        for pattern, events in series.items():
+            times = [time - scene["origin"] for time, _ in events]
+            said = evaluated("microscope", WORDS, story=view.story, run=run, times=times)
+            for (now, _), words in zip(events, said, strict=True):
+                count = sum(count for time, count in events if time <= now)
+                assert int(re.search(pattern, words)[1]) == count, words
+
+
+def test_more_shows_the_fetch_that_has_just_returned(show):
+    page = show(Fetching(), is_live=False)
+    for _ in range(3):
+        click(page, "step")
+    says(page, "has enough bytes, and returns 4 records")
+    click(page, "more")
+    says(page, "1 fetch returned")
+    assert "enough bytes" in page.locator(".mk-picture").text_content()
+
+
+@pytest.mark.parametrize("idle_ms", [0, 5_000])
+def test_more_has_no_fetch_after_the_last_one_of_a_readers_run(idle_ms):
+    view = Fetching(shop(idle_ms))
+    messages = view._open_instrument().story["messages"]
+    fetches = [it for it in messages if it["api"] == "Fetch"]
+    assert sum(not it["is_answer"] for it in fetches) == len(view.scene["fetches"])
+    assert all(it["arrived"] >= 0 for it in fetches)
 
 
 def test_a_microscope_without_a_view_keeps_its_rate():

@@ -22,6 +22,7 @@ from minikafka.node import MS
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.history import Partition, Timeline
 from minikafka.simulator.account.members import Change
+from minikafka.simulator.account.reads import repeats_in
 from minikafka.trace import Trace
 from minikafka.viz.shared.colour_assignment import Colours
 
@@ -109,6 +110,11 @@ class GroupHistory:
         self.events: list[tuple[int, str, str]] = []  # ms, colour, sentence
         for change in sorted(self._group.changes + self._group.details, key=lambda each: each[0]):
             self._on_change(change)
+        reads = [read for read in account.reads.all if read.group == self.group]
+        self._read_twice = sum(
+            len(repeats_in(read for read in reads if read.partition is partition))
+            for partition in account.history.partitions.values()
+        )
         self._processed: Counter[tuple[int, int]] = Counter()
         for moment, (_, node, kind, _, fields) in enumerate(trace):
             if node in self.members:
@@ -153,6 +159,7 @@ class GroupHistory:
             "generations": self.generations,
             "rebalances": [at for at in map(self._ms, self._group.rebalances()) if at > 0],
             "events": [event for event in self.events if event[0] > 0],
+            "readTwice": self._read_twice,
             "cost": self.cost._asdict(),
         }
 

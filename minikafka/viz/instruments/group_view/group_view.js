@@ -46,6 +46,8 @@ import {
 } from "./group_view.picture.js";
 import { Player } from "../../widgets/player.js";
 
+const LATE_ACT_MS = 3000; // an act at the end of a run happens this much earlier, so that its rebalance is visible
+
 // The actions for the selected member: [act, label, key].
 const MEMBER_ACTS = [
   ["kill", "kill", "k"],
@@ -124,7 +126,7 @@ class GroupView extends Player {
     this.only = -1; // the only visible lane, or -1 for all
     this.chosen = null; // the selected member's name
     this.hasKernel = canStartKernel(model) && !this.story.isRecorded;
-    this.error = "";
+    this.error = this.notice = "";
     this.build(root);
     this.load();
     this.listeners = {
@@ -300,27 +302,26 @@ class GroupView extends Player {
     this.range.setAttribute("aria-valuetext", sentence);
   }
 
-  // Only the members of a GroupRun record what they process.
+  // A recorded run may have clients whose polls are unknown. Its lane has a group's name, which may be long.
   showCosts() {
     const { lanes, isRecorded } = this.story,
       shown = cells => cells.slice(0, isRecorded ? 2 : 3);
-    const note = `Seconds without a reader, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that were processed to the end twice"}.`;
+    const note = `Seconds without a reader, summed over all partitions; revoked partitions${isRecorded ? "" : "; records that poll() returned more than once"}.`;
+    this.costs.classList.toggle("mk-recorded", isRecorded);
     this.costs.replaceChildren(
       element("caption", {}, note),
       element(
         "tr",
         {},
         element("td"),
-        ...shown(["no reader, sum", "revoked", "done twice"]).map(words => element("th", { scope: "col" }, words)),
+        ...shown(["no reader, sum", "revoked", "read twice"]).map(words => element("th", { scope: "col" }, words)),
       ),
-      ...lanes.map(({ name, cost }) =>
+      ...lanes.map(({ name, cost, readTwice }) =>
         element(
           "tr",
           {},
           element("th", { scope: "row" }, name),
-          ...shown([`${cost.unread_s.toFixed(1)} s`, cost.revoked, cost.repeated]).map(value =>
-            element("td", {}, value),
-          ),
+          ...shown([`${cost.unread_s.toFixed(1)} s`, cost.revoked, readTwice]).map(value => element("td", {}, value)),
         ),
       ),
     );
@@ -341,7 +342,7 @@ class GroupView extends Player {
         ? "Run this cell to add, kill or slow down members."
         : this.pending
           ? "Rerunning …"
-          : this.error || "Click a bar to choose a member and a time. Changes happen at the playhead.";
+          : this.error || this.notice || "Click a bar to choose a member and a time. Changes happen at the playhead.";
   }
 
   showOnly(index) {
@@ -351,7 +352,7 @@ class GroupView extends Player {
 
   choose(name) {
     this.chosen = name || null;
-    this.error = "";
+    this.error = this.notice = "";
     this.run = null;
     this.showControls();
     this.redraw();
@@ -363,12 +364,10 @@ class GroupView extends Player {
     if (!this.hasKernel || (this.pending && !canStartKernel(this.model))) return;
     this.pause();
     const needsMember = what !== "join" && what !== "undo";
-    this.error =
-      needsMember && !this.chosen
-        ? "Choose a member first."
-        : what !== "undo" && whole(this.place) >= this.end
-          ? "The run is over. Move the playhead back first."
-          : "";
+    this.error = needsMember && !this.chosen ? "Choose a member first." : "";
+    const isLate = !this.error && what !== "undo" && whole(this.place) >= this.end;
+    if (isLate) this.moveTo(Math.max(this.end / 2, this.end - LATE_ACT_MS));
+    this.notice = isLate ? `The run was over, so this change happens at ${inSeconds(this.place)}.` : "";
     if (!this.error) this.send(what, needsMember ? this.chosen : "");
     this.showControls();
   }

@@ -25,6 +25,7 @@ import {
   knobText,
   looksOf,
   momentWords,
+  openingOf,
   ms,
   sidesOf,
 } from "./microscope.story.js";
@@ -99,7 +100,7 @@ class Microscope extends Player {
     const knobs = model.get("knobs"); // the view in front may have changed them
     if (model.get("stored").names?.some(name => knobs.a[name] !== this.story.knobs.a[name])) this.takeStored(knobs);
     if (openingUs !== undefined) {
-      this.seek((openingUs / this.endUs) * PLAY_MS);
+      this.seek((openingOf(this.story, openingUs) / this.endUs) * PLAY_MS);
       model.set("moment", this.moment);
     }
     model.set("asked", `${Math.random()}`);

@@ -136,12 +136,19 @@ export function instantsOf(story, sides, end) {
   return [...found].filter(at => at >= 0 && at <= end).sort((x, y) => x - y);
 }
 
+// The time that matches a view's. In a view, an append and the answers that it causes are one instant.
+export function openingOf(story, us) {
+  const [{ batches }] = sidesOf(story);
+  return batches.find(({ appended, answered }) => appended !== null && appended <= us && us < answered)?.answered ?? us;
+}
+
 // ---- descriptions ------------------------------------------------------------------------------
 
 export const ms = us => `${(us / 1000).toFixed(us < 10_000 ? 2 : 1)} ms`;
 const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "es"}`; // batches or fetches
+// As in the Fetching view, a fetch returns when the broker answers it.
 export const returnedFetches = ({ fetches }, time = Infinity) =>
-  fetches.filter(({ fetched }) => fetched !== null && fetched <= time);
+  fetches.filter(({ answered, fetched }) => fetched !== null && answered <= time);
 const whichRecords = (first, count) => (count === 1 ? `record ${first}` : `records ${first} to ${first + count - 1}`);
 
 export function headline(story) {

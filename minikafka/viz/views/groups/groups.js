@@ -209,7 +209,10 @@ class Groups extends View {
     this.save({ scene, story: this.state.scenes[scene] });
   }
 
+  // A kernel undoes the acts from an earlier "more", but it may be busy or gone.
   handOver({ time }) {
+    const { scene, scenes } = this.state;
+    if (this.isBuiltIn && !this.isLive && this.model.get("story").canUndo) this.save({ story: scenes[scene] });
     return whole((time - originOf(this.state, this.motion.film)) / 1e3);
   }
 

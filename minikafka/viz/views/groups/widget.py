@@ -97,6 +97,15 @@ class Groups(StoryView, instrument=GroupView, files="groups"):
     def _on_scene(self, _: object = None) -> None:
         self._play_scene(self.scene)
 
+    @traitlets.observe("greeting")
+    def _undo_acts(self, _: object = None) -> None:
+        """The view is on the screen again, and it does not draw the acts from behind **more**.
+
+        A busy kernel may miss that `more` was false for a while, but it gets the new greeting.
+        """
+        if self.is_built_in and self._made.request and self._made.run != self._scripts[self.scene]:
+            self._on_scene()
+
     def _play_scene(self, scene: str) -> None:
         """The instrument plays it, so that **more** shows the same run."""
         with self.hold_sync():
