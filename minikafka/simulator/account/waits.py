@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.node import MS, NEVER
@@ -17,6 +18,7 @@ from minikafka.simulator.account.clients import Client, Clients, is_library, sho
 from minikafka.simulator.account.errors import Refusals
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.history import Key, Log
+from minikafka.simulator.account.kills import KILLS, strikes_in
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import clipped
@@ -55,6 +57,7 @@ class Wait(NamedTuple):
     has_ended: bool = False
     client: str = ""
     until_us: int = NEVER  # the sentence is false from then on, even if the trace has not grown
+    kill: int | None = None  # the moment of the kill that the sentence tells
 
 
 class Waits:
@@ -76,6 +79,10 @@ class Waits:
         others = [*consumers[1:], *self._producers(sim.now)]
         others.sort(key=lambda wait: wait.has_ended or wait.kind in ("unused", *FOUND_NOTHING))
         return [*_programs(sim), *consumers[:1], *self.errors, *others]
+
+    @cached_property
+    def strikes(self) -> dict[int, str]:
+        return strikes_in(self.account)
 
     def name(self, client: str) -> str:
         return self.names.get(client, client)
@@ -165,12 +172,23 @@ class Case:
         client = self.client
         if isinstance(text, Words):
             text = self._in_tense(text, **fields)
+        kill = None
         if kind in FOUND_NOTHING:
             text = f"got nothing, because {text}"
+        elif client.has_ended and self._is_killed_next():
+            kill = self._now + 1
+            text = f"{self._waits.strikes[kill]} before it got a record. It {text}"
         elif client.has_ended:
             text = f"{ENDINGS[client.hang_up]}. It {text}"
         sentence = f"{self._name} {text}."
-        return Wait(kind, sentence, topic, client.group, client.has_ended, client.name)
+        return Wait(kind, sentence, topic, client.group, client.has_ended, client.name, kill=kill)
+
+    def _is_killed_next(self) -> bool:
+        moment = self._now + 1
+        coming = [
+            (it.node, it.kind in KILLS) for it in self._waits.account.events[moment : moment + 1]
+        ]
+        return (self.client.name, True) in coming and moment in self._waits.strikes
 
     def _reasons(self) -> Iterator[Wait]:
         """The first one is the answer, so each may assume that those before it do not apply."""

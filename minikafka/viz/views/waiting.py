@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container
 from typing import Literal
 
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.errors import refused_sends
+from minikafka.simulator.account.kills import Kill
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
@@ -22,24 +24,33 @@ ADVICE = {
 }
 
 
-def waits_in(run: Run, subject: Subject) -> list[Wait]:
-    """The waits that matter to a view. A span that ends before the run does has none."""
+def waits_in(run: Run, subject: Subject, clients: Container[str] | None = None) -> list[Wait]:
+    """The waits that matter to a view. A span that ends before the run does has none.
+
+    With `clients`, the waits of other clients are left out.
+    """
     if run.until < run.sim.now:
         return []
     left_out = _topics_left_out(run)
     waits = run.account.waits.at_end(run.sim)
+    if clients is not None:
+        waits = [wait for wait in waits if not wait.client or wait.client in clients]
     return [wait for wait in waits if wait.topic not in left_out and _matters(wait, subject)]
 
 
 def waits_text(run: Run, subject: Subject, clients: Container[str] | None = None) -> str:
-    """With `clients`, the waits of other clients are left out."""
-    waits = waits_in(run, subject)
-    if clients is not None:
-        waits = [wait for wait in waits if not wait.client or wait.client in clients]
+    waits = waits_in(run, subject, clients)
     sentences = [wait.sentence for wait in waits[:MOST_WAITS]]
     if others := waits[MOST_WAITS:]:
         sentences.append(f"Not listed: {counted(len(others), 'other wait')}.")
     return escaped(" ".join(sentences))
+
+
+def untold_kills(kills: list[Kill], waits: list[Wait]) -> list[Kill]:
+    """Leaves out a consumer's only kill, if the text of these waits says all about it."""
+    told = {wait.kill for wait in waits[:MOST_WAITS]}
+    counts = Counter(kill.node for kill in kills)
+    return [it for it in kills if it.moment not in told or it.restart or counts[it.node] > 1]
 
 
 def empty_text(run: Run, subject: Subject, fact: str) -> str:

@@ -1,5 +1,7 @@
 """Offsets and Fetching say that a consumer was killed, also after it has restarted."""
 
+import re
+
 import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
@@ -8,7 +10,7 @@ from minikafka.node import MS
 from minikafka.viz import Fetching, Offsets
 
 from .helpers import steps_of
-from .log_programs import billing, kitchen, reader, shop
+from .log_programs import Cook, billing, kitchen, reader, shop
 
 pytestmark = pytest.mark.slow
 on_both = pytest.mark.parametrize("draw", [Offsets, Fetching])
@@ -90,7 +92,11 @@ def test_a_span_tells_its_own_kills_and_the_one_before_its_repeats(draw):
     assert "killed" not in draw(sim, until_ms=killed_ms - 1).svg()
     assert "cook was killed." in draw(sim, until_ms=killed_ms + 500).text()
     later = draw(sim, since_ms=killed_ms + 500)
-    assert "Before this time, cook was killed and restarted." in later.text()
+    assert "Before this time, cook was killed. It restarted in this time." in later.text()
+    assert "Before this time, cook was killed and restarted." in (
+        draw(sim, since_ms=killed_ms + 1_000.5).text()
+    )
+    assert "restart" not in draw(sim, until_ms=killed_ms + 500).text()
     assert "killed" not in str(told(later)[0])
     assert "killed" not in draw(sim, since_ms=killed_ms + 2_000).svg()
 
@@ -126,3 +132,116 @@ def test_a_picture_of_a_programs_output_tells_its_kill():
     view = Offsets(billing(False, lambda meal: b"bill for " + meal), topic="bills")
     assert "billing was killed and restarted. 2 records are equal to earlier ones." in view.text()
     assert "billing was killed." in told(view)[0]
+
+
+def cooks(partitions, *names):
+    """Members that never commit, so each rebalance makes them read again."""
+    sim, _ = shop(6, partitions)
+    members = [Cook(sim, name) for name in names]
+    for member in members:
+        member.commits = False
+    sim.run(8_000)
+    return sim, [member.process for member in members]
+
+
+@on_both
+@pytest.mark.parametrize("names", [("Ann", "Bob"), ("Ann", "Bob", "Cy")])
+def test_a_members_kill_is_told_with_every_partition_of_its_group(draw, names):
+    sim, (*_, last) = cooks(len(names), *names)
+    since_ms = sim.now / MS + 1
+    last.kill()
+    last.restart()
+    sim.run(12_000)
+    for partition in None, *range(len(names)):
+        sentence = f"{names[-1]} was killed and restarted."
+        assert sentence in draw(sim, partition=partition).text()
+        later = draw(sim, partition=partition, since_ms=since_ms)
+        assert f"Before this time, {sentence}" in later.text()
+    assert told(draw(sim, partition=0))
+
+
+@on_both
+def test_a_member_that_has_never_read(draw):
+    sim, (_, bob) = cooks(1, "Ann", "Bob")
+    bob.kill()
+    sim.run(12_000)
+    text = draw(sim).text()
+    assert "Bob was killed before it got a record. It had no partition" in text
+    assert text.count("killed") == 1
+    bob.restart()
+    sim.run(12_000)
+    assert "Bob was killed and restarted." in draw(sim).text()
+
+
+@on_both
+def test_the_only_consumer_is_killed_while_it_joins(draw):
+    sim, _ = shop()
+    process = Cook(sim, "Ann").process
+    sim.run(1_000)
+    process.kill()
+    text = draw(sim).text()
+    assert "Ann was killed before it got a record. It had not joined" in text
+    assert text.count("killed") == 1
+    process.restart()
+    sim.run(500)
+    assert "Ann was killed and restarted." in draw(sim).text()
+
+
+@on_both
+def test_a_producer_with_a_consumers_name_is_not_that_consumer(draw):
+    sim, _ = shop()
+    reader(sim, "cook", 6).host.kill()
+    producer = sim.producer(client_id="cook")
+    assert "cook was killed." in draw(sim).text()
+    producer.host.kill()
+    assert "cook was killed." in draw(sim).text()
+
+
+@on_both
+def test_a_program_is_killed_while_it_has_no_consumer(draw):
+    async def program(app):
+        await app.sleep(1_000)
+        consumer = app.consumer(auto_offset_reset="earliest")
+        consumer.assign([("meals", 0)])
+        await consumer.poll(500)
+        await consumer.close()
+        await app.sleep(60_000)
+
+    sim, _ = shop()
+    process = sim.process(program, "cook")
+    for pause_ms in 2_000, 500:  # after it has closed its consumer, and before it makes the next
+        sim.run(pause_ms)
+        process.kill()
+        process.restart()
+    sim.run(2_000)
+    view = draw(sim)
+    assert "cook was killed twice, and restarted each time." in view.text()
+    assert "cook was killed." in told(view)[0]
+
+
+@on_both
+def test_many_kills_are_added_up_with_their_restarts(draw):
+    sim, processes = cooks(3, "Ann", "Bob", "Cy")
+    for process in processes:
+        process.kill()
+    assert "3 consumers were killed." in draw(sim).text()
+    for process, some in zip(processes, ("1", "2", "all"), strict=True):
+        process.restart()
+        assert f"3 consumers were killed, and {some} of them restarted." in draw(sim).text()
+    processes[0].kill()
+    assert "3 consumers were killed 4 times in all, and restarted 3 times." in draw(sim).text()
+
+
+@pytest.mark.parametrize("partitions", [3, 6])
+def test_the_log_strip_has_the_views_names_and_tells_the_kill(partitions):
+    sim, (*_, cy) = cooks(partitions, "Ann", "Bob", "Cy")
+    cy.kill()
+    sim.run(12_000)
+    view = Offsets(sim)
+    view.more = True
+    readers = [it for row in view.film["steps"][-1]["rows"] for it in row["readers"]]
+    assert view.story["colours"] == {it[0]: it[-1] for it in readers}
+    assert "consumer-1" not in str((view.story, view.look_for))
+    for width in 340, 720:
+        svg = view._made.svg(width)
+        assert re.search(r"Cy (was )?killed at \d", svg) and not re.search(r"Cy at \d", svg)

@@ -107,6 +107,18 @@ def test_random_clicks(kafka, seed):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("sends", [1, 30])
+def test_the_order_that_a_reader_gets_has_its_name_on_a_phone(sends):
+    view = Offsets()
+    for act in ["send"] * sends + ["rewind"]:
+        view.act(act)
+    for offset, order in enumerate(view.log["orders"][:7]):
+        view.act("audit")
+        for step in steps_of(view, 264):
+            assert {order, str(offset)} <= {*step["labels"]}
+
+
+@pytest.mark.slow
 @on_both
 def test_the_newest_orders_stay_readable_until_the_story_starts_again(kafka):
     view = Offsets(kafka=kafka)

@@ -25,7 +25,8 @@ from bisect import bisect_right
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from minikafka.viz.shared.kills import KILLS, STOPPED
+from minikafka.simulator.account.kills import KILLS
+from minikafka.viz.shared.kills import STOPPED
 
 NEVER_ENDED = -1
 """In an `end` column: the item still exists when the trace ends."""

@@ -22,6 +22,7 @@ from minikafka.record.records import Record
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.history import Log, Partition
+from minikafka.simulator.account.kills import strikes_in
 from minikafka.simulator.account.sends import Attempt, Send
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.log_strip.log_columns import (
@@ -35,7 +36,7 @@ from minikafka.viz.instruments.log_strip.log_columns import (
     Moments,
     Steps,
 )
-from minikafka.viz.shared.kills import STOPPED, kills_in
+from minikafka.viz.shared.kills import STOPPED
 from minikafka.viz.shared.labels import (
     broker_name,
     file_name,
@@ -68,10 +69,17 @@ PREVIEW_CHARACTERS = 24
 
 
 def tell(
-    trace: Trace, *, topics: list[str] | None = None, index: Index | None = None
+    trace: Trace,
+    *,
+    topics: list[str] | None = None,
+    index: Index | None = None,
+    names: dict[str, str] | None = None,
 ) -> LogColumns:
-    """The columns of these topics' logs. The default is all topics except internal ones (`__…`)."""
-    return _Builder(trace, topics, index or Index(trace)).build()
+    """The columns of these topics' logs. The default is all topics except internal ones (`__…`).
+
+    `names` has other names for some clients.
+    """
+    return _Builder(trace, topics, index or Index(trace), names or {}).build()
 
 
 def library_groups(account: Account) -> list[tuple[str, str, Partition]]:
@@ -97,7 +105,10 @@ def _is_shown(topic: str, topics: list[str] | None) -> bool:
 class _Builder:
     """Reads a trace once. The method `on_<kind>` handles each kind of event."""
 
-    def __init__(self, trace: Trace, topics: list[str] | None, index: Index) -> None:
+    def __init__(
+        self, trace: Trace, topics: list[str] | None, index: Index, names: dict[str, str]
+    ) -> None:
+        self.names = names
         self.account = account_of(trace)
         self.history = self.account.history
         self.trace = trace
@@ -112,7 +123,7 @@ class _Builder:
         self.written: dict[tuple[int, int], int] = {}  # a lane and an offset -> the flight
         self.replicas = self.history.replicas
         self.idents = self.logs.moments.events
-        self.kills = kills_in(self.account)
+        self.strikes = strikes_in(self.account)
         self.ident = 0  # of the event that is being read
         # (client, topic, partition) -> the broker that it last asked about that partition
         self.asked: dict[tuple[str, str, int], str] = {}
@@ -222,6 +233,9 @@ class _Builder:
             for place in self.index.partitions(message.body) if broker else ():
                 self.asked[client, *place] = broker or ""
 
+    def name(self, event: Event) -> str:
+        return self.names.get(event.node, event.node)
+
     def moment(self, event: Event, lane: int, text: str) -> int:
         moments = self.logs.moments
         moments.time_us.append(event.time)
@@ -250,8 +264,7 @@ class _Builder:
 
     def _on_exit(self, ident: int, event: Event) -> None:
         self._set_state(ident, event)
-        how = self.kills[ident].how if ident in self.kills else STOPPED
-        self._end_reading(event, self.logs.lanes, how)
+        self._end_reading(event, self.logs.lanes, self.strikes.get(ident, STOPPED))
 
     on_paused = on_resumed = _set_state
     on_stopped = on_crashed = on_killed = _on_exit
@@ -475,10 +488,10 @@ class _Builder:
         attempt, sends = self.carried[ident, lane.name]
         self._note_keys(sends, lane.partition)
         records = _pairs(sends)
-        text = f"{event.node} sends {records_text(len(records))} to {self._label(lane)}"
+        text = f"{self.name(event)} sends {records_text(len(records))} to {self._label(lane)}"
         flights = self.logs.flights
         flights.lane.append(index)
-        flights.label.append(request_labels(event.node, records))
+        flights.label.append(request_labels(self.name(event), records))
         flights.sent.append(self.moment(event._replace(kind="produce"), index, text))
         flights.end.append(NEVER_ENDED)
         flights.lost.append(False)
@@ -517,9 +530,10 @@ class _Builder:
         if found is None:
             return
         index, lane = found
-        text = f"{event.node} learns that {lane.name} holds {span(what['base_offset'], end)}"
+        who = self.name(event)
+        text = f"{who} learns that {lane.name} holds {span(what['base_offset'], end)}"
         if what["base_offset"] < 0:
-            text = f"{event.node} counts {records_text(what['records'])} for {lane.name} as sent"
+            text = f"{who} counts {records_text(what['records'])} for {lane.name} as sent"
         moment = self.moment(event, index, text)
         if (flight := self.written.get((index, what["base_offset"]))) is not None:
             self.logs.flights.acknowledged[flight] = moment
@@ -531,19 +545,20 @@ class _Builder:
             return
         index, lane = found
         offset = what["offset"]
+        who = self.name(event)
         if is_library(event.node, self.account.outside):
-            self.moment(event, index, f"{event.node} fetches {lane.name} from offset {offset}")
+            self.moment(event, index, f"{who} fetches {lane.name} from offset {offset}")
             return
-        steps = lane.readers.setdefault(event.node, Steps())
+        steps = lane.readers.setdefault(who, Steps())
         before = steps.last
-        is_reading = self._is_reading(lane, event.node)
+        is_reading = self._is_reading(lane, who)
         if is_reading and offset == before:
             return
         if is_reading and offset > before:
-            text = f"{event.node} moves on from offset {before} to offset {offset} of {lane.name}"
+            text = f"{who} moves on from offset {before} to offset {offset} of {lane.name}"
         else:
-            text = f"{event.node} will read offset {offset} of {lane.name} next"
-        self._point(lane, event.node, self.moment(event, index, text), offset)
+            text = f"{who} will read offset {offset} of {lane.name} next"
+        self._point(lane, who, self.moment(event, index, text), offset)
 
     def on_partitions_revoked(self, _: int, event: Event) -> None:
         lanes = [lane for lane in self.logs.lanes if lane.name in event.what["partitions"]]
@@ -557,16 +572,17 @@ class _Builder:
         return has_position and lane.endings.get(reader, Steps()).at(last) is None
 
     def _end_reading(self, event: Event, lanes: list[Lane], how: str) -> None:
-        lanes = [lane for lane in lanes if self._is_reading(lane, event.node)]
+        who = self.name(event)
+        lanes = [lane for lane in lanes if self._is_reading(lane, who)]
         if not lanes:
             return
-        kind, text = "reader_killed", f"{event.node} {how}"
+        kind, text = "reader_killed", f"{who} {how}"
         if how == STOPPED:
-            kind, text = "position", f"{event.node} stops reading"
+            kind, text = "position", f"{who} stops reading"
             text += f" {lanes[0].name}" if len(lanes) == 1 else f" {len(lanes)} partitions"
         moment = self.moment(event._replace(kind=kind), -1, text)
         for lane in lanes:
-            lane.endings.setdefault(event.node, Steps()).set(moment, ENDINGS.index(how))
+            lane.endings.setdefault(who, Steps()).set(moment, ENDINGS.index(how))
 
     def _commit(self, event: Event, group: str, partition: Partition, offset: int) -> None:
         leader = partition.leader.at(self.ident)

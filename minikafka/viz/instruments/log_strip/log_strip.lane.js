@@ -33,7 +33,7 @@ import {
   transactionBox,
 } from "../../widgets/glyphs.js";
 import { beginningsOf, drawKey, Lens } from "./log_strip.lens.js";
-import { placeOf } from "./log_strip.moment.js";
+import { briefPlaceOf, placeOf } from "./log_strip.moment.js";
 
 const MERGE_PX = 8;
 const MARK_GAP_PX = 4;
@@ -459,14 +459,15 @@ export class Strip {
   }
 
   reader(view, reader, y) {
-    const { name, offset, tone, textTone } = reader;
+    const { name, offset, kill, tone, textTone } = reader;
     const paint = this.picture,
       side = this.side(offset);
     const x = this.inside(this.x(offset)),
       high = this.inside(this.x(view.high_watermark));
     const lag = Math.max(0, whole(view.high_watermark) - whole(offset));
-    const next = whole(offset);
-    const at = fitting([` ${placeOf(reader)}`, ` at ${next}`], this.layout.width / 4, 12, true) || ` ${next}`,
+    const brief = ` ${briefPlaceOf(reader)}`,
+      least = kill ? brief : ` ${whole(offset)}`;
+    const at = fitting([` ${placeOf(reader)}`, brief], this.layout.width / 4, 12, true) || least,
       behind = `lag ${lag}`,
       bold = { bold: 1, halo: "surface" };
     const { width } = this.layout;
@@ -488,10 +489,12 @@ export class Strip {
     } else if (high - x > 12) paint.line(x, y + 5, high, y + 5, read);
     if (high - x > 12 && this.side(view.high_watermark) === 0) paint.line(high, y + 1, high, y + 9, read);
     const before = side < 0 ? "‹ " : "",
-      lagWords = hasRuler ? "" : ` · ${behind}`,
-      right = Math.max(x, high) + 10;
-    const space = Math.max(x - 9, width - right) - textWidth(before + lagWords, 12, true);
-    const position = fitting([at, ` at ${next}`], space - textWidth(name, 12, true), 12, true) || ` ${next}`;
+      right = Math.max(x, high) + 10,
+      free = Math.max(x - 9, width - right);
+    const isCrowded = kill && textWidth(`${before}${name}${at} · ${behind}`, 12, true) > free;
+    const lagWords = hasRuler || isCrowded ? "" : ` · ${behind}`;
+    const space = free - textWidth(before + lagWords, 12, true);
+    const position = fitting([at, brief], space - textWidth(name, 12, true), 12, true) || least;
     const words = before + shortened(name, space - textWidth(position, 12, true), 12, true) + position + lagWords;
     if (side === 0) pointer(paint, x, y, tone);
     if (x - 9 - textWidth(words, 12, true) >= 0)
@@ -515,12 +518,14 @@ export class Strip {
       const next = i + 1 < readers.length ? this.inside(this.x(readers[i + 1].offset)) - 8 : this.layout.width;
       const wordings = [
         `${name} ${placeOf(reader)} · lag ${lag}`,
-        `${name} at ${whole(offset)} · lag ${lag}`,
-        `${name} at ${whole(offset)}`,
+        reader.kill ? `${name} ${placeOf(reader)}` : `${name} ${briefPlaceOf(reader)} · lag ${lag}`,
+        `${name} ${briefPlaceOf(reader)}`,
         name,
       ];
-      const left = fitting(wordings, x - 8 - taken, 11, true);
-      const right = left ? "" : fitting(wordings, next - x - 8, 11, true);
+      const after = fitting(wordings, next - x - 8, 11, true);
+      const before = fitting(wordings, x - 8 - taken, 11, true);
+      const left = reader.kill && before === name && after ? "" : before;
+      const right = left ? "" : after;
       const bold = { bold: 1, halo: "surface" };
       pointer(paint, x, y, tone);
       paint.text(x - 8, y + 9, left, textTone, 11, { ...bold, text_anchor: "end" });

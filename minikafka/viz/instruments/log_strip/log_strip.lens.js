@@ -8,7 +8,7 @@
 
 import { fitting, plural, sizeText, span, textWidth, whole } from "../../widgets/drawing.js";
 import { controlPill, isMarker, keyShape, pointer, transactionSign } from "../../widgets/glyphs.js";
-import { placeOf } from "./log_strip.moment.js";
+import { briefPlaceOf, placeOf } from "./log_strip.moment.js";
 
 export class Lens {
   constructor(strip, view, start) {
@@ -146,6 +146,7 @@ export class Lens {
       const x = this.x(offset) + cell / 2,
         who = [first, ...others].map(r => r.name).join(", ");
       const wordings = [`${who} ${others.length ? `at ${whole(offset)}` : placeOf(first)}`, who];
+      if (first.kill && !others.length) wordings.splice(1, 0, `${who} ${briefPlaceOf(first)}`);
       const after = i + 1 < inside.length ? this.x(inside[i + 1]) + cell / 2 - 8 : this.layout.width;
       pointer(this.picture, x, y, others.every(r => r.tone === first.tone) ? first.tone : "ink");
       const right = fitting(wordings, after - x - 9, 11, true);

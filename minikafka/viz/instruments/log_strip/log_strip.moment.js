@@ -71,7 +71,14 @@ export function look(story, index, moment, time = story.moments.time_us[moment])
     const ending = lane.endings[name] && ENDINGS[at(lane.endings[name], moment)];
     const verb = ending ? `${ending} at` : lane.groups.includes(name) ? "committed" : "reads";
     const before = at(lane.readers[name], moment - 1) ?? now;
-    view.readers.push({ name, offset: now, before, verb, ...coloursOf(story, name) });
+    view.readers.push({
+      name,
+      offset: now,
+      before,
+      verb,
+      kill: KILLS.includes(ending) ? ending : "",
+      ...coloursOf(story, name),
+    });
   }
   return view;
 }
@@ -84,6 +91,9 @@ function coloursOf({ colours }, name) {
 
 // The words after a reader's name, as in Offsets: "reads 2 next", "committed 2" or "was killed at 2".
 export const placeOf = ({ verb, offset }) => `${verb} ${whole(offset)}${verb === "reads" ? " next" : ""}`;
+
+// The same in fewer words, which still tell a kill: "at 2" or "killed at 2".
+export const briefPlaceOf = ({ kill, offset }) => `${kill.replace("was ", "")} at ${whole(offset)}`.trim();
 
 // The lanes of all replicas of this lane's partition. Outside a cluster, only the lane itself.
 export function replicasOf({ lanes }, index) {
@@ -162,7 +172,7 @@ export function describe(story, views) {
       ...(view.follows === null ? [] : [`${lane.broker} follows in epoch ${view.follows}`]),
       ...(view.transactions ? [`last stable offset ${view.transactions.stable}`] : []),
       ...(view.in_sync === 0 ? ["out of sync"] : []),
-      ...view.readers.map(({ name, offset }) => `${name} at ${offset}`),
+      ...view.readers.map(reader => `${reader.name} ${briefPlaceOf(reader)}`),
     ];
     sentences.push(words.join(", ") + (view.down ? "; broker down" : view.is_paused ? "; broker paused" : "") + ".");
   });

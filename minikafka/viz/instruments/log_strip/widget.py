@@ -41,6 +41,8 @@ class LogStrip(Played, files="log_strip"):
     sentences generated from the trace. The playhead starts at the end of the trace.
     """
 
+    _names: dict[str, str] | None = None  # for clients, if a view in front of it has its own
+
     def __init__(
         self,
         trace: Simulator | Trace,
@@ -63,9 +65,17 @@ class LogStrip(Played, files="log_strip"):
         look_for: Sequence[LookFor] | None = None,
     ) -> dict[str, Any]:
         """Read a trace. Returns the traits that show its end."""
-        self._story = story = tell(trace, topics=topics)
+        self._story = story = tell(trace, topics=topics, names=self._names)
         chosen = what_to_look_for(story) if look_for is None else look_for
         return {"story": story.to_json(), "moment": story.last, "look_for": [*map(list, chosen)]}
+
+    @classmethod
+    def _behind(cls, trace: Trace, topics: list[str], names: dict[str, str]) -> LogStrip:
+        """A strip that calls the clients as its view does."""
+        strip = cls.__new__(cls)
+        strip._names = names
+        cls.__init__(strip, trace, topics=topics)
+        return strip
 
     def __repr__(self) -> str:
         lanes = ", ".join(f"{lane.name} to {lane.log_end.last}" for lane in self._story.lanes)

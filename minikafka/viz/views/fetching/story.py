@@ -17,10 +17,11 @@ from typing import NotRequired, TypedDict
 from minikafka.node import MS
 from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.account.history import Key, Timeline
+from minikafka.simulator.account.kills import Kill
 from minikafka.support.escaping import escaped
-from minikafka.viz.shared.kills import Kill, kills_text, kills_to_tell
+from minikafka.viz.shared.kills import kills_text, kills_to_tell
 from minikafka.viz.views.fetching.fetches import Fetch, Fetches, Jump, Piece
-from minikafka.viz.views.run import Missing, Run, Texts, id_of, settings_text
+from minikafka.viz.views.run import Missing, Run, Texts, id_of, paragraph, settings_text
 from minikafka.viz.views.timing import (
     MOST_DOTS,
     Choice,
@@ -30,7 +31,7 @@ from minikafka.viz.views.timing import (
     strip_of,
     unpadded_texts,
 )
-from minikafka.viz.views.waiting import empty_text, waits_text
+from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
 MOST_FETCHES = 64
@@ -111,7 +112,7 @@ class Scene(TypedDict):
     strip: Strip | None  # if not all fetches are drawn
     outages: list[Outage]
     kills: list[DrawnKill]  # of this consumer
-    killed: str  # the sentences about all chosen consumers that have fetched these partitions
+    killed: str  # the sentences about all kills that concern these partitions or their groups
     total: Total
     waits: str
 
@@ -124,13 +125,16 @@ class Story:
         self.is_built_in = is_built_in
         every = Fetches(run).found
         self.choice = Choice(run, client, "max_poll_records", {each.consumer for each in every})
+        self.clients = None if client is None else self.choice.nodes
         keys = _chosen_keys(run, every)
         senders = _by_sender(run, every, keys)
         chosen = [fetches for fetches in senders if fetches[0].consumer in self.choice.nodes]
         if not chosen:
             who = "No consumer has" if client is None else f"{escaped(client)} has not"
             where = "this part of the run" if every or run.has_span else "this run"
-            raise Missing(empty_text(run, "fetches", f"{who} fetched in {where}."))
+            killed = self._kills_text(self._kills_near(set(), keys), None)
+            fact = paragraph(f"{who} fetched in {where}.", killed)
+            raise Missing(empty_text(run, "fetches", fact))
         routes = [route for fetches in chosen for route in _routes(fetches, keys)]
         route = max(routes, key=_interest)
         self.first = route[0]
@@ -141,11 +145,10 @@ class Story:
         self.outages = list(_outages_on(run, self.fetches))
         self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
         readers = {fetch.consumer for fetch in every if fetch.asked.keys() & self.keys}
-        self.kills = kills_to_tell(run.account, readers & self.choice.nodes, run.before)
+        self.kills = self._kills_near(readers & self.choice.nodes, set(self.keys))
         self.own_kills = [self._draw_kill(it) for it in self.kills if self._has_struck(it, every)]
         self.drawn = _worth_drawing(self.fetches, self.outages, self.own_kills)
         self.request = self.drawn[0].request
-        self.clients = None if client is None else self.choice.nodes
         rest = [fetches[0] for fetches in senders if fetches is not self.own]
         self.other_starts = [it for it in rest if it.habits and it.consumer == self.first.consumer]
         self.consumers = [it.consumer for it in (self.first, *rest) if it not in self.other_starts]
@@ -177,7 +180,7 @@ class Story:
             strip=strip if len(fetches) < len(marks) else None,
             outages=self.outages,
             kills=self.own_kills,
-            killed=escaped(kills_text(self.kills, self.choice.names.__getitem__, self.run.before)),
+            killed=self._kills_text(self.kills, self.clients),
             total=_total(self.run, self.fetches),
             waits="" if self.is_built_in else waits_text(self.run, "fetches", self.clients),
         )
@@ -255,8 +258,20 @@ class Story:
             if event.node == self.first.consumer and event.time <= self.first.sent
         )
 
+    def _kills_near(self, readers: set[str], keys: set[Key]) -> list[Kill]:
+        topics = {topic for topic, _ in keys}
+        return kills_to_tell(self.run.account, readers, topics, self.clients, self.run.before)
+
+    def _kills_text(self, kills: list[Kill], clients: set[str] | None) -> str:
+        """It goes with the waits of these clients."""
+        kills = untold_kills(kills, waits_in(self.run, "fetches", clients)) if kills else []
+        names = self.choice.names
+        return escaped(kills_text(kills, lambda who: names.get(who, who), self.run.before))
+
     def _has_struck(self, kill: Kill, every: list[Fetch]) -> bool:
         """Whether a kill has ended the drawn consumer, and not another one with its name."""
+        if not kill.has_struck and self.choice.names.get(kill.node) != kill.victim:
+            return False
         time = self.run.history.time_of(kill.moment)
         earlier = [it for it in every if it.consumer == kill.node and it.sent <= time]
         return (

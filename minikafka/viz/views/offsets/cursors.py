@@ -14,7 +14,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
-from minikafka.viz.shared.kills import KILLS, STOPPED, kills_in
+from minikafka.simulator.account.kills import KILLS, strikes_in
+from minikafka.viz.shared.kills import STOPPED
 from minikafka.viz.views.run import Run, moment_of
 
 ENDINGS = {
@@ -103,10 +104,10 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             yield Deed(moment, kind, who, partition, end=offset)
 
     def _endings(self) -> Iterator[Deed]:
-        kills = kills_in(self._account)
+        strikes = strikes_in(self._account)
         for moment, (_, who, kind, _, what) in enumerate(self._account.events):
             if kind in ("killed", "crashed", "stopped"):
-                ending = kills[moment].how if moment in kills else STOPPED
+                ending = strikes.get(moment, STOPPED)
                 for partition in self:
                     yield Deed(moment, ending, who, partition)
             elif how := self._account.hang_ups.get(moment):

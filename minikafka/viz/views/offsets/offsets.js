@@ -20,12 +20,12 @@ import {
   drawCaptions,
   drawLog,
   drawMarks,
+  focusedAxisOf,
   isLegible,
   marginOf,
   MARKER,
   marksOf,
   nameOfLane,
-  newestAxisOf,
   sizeOf,
   strongOf,
   widest,
@@ -44,6 +44,9 @@ export const filmOf = ({ film }) => ({
   steps: film.steps.map(step => ({ ...step, ms: step.kind === "nothing" ? 500 : 1300 })),
 });
 
+// The offset that an act of the built-in story has read, or has gone back to.
+const focusOf = ({ kind, rows: [row] }) => ({ read: row.touched[0], seek: 0 })[kind];
+
 // The largest lanes that fit. If none do, the lanes are *dense*: their readers stand beside them.
 function layoutOf({ lanes, steps, legend, order, key }, width) {
   const spare = HEIGHT - (order.length ? ORDER : 0) - (legend.length ? 50 : 0);
@@ -55,9 +58,10 @@ function layoutOf({ lanes, steps, legend, order, key }, width) {
   const texts = rows.flatMap(row => row.records.flat());
   const cell = Math.max(104, widest(texts, 14) + 16);
   const least = width > 500 ? 52 : 38; // the built-in story's orders have up to four letters
+  const focus = (width > 500 ? null : focusOf(steps.at(-1))) ?? count; // a phone names only a few records
   const axisBefore = room =>
     key
-      ? newestAxisOf(count, margin.left, width - room, [least, cell])
+      ? focusedAxisOf(count, margin.left, width - room, [least, cell], focus)
       : axisOf(count, margin.left, width - room, cell);
   const writers = new Set(rows.map(writersOf).filter(Boolean));
   const hasWriters = width > 500 && (isLarge || writers.size > 1);
@@ -126,13 +130,16 @@ function drawDense(p, row, layout, top) {
 // The offsets above the cells, the free slot, and who writes to it.
 function drawEnd(p, row, { axis, tall, isLarge, hasWriters }, top, end) {
   const bold = isLarge && axis.wide > 30;
-  const [older = { end: 0 }] = axis.parts ?? [];
-  for (let offset = 0; offset < older.end; offset += roundUp(20 / older.wide))
-    if (axis.middle(offset) < axis.x(older.end) - 2)
-      p.text(axis.middle(offset), top - 6, `${offset}`, "ink-2", 11, CENTRED);
-  for (let offset = older.end; offset <= row.end; offset++)
+  const [older, named = { first: 0, end: Infinity }, newer] = axis.parts ?? [];
+  for (const part of axis.parts ? [older, newer] : [])
+    for (let offset = part.first; offset < part.end; offset += roundUp(20 / part.wide)) {
+      const x = axis.middle(offset);
+      if (x < axis.x(part.end) - (part === older ? 2 : 5)) p.text(x, top - 6, `${offset}`, "ink-2", 11, CENTRED);
+    }
+  for (let offset = named.first; offset <= Math.min(row.end, named.end - 1); offset++)
     p.text(axis.middle(offset), top - (bold ? 6 : 4), `${offset}`, "ink-2", bold ? 14 : 11, { bold, ...CENTRED });
-  p.rect(axis.x(row.end) + 2, top, axis.wide - 4, tall, { ...GROUNDS.gone, rx: 7 });
+  const slot = row.end < named.end ? axis.wide - 4 : Math.max(1, newer.wide - 2);
+  p.rect(axis.x(row.end) + 2, top, slot, tall, { ...GROUNDS.gone, rx: Math.min(7, slot / 2) });
   if (!hasWriters || !row.writers.length) return;
   const x = axis.x(end + 1);
   const y = top + tall / 2;
@@ -191,7 +198,7 @@ function drawRow(p, at, moment, layout, top) {
   if (layout.captions[at]) drawCaptions(p, layout.sharesCaption ? step.rows : [row], axis, top - numbers - 3);
   if (isDense) return drawDense(p, row, layout, top);
   if (numbers && !at) p.text(0, top - 4, fitting(["offset"], margin.left, 11), "ink-2", 11);
-  drawReaders(p, [row, coming, smooth(partOf(part, ARRIVED, 1))], layout, top);
+  drawReaders(p, [row, coming, smooth(partOf(part, next.kind === "seek" ? 0 : ARRIVED, 1))], layout, top);
   if (axis.isNamed) drawTravels(p, [row, coming], moment, layout, top);
 }
 

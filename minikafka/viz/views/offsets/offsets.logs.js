@@ -1,7 +1,7 @@
 // Logs, as Offsets and Groups draw them. logs.py describes a `lane`, and its `row` at each step.
 //
 // All logs of a picture share one scale. As they get longer, a record is a cell with its name, then a cell without one,
-// and then a part of a stripe. Only the built-in story of Offsets has a scale on which the newest records stay wide.
+// and then a part of a stripe. Only the built-in story of Offsets has a scale on which a few records stay wide.
 
 import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
 import { CENTRED, clipped, recordAt, shortNames } from "../view.shapes.js";
@@ -11,8 +11,8 @@ export const CAPTION = 24; // the height of the words above marked records
 const NAMED = 22; // the least width of a cell with a name
 const SEPARATE = 7; // and of any cell
 export const MARKER = 50; // and of a marker with its whole word
-const THIN = 8; // the width of an old record, while there is room for that
-const NEWEST = 4; // the least number of wide cells, with the free slot
+const THIN = 8; // the width of a record out of focus, while there is room for that
+const FOCUSED = 4; // the least number of wide cells, which may include the free slot
 const DASHED = { stroke_dasharray: "4 3" };
 const LOST = { fill: "lost-soft", ...DEAD };
 
@@ -75,17 +75,23 @@ export function axisOf(count, left, right, most) {
   return { wide, x, middle: offset => x(offset + 0.5), isNamed: wide >= NAMED };
 }
 
-// A scale on which the newest offsets are at least `least` wide, because the others get thin. Both `parts` are scales of
-// their own, for the offsets from `first` up to `end`.
-export function newestAxisOf(count, left, right, [least, most]) {
+// A scale on which the offset `focus` and its neighbours are at least `least` wide, because the others get thin. The three
+// `parts` are scales of their own, for the offsets from `first` up to `end`. The second is the wide one.
+export function focusedAxisOf(count, left, right, [least, most], focus) {
   const room = right - left;
   if (count * least <= room) return axisOf(count, left, right, most);
-  const newest = Math.max(NEWEST, Math.floor((room - count * THIN) / (least - THIN)));
-  const first = count - newest;
-  const older = { ...axisOf(first, left, right - newest * least, most), first: 0, end: first };
-  const newer = { ...axisOf(count, right - count * least, right, most), first, end: count };
-  const x = offset => (offset < first ? older : newer).x(offset);
-  return { ...newer, x, middle: offset => x(offset + 0.5), parts: [older, newer] };
+  const named = Math.max(FOCUSED, Math.floor((room - count * THIN) / (least - THIN)));
+  const first = Math.min(count - named, focus - (focus % named));
+  const thin = (room - named * least) / (count - named);
+  const x = offset => {
+    const at = Math.min(count, Math.max(0, offset));
+    return left + thin * at + (least - thin) * Math.min(named, Math.max(0, at - first));
+  };
+  const partOf = (first, end, wide) => {
+    return { first, end, wide, x, middle: offset => x(offset + 0.5), isNamed: wide >= NAMED };
+  };
+  const parts = [partOf(0, first, thin), partOf(first, first + named, least), partOf(first + named, count, thin)];
+  return { ...parts[1], parts };
 }
 
 // Light words on a dark ground, around the point [x, y].

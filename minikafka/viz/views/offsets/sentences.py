@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterator
 from itertools import groupby
 
 from minikafka.simulator.account.history import ABSENT, Partition
-from minikafka.viz.shared.kills import Kill, kills_text
+from minikafka.simulator.account.kills import Kill
+from minikafka.viz.shared.kills import kills_text
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of

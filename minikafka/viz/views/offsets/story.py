@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 from typing import NotRequired, TypedDict
 
 from minikafka.simulator.account.history import Partition
-from minikafka.viz.shared.kills import KILLS, kills_to_tell
+from minikafka.simulator.account.kills import KILLS
+from minikafka.viz.shared.kills import kills_to_tell
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.duplicates import equals_in
 from minikafka.viz.views.offsets.filters import Choice
@@ -37,7 +37,7 @@ from minikafka.viz.views.run import (
     moment_of,
     paragraph,
 )
-from minikafka.viz.views.waiting import empty_text, waits_text
+from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 
 MOST_IN_ORDER = 40
 MOST_KILLS = 3  # that are sure to have a step
@@ -96,8 +96,9 @@ class Story:
         self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
         equals = equals_in(run.account)
         deeds = [*deeds_of(run, self.partitions, equals), *self.logs.cursors.deeds]
-        self.places = self._places()
-        kills = kills_to_tell(run.account, self.places, run.before)
+        topics = {partition.topic for partition in self.partitions}
+        chosen_clients = self.choice.clients
+        kills = kills_to_tell(run.account, self._consumers(), topics, chosen_clients, run.before)
         self.kills = [it for it in kills if not group or self.logs.is_in(group, it.node, it.moment)]
         for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
             if deed.partition not in self.history or deed.moment > run.last:
@@ -123,27 +124,23 @@ class Story:
         )
         self.note = self._note(skipped=len(series) - len(chosen))
 
-    def _places(self) -> dict[str, list[Partition]]:
-        """The logs to which each consumer matters: it reads them, or its program writes to them."""
+    def _consumers(self) -> set[str]:
+        """Those that read these logs, or whose programs write to them."""
         account = self.run.account
-        written = {(account.programs.get(it.producer), it.partition) for it in account.writes.all}
-        consumers = {read.consumer for read in account.reads.all if not self.choice.clients}
-        places = defaultdict(list)
-        for partition in self.partitions:
-            for who in self.logs.cursors[partition].keys() & self.choice.readers:
-                places[who].append(partition)
-            for who in consumers:
-                if (program := account.programs.get(who)) and (program, partition) in written:
-                    places[who].append(partition)
-        return places
+        writes = (it for it in account.writes.all if it.partition in self.history)
+        programs = {account.programs.get(it.producer) for it in writes} - {None}
+        others = {read.consumer for read in account.reads.all if not self.choice.clients}
+        readers = {who for partition in self.partitions for who in self.logs.cursors[partition]}
+        writers = {who for who in others if account.programs.get(who) in programs}
+        return readers & self.choice.readers | writers
 
     # --- steps ---
     def _series(self) -> Iterator[list[Deed]]:
         """Neighbouring deeds of one kind and one actor make one step, if a lane shows any."""
         acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
-        for moment, who, how, _ in self.kills:
-            if moment > self.run.before:
-                acts += (Deed(moment, how, who, partition) for partition in self.places[who])
+        for kill in self.kills:
+            if kill.moment > self.run.before:
+                acts.append(Deed(kill.moment, kill.how, kill.victim, next(iter(self.tracks))))
         for _, neighbours in groupby(sorted(acts, key=moment_of), key=_subject_of):
             deeds = list(neighbours)
             if any(deed.partition in self.tracks for deed in deeds):
@@ -168,7 +165,8 @@ class Story:
                     last if is_last else max(moment, self._moment_before(series[number + 1][0]))
                 )
             yield self._step(moment, deeds, self.say.step(deeds))
-        summary = self.say.summary(self.deeds, self.notable, self.choice.readers, self.kills)
+        kills = untold_kills(self.kills, waits_in(self.run, "logs", self.choice.clients))
+        summary = self.say.summary(self.deeds, self.notable, self.choice.readers, kills)
         if self.order and summary:
             summary += " The records were not read in the order of sending."
         yield self._step(last, [], self._ending(paragraph(summary, keyless)))

@@ -6,7 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from minikafka.simulator.account.history import ABSENT, Partition
-from minikafka.viz.shared.kills import Kill, counted_kills
+from minikafka.simulator.account.kills import Kill
+from minikafka.viz.shared.kills import counted_kills
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import Logs, Row, Stored, stored_in

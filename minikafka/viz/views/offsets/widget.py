@@ -10,6 +10,7 @@ import traitlets
 
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
+from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.log_strip.widget import LogStrip
 from minikafka.viz.views.offsets.logs import MOST_NAMED
@@ -196,10 +197,13 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
 
     def _make_instrument(self) -> LogStrip:
         run = self._drawn
-        strip = LogStrip(run.trace, topics=sorted({each.topic for each in run.partitions}))
+        programs = run.account.programs
+        names = {it: name for it, name in short_names(run.account).items() if name not in programs}
+        strip = LogStrip._behind(run.trace, sorted({it.topic for it in run.partitions}), names)
         strip.moment = max(0, bisect_right(strip._story.moments.time_us, run.until) - 1)
         readers = (name for lane in strip._story.lanes for name in lane.readers)
-        colours = {name: run.colours.of_reader(name) for name in readers}
+        nodes = {names[it]: it for each in run.partitions for it in names.keys() & each.positions}
+        colours = {name: run.colours.of_reader(nodes.get(name, name)) for name in readers}
         if self.film.get("legend"):  # keys or transactions have the colours
             colours = dict.fromkeys(colours, 0)
         strip.story = {**strip.story, "colours": colours}
