@@ -244,7 +244,7 @@ export function firstOrMore(Subclass, instruments) {
     swap();
     requestAnimationFrame(() => requestAnimationFrame(() => showAfterRun(el))); // it has its height by then
     // An instrument's traits arrive together with `behind`, and it must not take them for later changes.
-    const swapSoon = () => queueMicrotask(swap);
+    const swapSoon = () => Promise.resolve().then(swap);
     for (const name of ["more", "behind"]) model.on(`change:${name}`, swapSoon);
     return () => {
       for (const name of ["more", "behind"]) model.off(`change:${name}`, swapSoon);
