@@ -33,7 +33,11 @@ class Hardware:
 
         sim = mk.Simulator(hardware=mk.Hardware(flush_us=10_000))  # a slow disk
 
-    Rates are in bytes per µs, the same as MB per second.
+    A story sets `sim.hardware = mk.Hardware(…)` in its first line, because a machine keeps the
+    hardware that it was created with.
+
+    Rates are in bytes per µs, the same as MB per second. The model is simple, so only the ratios
+    of simulated throughputs count.
     """
 
     request_us: float = 20.0

@@ -20,7 +20,8 @@ class QuorumConfig(Config, kind="quorum"):
     controller_quorum_fetch_timeout_ms: int = int_(
         2000,
         "A follower whose fetches fail for this long asks for votes. A leader resigns if no "
-        "majority has fetched for 1.5 times this long.",
+        "majority has fetched for 1.5 times this long. A value of 500 ms or less causes needless "
+        "elections, because a leader without new records holds each fetch for 500 ms.",
         at_least(0),
     )
     controller_quorum_election_backoff_max_ms: int = int_(

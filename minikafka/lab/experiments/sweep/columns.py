@@ -11,15 +11,20 @@ consumers.
 A producer's start can take 100 ms, which would be the 99th percentile of a short run, whatever the
 settings are. So its records are left out, with two exceptions. After a fault, a slow start is part
 of the fault's cost. And if a producer sends most of its records at once, there is no other time.
+
+`records_per_s` always counts from the first send. Steady arrivals continue during the start, so
+it does not change their rate. But a burst waits for it, even after a warm-up, and a note says so.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
+from itertools import pairwise
 from math import ceil
-from statistics import mean
+from statistics import mean, median
 from typing import Any
 
 from minikafka.engine.consumer.node import ConsumerNode
@@ -88,6 +93,13 @@ WITH_START = (
     "The percentiles include the start of a producer that began after a fault, or that sent most "
     "of its records before its first acknowledgement."
 )
+THROUGHPUT_NOTE = (
+    "records_per_s includes a producer's start and any warm-up, so it can be far too low. To "
+    "measure without them, send a record to each partition, flush, and set began = sim.now. Then "
+    'send n records, flush, and return {"warm_per_s": n * 1e6 / (sim.now - began)}.'
+)
+SLOWDOWN = 1.1
+"""A start gets that note if the producer's rate is this many times higher without it."""
 RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
 UNFINISHED_NOTE = (
     "In some runs, work_lost counts work that was still not done, and may be only late."
@@ -198,6 +210,7 @@ class Meter:
         has_others = any(write.is_foreign for write in writes)
         row["failed"] = None if has_others else failed
         row["waiting"] = None if has_others else unacknowledged - failed
+        self._note(THROUGHPUT_NOTE, self._count_slowed(account) > MANY * acknowledged)
         self._note(ACKS_0_NOTE, tally.has_acks_0)
         self._note(OTHER_PRODUCERS_NOTE, has_others)
         return row
@@ -215,18 +228,32 @@ class Meter:
         return early
 
     def _latencies(self, account: Account, first_fault: int) -> list[int]:
-        by_producer: dict[object, dict[Send, int]] = defaultdict(dict)
-        for write in account.writes.all:
-            if write.ended and write.outcome == "acknowledged":
-                ends = by_producer[write.producer, id(write.sends[0].settings)]
-                ends |= dict.fromkeys(write.sends, account.history.time_of(write.ended))
         times = []
-        for ends in by_producer.values():
+        for ends in _acknowledgements(account):
             start = self._start_of(ends, min(ends.values()), first_fault)
             self.notes.add(WITH_START if start is None else WITHOUT_START)
             self._starts.update(start or ())
             times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
         return times
+
+    def _count_slowed(self, account: Account) -> int:
+        """The number of acknowledged records from producers whose start has lowered their rate."""
+        return sum(len(ends) for ends in _acknowledgements(account) if self._is_slowed(ends))
+
+    def _is_slowed(self, ends: dict[Send, int]) -> bool:
+        """Whether a producer has sent most records during its start, or much faster after it."""
+        times = sorted(map(self._began, ends))
+        early_count = bisect_left(times, min(ends.values()))
+        if 2 * early_count > len(times):
+            return True
+        if all(send.queued_us is not None for send in ends):
+            return False  # `sim.arrivals` sets the rate, so any difference is random
+        # A warm-up may continue after the first acknowledgement.
+        later = times[max(early_count, int(MANY * len(times))) :]
+        # In a paced loop, the last record is followed by a pause, as all others are.
+        pause = median([after - before for before, after in pairwise(times)] or [0])
+        end = max(*ends.values(), min(times[-1] + pause, self._sim.now))
+        return (end - times[0]) / len(times) > SLOWDOWN * (end - later[0]) / len(later)
 
     def _arriving(self) -> Row:
         arrivals = self._sim.all_arrivals
@@ -291,6 +318,16 @@ class Meter:
     def _note(self, note: str, applies: object) -> None:
         if applies:
             self.notes.add(note)
+
+
+def _acknowledgements(account: Account) -> list[dict[Send, int]]:
+    """For each start of a producer, the times at which its records were acknowledged."""
+    by_producer: dict[object, dict[Send, int]] = defaultdict(dict)
+    for write in account.writes.all:
+        if write.ended and write.outcome == "acknowledged":
+            ends = by_producer[write.producer, id(write.sends[0].settings)]
+            ends |= dict.fromkeys(write.sends, account.history.time_of(write.ended))
+    return [*by_producer.values()]
 
 
 def _batching(writes: list[Write]) -> Row:

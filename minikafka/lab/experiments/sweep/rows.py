@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from html import escape
 from numbers import Real
 from statistics import median
-from textwrap import fill, wrap
+from textwrap import TextWrapper, fill, wrap
 from typing import TYPE_CHECKING, Any
 
 from minikafka.lab.experiments.sweep.columns import FAILURE, TITLES, Row
@@ -21,6 +21,8 @@ MAX_FAILURES = 5
 """A table names the failure of this many combinations."""
 HARMS = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_reordered")
 IDEAS = ("write", "commit", "read", "rule", "lost")
+NOTE_WIDTH = 58
+"""The characters in a line of a figure's notes. Plotly cannot wrap text, so they fit a phone."""
 
 
 class Rows(list[Row]):
@@ -98,6 +100,7 @@ class Rows(list[Row]):
         With `against`, it is a curve through the medians, and each bar spans the runs of all seeds.
         `against` is on the x axis: a setting, or a column with a point for each first setting.
         If a program has failed, the title says so, and a cross marks each of those runs.
+        The notes of the printed table are below the chart.
         """
         with needs("a chart", "lab"):
             from minikafka.viz.render.plots import Chart
@@ -133,6 +136,10 @@ class Rows(list[Row]):
             layout |= self._alarming_title(layout["title"])
             layout["scattermode"] = "overlay" if against else "group"
             layout["scattergap"] = 0.3  # as between boxes
+        if notes := [*filter(None, self._failures()), *self._hidden_harms(), *self.notes]:
+            is_category = layout["xaxis"].get("type") == "category"
+            labels = {str(row[first]) for row in self if is_category}
+            layout |= _footnotes(notes, layout, _axis_height(labels))
         return Chart(traces + crosses, layout=layout)
 
     def _error(self, text: str) -> ValueError:
@@ -142,7 +149,7 @@ class Rows(list[Row]):
     def _alarming_title(self, title: str) -> Row:
         """The layout for a title that begins with the first failure."""
         first = self._failed[0][FAILURE].partition(" It fails at ")[0]
-        cause = [escape(it, quote=False) for it in wrap(first, 85, max_lines=3)]
+        cause = [_as_text(it) for it in wrap(first, 85, max_lines=3)]
         lines = [f"<b>{self._alarm} (✖)</b>"]
         lines += [f'<span style="font-size:12px">{line}</span>' for line in cause]
         place = {"y": 1, "yanchor": "top", "pad": {"t": 28}}
@@ -191,6 +198,38 @@ class Rows(list[Row]):
         below = [round(median(values) - min(values), 6) for values in runs]
         bars = {"array": above, "arrayminus": below, "symmetric": False}
         return curve.update(y=[_median(rows, of) for rows in points], error_y=bars)
+
+
+def _footnotes(notes: list[str], layout: Row, axis_height: int) -> Row:
+    """The layout for notes below the x axis. The figure grows, so the chart keeps its size."""
+    wrapper = TextWrapper(NOTE_WIDTH, "• ", "  ", break_on_hyphens=False)
+    lines = [_as_text(line) for note in notes for line in wrapper.wrap(note.strip())]
+    annotation = {
+        "text": "<br>".join(lines),
+        "font": {"size": 11, "color": LIGHT["ink-2"]},
+        "bgcolor": LIGHT["surface"],  # covers the end of a very long label
+        "align": "left",
+        "showarrow": False,
+    }
+    annotation |= {"xref": "paper", "x": 0, "xanchor": "left", "xshift": -48}
+    annotation |= {"yref": "paper", "y": 0, "yanchor": "top", "yshift": -axis_height}
+    bottom = axis_height + 15 * len(lines) + 8
+    return {
+        "annotations": [annotation],
+        "margin": {**layout.get("margin", {}), "b": bottom},
+        "height": layout["height"] + bottom - 44,  # the template's margin is 44
+    }
+
+
+def _axis_height(labels: set[str]) -> int:
+    """The pixels that an x axis may need. In a narrow figure, plotly rotates its labels."""
+    longest = min(max(map(len, labels), default=0), 40)
+    return max(64, 40 + 7 * longest)
+
+
+def _as_text(line: str) -> str:
+    """A line in which plotly finds neither tags nor a formula."""
+    return escape(line, quote=False).replace("$", "&#36;")
 
 
 def _are_numbers(values: list[Any]) -> bool:

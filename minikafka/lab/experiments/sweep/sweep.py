@@ -61,6 +61,9 @@ def sweep(
     leave out the start of each producer. A story with consumers also gets their columns, such as
     the time from send to poll.
 
+    `records_per_s` counts from the first send to the end of the story, so it includes a producer's
+    start and any warm-up. Simulated throughputs depend on `mk.Hardware`: use only their ratios.
+
     If a program fails, or loses work without any fault, the table and the figures begin with that.
     Each row then begins with the column `program_failure`, which is "" for the other runs.
 

@@ -6,7 +6,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.lab.experiments.sweep.columns import WITH_START, WITHOUT_START
+from minikafka.lab.experiments.sweep.columns import THROUGHPUT_NOTE, WITH_START, WITHOUT_START
 from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.replay.fault_phrases import Act
@@ -59,7 +59,8 @@ def test_a_burst_and_a_start_during_an_outage_are_not_left_out():
         sim.run(3_000)
 
     burst, outage = rows = sweep(late, {"pause_ms": [0, 500]}, **REGION)
-    assert 0 < burst["p99_ms"] < 500 < outage["p99_ms"] and rows.notes == (WITH_START,)
+    assert 0 < burst["p99_ms"] < 500 < outage["p99_ms"]
+    assert rows.notes == (WITH_START, THROUGHPUT_NOTE)
 
 
 @pytest.mark.slow
