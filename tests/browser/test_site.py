@@ -209,6 +209,8 @@ def test_the_reference_has_every_public_name_and_event(folder: Path) -> None:
     api = (folder / "api.html").read_text(encoding="utf-8")
     for name in (*mk.__all__, *lab.__all__, *NAMES, "Finding", "Rows", "Exhibit"):
         assert f'<h3 id="{name}">' in api
+    anchors = re.findall(r'<h\d [^>]*id="(.*?)"', api)
+    assert len(anchors) == len(set(anchors))
     assert "Commit without waiting." in api
     assert 'href="manual-configs.html#producer"' in api
     events = (folder / "events.html").read_text(encoding="utf-8")
@@ -299,6 +301,40 @@ def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
     page.wait_for_url("**/manual-configs.html#producer*")
     line = page.locator("li", has_text="linger.ms = 5").element_handle()
     page.wait_for_function("node => node.getBoundingClientRect().bottom < innerHeight", arg=line)
+    visit.leave()
+
+
+@pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download MiniSearch")
+def test_the_search_leads_to_a_method(browser: Any, folder: Path) -> None:
+    visit = Visit(browser, folder.as_uri(), "glossary.html")
+    page = visit.page
+    page.keyboard.press("/")
+    box, results = page.get_by_role("searchbox"), page.locator(".search li a")
+    for query, method in {
+        "Producer.send": "Producer.send",
+        'producer.send("a.b")': "Producer.send",
+        "mk.Producer.flu": "Producer.flush",
+        "tiny.Producer.send": "tiny.Producer.send",
+        "sim.cut": "Simulator.cut",
+        "delete_topics": "Admin.delete_topics",
+        "delete_top": "Admin.delete_topics",
+        "broker.kill": "SimulatedBroker.kill",
+        "sim.network.set_link": "Network.set_link",
+    }.items():
+        box.fill(query)
+        assert results.first.get_attribute("href") == f"api.html#{method}", query
+    box.fill("node_id")  # a config, and also a property
+    assert results.first.inner_text().startswith("Configs")
+    box.fill("commit")  # an ordinary word, and also a method
+    assert results.all_inner_texts().index("API reference › Consumer.commit") == 5
+    box.fill("Simulator.cut")
+    box.press("Enter")
+    page.wait_for_url("**/api.html#Simulator.cut")
+    assert page.inner_text("h4:target") == "Simulator.cut"
+    page.wait_for_function("document.querySelector(':target').getBoundingClientRect().top < 200")
+    assert all(
+        each.startswith("minikafka") for each in page.locator(".sections a").all_inner_texts()
+    )
     visit.leave()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import inspect
 import json
 import re
 import sys
@@ -15,7 +16,7 @@ pytest.importorskip("nbformat", reason="needs the lab extra")
 
 from kernel.markup import code, markdown
 from nbformat import read, v4, validate
-from pages import search
+from pages import reference, search
 from pages.frame import Link, Place
 from pages.outline import Section, outline
 from pages.page import Site, start
@@ -137,6 +138,31 @@ def test_the_search_has_the_text_and_the_code_but_no_answers() -> None:
     )
     [document] = json.loads(script.partition(" = ")[2].rstrip(";\n"))
     assert document["address"] == "a.html#One"
+
+
+def test_the_reference_shows_the_members_for_users_as_the_source_has_them(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    class Shop:
+        _INTERNAL = frozenset({"tidy"})
+
+        def __init__(self, *, name: str = "", **configs: Any) -> None: ...
+        def sell(self, *, name: str = "", **configs: Any) -> None: ...
+        def buy(self) -> None: ...
+        def tidy(self) -> None: ...
+
+    for_tab = inspect.signature(lambda *, name="", linger_ms=5, **configs: None)
+    for value in (Shop, Shop.sell):
+        monkeypatch.setattr(value, "__signature__", for_tab, raising=False)
+    for method in (Shop.sell, Shop.buy, Shop.tidy):
+        method.__module__ = "minikafka"
+    names = {"minikafka": {"Shop": Shop}, "minikafka.tiny": {}}
+    monkeypatch.setattr(reference, "public_names", lambda: names)
+    monkeypatch.setattr(reference, "SIMULATED", ())
+    _, shop, _ = outline(html(reference.api()))
+    assert shop.members == ["Shop.sell", "Shop.buy"]
+    short = "(*, name='', **configs)"
+    assert shop.blocks == [f"Shop{short}", "Shop.sell", f"sell{short}", "Shop.buy", "buy()"]
 
 
 def test_the_chapters_of_the_eight_pieces_link_to_their_files() -> None:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from html.parser import HTMLParser
 
 HEADINGS = {"h1": 1, "h2": 2, "h3": 3}
-BLOCKS = {"p", "li", "tr", "pre", "summary", *HEADINGS}
+BLOCKS = {"p", "li", "tr", "pre", "summary", "h4", *HEADINGS}
 ANSWERS = "Answer", "Hint", "One solution", "The obvious", "What should you see?", "정답", "힌트"
 """A folded part whose summary begins so is left out."""
 BREAK = "\0"
@@ -20,6 +20,8 @@ class Section:
     title: str = ""
     blocks: list[str] = field(default_factory=list)
     """The text of each paragraph, list item, table row and line of code."""
+    members: list[str] = field(default_factory=list)
+    """In the API reference, a class's methods and properties. Each is an anchor and a block."""
 
 
 def outline(html: str) -> list[Section]:
@@ -40,7 +42,7 @@ class _Reader(HTMLParser):
         attributes = dict(attrs)
         if self.skipped_depth:
             self.skipped_depth += tag == self.skipped_tag
-        elif attributes.get("class") in ("outputs", "notes"):
+        elif attributes.get("class") in ("outputs", "notes", "members"):
             self.skipped_tag, self.skipped_depth = tag, 1
         elif tag in ("br", "td", "th"):
             self.text += BREAK
@@ -48,6 +50,8 @@ class _Reader(HTMLParser):
             self.end_block(tag="")
             if tag in HEADINGS:
                 self.sections.append(Section(HEADINGS[tag], attributes.get("id") or ""))
+            elif attributes.get("class") == "member":
+                self.sections[-1].members.append(attributes.get("id") or "")
 
     def handle_endtag(self, tag: str) -> None:
         if self.skipped_depth:

@@ -27,6 +27,9 @@ from minikafka.lab.experiments.search.search import Finding
 from minikafka.lab.experiments.sweep.sweep import Rows
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.simulator.listening.listener import Listener
+from minikafka.simulator.machine import SimulatedBroker
+from minikafka.simulator.network import Network
+from minikafka.simulator.programs.process import Process
 from minikafka.streams.dsl import GroupedStream, GroupedTable
 from minikafka.streams.processor import KeyValueStore, ReadOnlyStore
 from minikafka.support.loggers import EVENTS
@@ -43,6 +46,8 @@ RETURNED: dict[str, list[type]] = {
     "minikafka.connect": [Context, Connectors],
 }
 """Classes that users get from calls, and so never import."""
+SIMULATED = SimulatedBroker, Process, Network
+"""The parts of a simulator that a story handles. Only some of their methods are for users."""
 CONFIGS = {
     "producer": ["Producer", "Simulator.producer"],
     "consumer": ["Consumer", "Simulator.consumer"],
@@ -62,7 +67,7 @@ INTERNAL = (
     r"|tiny\.Broker\..*|tiny\.(Producer|Consumer)\.(?!(send|flush|poll|commit|close)$).*"
     r"|.*\.(open|model_id|get_state)"
 )
-"""The methods that only other parts of the package call."""
+"""The methods that only other parts of the package call. A class may name more in `_INTERNAL`."""
 MESSAGES = ("sent", "delivered", "left", "closed", "dropped")
 EXAMPLE_CHARACTERS = 240
 
@@ -87,6 +92,7 @@ def public_names() -> dict[str, dict[str, Any]]:
 def api() -> str:
     """The public names of each module, and the rules."""
     sections = public_names()
+    sections["minikafka"] |= {each.__name__: each for each in SIMULATED}
     # The tiny Kafka has a Producer too, and each heading needs its own anchor.
     tiny = sections["minikafka.tiny"]
     sections["minikafka.tiny"] = {f"tiny.{name}": value for name, value in tiny.items()}
@@ -127,19 +133,34 @@ def _links(names: Any) -> str:
 
 
 def _members(name: str, owner: type) -> Iterator[str]:
+    """A line of links to a class's members, and then each member below its own heading."""
+    members = dict(_public_members(name, owner))
+    if len(members) > 1:
+        links = " ".join(f'<a href="#{name}.{each}">{each}</a>' for each in sorted(members))
+        yield f'<p class="members">{links}</p>'
+    for each, value in members.items():
+        title = f"{name}.{each}"
+        yield f'<h4 class="member" id="{title}"><a href="#{title}">{title}</a></h4>'
+        yield from _described(title, value)
+
+
+def _public_members(name: str, owner: type) -> Iterator[tuple[str, Any]]:
     """The public methods and properties that the package defines for a class."""
     members = {each: value for base in owner.__mro__[::-1] for each, value in vars(base).items()}
     for each in dict.fromkeys([*vars(owner), *members]):  # in the order of the source
-        value = members[each]
-        function = value.fget if isinstance(value, property) else getattr(value, "__func__", value)
-        is_ours = inspect.isfunction(function) and function.__module__.startswith("minikafka")
-        if is_ours and not re.fullmatch(INTERNAL, f"{name}.{each}"):
-            yield from _described(f"{name}.{each}", function, not isinstance(value, property))
+        if each in getattr(owner, "_INTERNAL", ()) or re.fullmatch(INTERNAL, f"{name}.{each}"):
+            continue
+        value = getattr(members[each], "__func__", members[each])
+        function = value.fget if isinstance(value, property) else value
+        if inspect.isfunction(function) and function.__module__.startswith("minikafka"):
+            yield each, value
 
 
-def _described(name: str, value: Any, is_called: bool = True) -> Iterator[str]:
-    prefix = "async " * inspect.iscoroutinefunction(value)
-    yield f"```python\n{prefix}{_signature(name, value) if is_called else name}\n```"
+def _described(name: str, value: Any) -> Iterator[str]:
+    if not isinstance(value, property):
+        prefix = "async " * inspect.iscoroutinefunction(value)
+        called = name.rpartition(".")[2]
+        yield f"```python\n{prefix}{_signature(called, value)}\n```"
     text = inspect.getdoc(value) or ""  # a method may inherit its docstring
     yield from _paragraphs(text.partition(CONFIGS_HEADING)[0])
     for heading, users in CONFIGS.items():
@@ -177,12 +198,20 @@ def _signature(name: str, value: Any) -> str:
     bare = [
         each.replace(annotation=each.empty)
         for each in parameters
-        if each.name not in ("self", "cls")
+        if each.name not in ("self", "cls") and not _is_added_config(each, value)
     ]
     text = re.sub(r"<function (\w+) at \w+>", r"\1", f"{name}{inspect.Signature(bare)}")
     text = re.sub(r"<function <lambda> at \w+>|<factory>", "...", text)
     text = text.replace("=Ellipsis", "=...")
     return textwrap.fill(text, 80, subsequent_indent="    ", break_on_hyphens=False)
+
+
+def _is_added_config(parameter: inspect.Parameter, value: Any) -> bool:
+    """Whether a keyword is not in the source, because `__signature__` adds it for Tab."""
+    function = inspect.unwrap(value.__init__ if inspect.isclass(value) else value)
+    if parameter.kind != parameter.KEYWORD_ONLY or not inspect.isfunction(function):
+        return False
+    return parameter.name not in inspect.getargs(function.__code__).args
 
 
 def events() -> str:

@@ -1,6 +1,8 @@
 // The search dialog. The library and the text of the site (search.py) are loaded when it first opens.
 
 const MOST_RESULTS = 20;
+const SECTIONS_BEFORE_GUESSES = 5;
+const MOST_GUESSES = 3;
 const EXCERPT_LETTERS = 180;
 const COMMON_WORDS = new Set(
   `a about after an and any are as be between but by can cannot could difference do does doesn don for from get getting
@@ -55,6 +57,7 @@ class Search {
     const languages = ["en", document.documentElement.lang];
     this.sections = globalThis.sections.filter(each => languages.includes(each.language));
     for (const each of this.sections) each.phrases = phraseOf([each.title, ...each.blocks].join(" "));
+    this.members = this.sections.flatMap(membersOf);
     this.index = new MiniSearch({ fields: ["page", "title", "text"], processTerm: termsOf });
     this.index.addAll(this.sections.map(({ page, title, blocks }, id) => ({ id, page, title, text: blocks.join("\n") })));
     this.show();
@@ -83,13 +86,36 @@ class Search {
     });
   }
 
+  // Methods are looked up by name, because hundreds of short entries in the index would displace the chapters.
+  // `named` has those that the query spells as code. A word such as "commit" may mean something else, so it gives `guesses`.
+  findMembers(query) {
+    const code = query.toLowerCase().replace(/\([^)]*\)?/g, "");
+    const [name, owner] = code.split(".").reverse();
+    const exact = this.members.filter(each => each.name === name);
+    const begun = this.members.filter(each => each.name !== name && each.name.startsWith(name));
+    if (this.sections.some(({ blocks }) => blocks.some(block => defines(block, query)))) return { named: [], guesses: exact };
+    // A variable usually has a part of its class's name: `sim` is a Simulator, and `broker` is a SimulatedBroker.
+    const fitOf = each => each.title.toLowerCase() === code ? 3 : each.owner.startsWith(owner) + each.owner.endsWith(owner);
+    const owned = owner ? [exact, begun].flatMap(members => members.filter(fitOf).sort((a, b) => fitOf(b) - fitOf(a))) : [];
+    if (owned.length) return { named: owned, guesses: [] };
+    if (exact.length && /^\.|[_(]/.test(query)) return { named: exact, guesses: [] };
+    return { named: /_\w{3}/.test(name) ? begun : [], guesses: exact };
+  }
+
   show() {
     if (!this.index) return;
     const query = this.input.value.trim();
-    const found = this.find(query);
+    const { named, guesses } = this.findMembers(query);
+    const found = [...named, ...this.find(query)];
+    found.splice(SECTIONS_BEFORE_GUESSES, 0, ...guesses.slice(0, MOST_GUESSES));
     const limit = found.length > MOST_RESULTS ? ` (${WORDS.search_best.replace("{count}", MOST_RESULTS)})` : "";
     this.count.textContent = query && `${WORDS.search_found} ${found.length}${limit}`;
-    this.list.replaceChildren(...found.slice(0, MOST_RESULTS).map(each => this.result(each, query)));
+    this.list.replaceChildren(...found.slice(0, MOST_RESULTS).map(each => each.owner ? this.entry(each) : this.result(each, query)));
+  }
+
+  entry({ address, page, title, excerpt }) {
+    const link = create("a", { href: address, onclick: () => this.dialog.close() }, title === page ? page : `${page} › ${title}`);
+    return create("li", {}, link, create("p", {}, ...excerpt));
   }
 
   result({ id, terms }, query) {
@@ -101,10 +127,8 @@ class Search {
     const { block, from, to } = firstMatch([...definitions, title, ...best], [query])
       ?? firstMatch([title, best[0]], terms) ?? { block: title };
     const isInTitle = block === title;
-    const link = create("a", { href: isInTitle ? address : address + this.textFragment(page, block), onclick: () => this.dialog.close() },
-      title === page ? page : `${page} › ${title}`);
     const excerpt = isInTitle ? excerptOf(blocks[0], 0, 0) : excerptOf(block, from, to);
-    return create("li", {}, link, create("p", {}, ...excerpt));
+    return this.entry({ address: isInTitle ? address : address + this.textFragment(page, block), page, title, excerpt });
   }
 
   // With this after an anchor, a browser scrolls to the block. It takes the first match, so the words must be unique.
@@ -114,6 +138,17 @@ class Search {
     const isUnique = texts.filter(text => plain(text).includes(plain(words))).length === 1;
     return isUnique ? `:~:text=${encodeURIComponent(words).replaceAll("-", "%2D")}` : "";
   }
+}
+
+// The methods and properties in a section of the API reference. The text of each ends at the next one's heading.
+function membersOf({ address, page, blocks, members }) {
+  const starts = members.map(title => blocks.indexOf(title));
+  return members.map((title, i) => {
+    const [name, owner] = title.toLowerCase().split(".").reverse();
+    const text = blocks.slice(starts[i] + 1, starts[i + 1]).join("\n").replaceAll(",\n", ", ");
+    const excerpt = excerptOf(text.split("\n", 2).join("\n"), 0, 0);
+    return { name, owner, address: `${address}.${title.split(".").at(-1)}`, page, title, excerpt };
+  });
 }
 
 // "Rebalance", "rebalances" and "rebalancing" have the same stem. A common word has none.

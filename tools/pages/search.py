@@ -48,6 +48,7 @@ def documents(pages: Iterable[tuple[Place, list[Section]]]) -> str:
             "weight": weight,
             "title": section.title,
             "blocks": section.blocks,
+            "members": section.members,
         }
         for place, sections in pages
         if (weight := next(WEIGHTS[start] for start in WEIGHTS if re.match(start, place.file)))
