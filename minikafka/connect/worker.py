@@ -44,7 +44,8 @@ from minikafka.connect.plugins import Plugins, log
 from minikafka.connect.settings import Setup, WorkerConfig, WorkerSettings
 from minikafka.connect.store import Store
 from minikafka.connect.tasks import Task
-from minikafka.engine.config import ConfigError, lists_configs
+from minikafka.engine.config import ConfigError
+from minikafka.engine.config_help import lists_configs
 from minikafka.version import __version__
 from minikafka.wire.errors import ErrorCode, KafkaError
 

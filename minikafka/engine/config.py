@@ -25,15 +25,14 @@ Differs: a config's value cannot be NaN. Kafka accepts NaN as a number within an
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from collections.abc import Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from enum import IntEnum
 from math import isfinite
-from typing import Any, ClassVar, NamedTuple, Protocol, Self, TypeVar, dataclass_transform
+from textwrap import wrap
+from typing import Any, ClassVar, NamedTuple, Protocol, Self, dataclass_transform
 
 from minikafka.support.numeric import plain
-
-T = TypeVar("T")
 
 Value = bool | int | float | str | tuple[str, ...] | None
 """The types of parsed values."""
@@ -150,6 +149,13 @@ def one_of(*values: Value) -> OneOf:
     return OneOf(values)
 
 
+WITHOUT_EFFECT = re.compile(
+    r"(log\.)?(preallocate|local\.retention\.)|share\.|streams\.|remote\.log\."
+    r"|.*ssl\.(keystore\.password|truststore\.(password|type))"
+)
+"""The configs of features that minikafka lacks. They are accepted, so that Kafka's files work."""
+
+
 class ConfigKey(NamedTuple):
     """One config. If its default is None, it may be unset."""
 
@@ -164,6 +170,17 @@ class ConfigKey(NamedTuple):
     def snake(self) -> str:
         """The name as a Python parameter: `segment_ms`."""
         return self.name.replace(".", "_")
+
+    @property
+    def has_effect(self) -> bool:
+        return not WITHOUT_EFFECT.match(self.name)
+
+    @property
+    def meaning(self) -> str:
+        """What the config does in minikafka, for `help` and the manual."""
+        if self.has_effect:
+            return self.documentation
+        return "minikafka accepts this config, but it has no effect."
 
     def parse(self, given: object) -> Value:
         """Parse `given` (text or a Python value). Raises ConfigError if it is not valid."""
@@ -306,6 +323,15 @@ class ConfigTable:
                     other = key.name.removesuffix(name) + synonym
                     self._by_snake |= dict.fromkeys((other, other.replace(".", "_")), key)
 
+    def __repr__(self) -> str:
+        return f"ConfigTable({len(self)} {self.kind} configs)"
+
+    @property
+    def __doc__(self) -> str:  # type: ignore[override]
+        """The text of `help(table)`."""
+        lines = listing(self.keys[name] for name in sorted(self.keys))
+        return "\n".join([f"All {self.kind} configs, with their defaults:", "", *lines])
+
     def __iter__(self) -> Iterator[ConfigKey]:
         return iter(self.keys.values())
 
@@ -410,6 +436,8 @@ class Config:
     TABLE: ClassVar[ConfigTable] = ConfigTable("", ())
     DEFAULTS: ClassVar[Mapping[str, Any]] = {}
     """All keys, by snake_case name."""
+    MAIN: ClassVar[tuple[str, ...]] = ()
+    """The configs that matter most, which docstrings list (config_help.py)."""
     HIDDEN: ClassVar[tuple[str, ...]] = ()
     """The fields that `repr` hides like passwords, although they are not configs."""
 
@@ -471,34 +499,12 @@ class Config:
 
 # --- help -----------------------------------------------------------------------------------
 
-CONFIGS_HEADING = "The configs, with their defaults:"
-HELP_WIDTH = 88
+CONFIGS_HEADING = "The main configs, with their defaults:"
+HELP_WIDTH = 96
 
 
-def lists_configs(*configs: type[Config], without: Iterable[str] = ()) -> Callable[[T], T]:
-    """Append these configs to a docstring of several lines, so that `help` and `?` show them.
-
-        linger_ms=5
-            How long a batch that is not full waits for more records.
-
-    `without` names the configs that the class or function sets itself.
-    """
-
-    def extend(owner: T) -> T:
-        if owner.__doc__:  # `python -OO` removes docstrings
-            keys = {key.snake: key for config in configs for key in config.TABLE}
-            lines = ["", CONFIGS_HEADING, ""]
-            for name in sorted(keys.keys() - without):
-                lines.append(f"    {name}={keys[name].default!r}")
-                lines += _wrapped(keys[name].documentation)
-            text, _, margin = owner.__doc__.rpartition("\n")
-            owner.__doc__ = f"\n{margin}".join([text, *lines, ""])
-        return owner
-
-    return extend
-
-
-def _wrapped(text: str) -> list[str]:
-    """Indented lines. A broker runs this when it starts, and `textwrap` is too slow for that."""
-    end = text.rfind(" ", 0, HELP_WIDTH) if len(text) > HELP_WIDTH else -1
-    return [f"        {text}"] if end < 0 else [f"        {text[:end]}", *_wrapped(text[end + 1 :])]
+def listing(keys: Iterable[ConfigKey]) -> Iterator[str]:
+    """The lines for `help`: each config with its default, and below that its meaning."""
+    for key in keys:
+        yield f"    {key.snake}={key.default!r}"
+        yield from wrap(key.meaning, HELP_WIDTH, initial_indent=8 * " ", subsequent_indent=8 * " ")

@@ -23,7 +23,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
 from random import Random
-from typing import Any, NoReturn, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol, Self, TypeVar
 
 from minikafka.engine.admin import Admin
 from minikafka.engine.client.arguments import function, milliseconds
@@ -35,6 +35,9 @@ from minikafka.engine.producer.producer import INTERRUPTED_CLOSE_MS, Producer
 from minikafka.node import Host, Node, World
 from minikafka.ruleset import RuleError
 from minikafka.support.numeric import plain
+
+if TYPE_CHECKING:
+    from minikafka.engine import config_keywords  # for Tab
 
 T = TypeVar("T")
 C = TypeVar("C", bound="_Client")
@@ -100,6 +103,8 @@ class App:
 
         `help(mk.Producer)` lists the configs.
         """
+        if TYPE_CHECKING:
+            config_keywords.producer(**configs)
         return self._client(AsyncProducer, "producer", given, configs)
 
     def consumer(self, given: Servers | None = None, /, **configs: Any) -> AsyncConsumer:
@@ -107,6 +112,8 @@ class App:
 
         `help(mk.Consumer)` lists the configs.
         """
+        if TYPE_CHECKING:
+            config_keywords.consumer(**configs)
         return self._client(AsyncConsumer, "consumer", given, configs)
 
     def admin(self, given: Servers | None = None, /, **configs: Any) -> AsyncAdmin:
@@ -114,6 +121,8 @@ class App:
 
         `help(mk.Admin)` lists the configs.
         """
+        if TYPE_CHECKING:
+            config_keywords.admin(**configs)
         return self._client(AsyncAdmin, "admin", given, configs)
 
     def configure(self, configs: Mapping[str, Any]) -> None:

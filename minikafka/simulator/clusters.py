@@ -13,6 +13,22 @@ from minikafka.engine.broker.settings.listeners import Endpoint, Listener
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.wire.types import random_uuid, uuid_text
 
+MAIN_CONFIGS = (
+    "num_partitions",
+    "default_replication_factor",
+    "min_insync_replicas",
+    "auto_create_topics_enable",
+    "fast_failover_enable",
+    "broker_session_timeout_ms",
+    "broker_heartbeat_interval_ms",
+    "replica_lag_time_max_ms",
+    "unclean_leader_election_enable",
+    "controller_quorum_fetch_timeout_ms",
+    "log_flush_interval_messages",
+    "group_initial_rebalance_delay_ms",
+)
+"""The configs that the help of `Simulator.cluster` lists."""
+
 
 @dataclass(frozen=True)
 class NodeLayout:

@@ -16,10 +16,12 @@ from minikafka.node import NEVER, Channel, Closed, Message, Node, Request, Respo
 from minikafka.ruleset import OUR_RULES
 from minikafka.simulator.disk import FlushFailed, Killed, MemoryFiles
 from minikafka.simulator.event_limit import spend
+from minikafka.simulator.leaders import NO_METADATA, newest_metadata
 from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
 from minikafka.simulator.programs.loop_guard import LoopGuard, longest_timeout_ms
 from minikafka.simulator.replay.recording import recorded
+from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import NO_CAUSE, warn_caller
 
 if TYPE_CHECKING:
@@ -53,8 +55,13 @@ class _Entered:
                 self._host.unlock()
 
 
-class SimulatedHost:
+class SimulatedHost(HidesInternals):
     """A simulated machine: a node, its disk, and the time until which it is busy."""
+
+    _INTERNAL = words_in(
+        "arriving boot busy_until calling channels deliver due finish_sending guard is_engine "
+        "lock monotonic_us place process recording turn unlock"
+    )
 
     process: str | None = None
     """The process to which this client belongs."""
@@ -188,7 +195,7 @@ class SimulatedHost:
 
     @recorded
     def restart(self) -> None:
-        """Start again after `crash` or `close`, using the data on disk."""
+        """Start again after `kill`, `crash` or `close`, using the data on disk."""
         if self.alive:
             raise ValueError(f"{self.name} is running")
         self.boot()
@@ -222,6 +229,7 @@ class SimulatedHost:
 
     # --- Host --------------------------------------------------------------------
     def entered(self, turn: bool = True) -> _Entered:
+        """A `with` block in which a program may change its own node, which then gets a turn."""
         spend()  # a loop around poll(timeout_ms=0) causes no events
         return _Entered(self, turn)
 
@@ -241,6 +249,7 @@ class SimulatedHost:
             self._holds.pop().release()
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+        """Let time pass until `done()` is true. Returns False after the timeout."""
         sim = self._sim
         if is_beside(sim):
             return exclusively(sim.run_until, done, timeout_ms)
@@ -419,13 +428,25 @@ class ProcessHost(SimulatedHost):
 
 
 class SimulatedBroker(SimulatedHost):
-    """A broker's machine: `address`, `crash()`, `restart()`, and the broker itself as `node`."""
+    """The machine of a broker or a controller, with its `name`, `node_id` and `address`.
+
+    `kill` ends its process, `crash` cuts its power, and `close` stops it cleanly. `restart` starts
+    it again after any of these. `pause` suspends it until `resume`. `node` is the broker itself.
+    """
 
     node: Broker
     files: MemoryFiles
+    _earlier_metadata = NO_METADATA
+    """What its former nodes knew, because a new one needs time to learn what is committed."""
+
+    def boot(self) -> None:
+        has_run_on_this_disk = hasattr(self, "node") and self.files.list()
+        self._earlier_metadata = newest_metadata([self]) if has_run_on_this_disk else NO_METADATA
+        super().boot()
 
     @property
     def node_id(self) -> int:
+        """The number by which Kafka's metadata names this machine, such as 2 for broker-2."""
         return int(self.name.rpartition("-")[2])
 
     @property
@@ -437,6 +458,7 @@ class SimulatedBroker(SimulatedHost):
 
     @exclusive
     def statistics(self) -> Any:
+        """A snapshot of the broker's state, with the offsets of each of its partitions."""
         return self.node.statistics()
 
     @exclusive

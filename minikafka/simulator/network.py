@@ -23,7 +23,10 @@ from typing import Any
 from minikafka.engine.client.facade import warn
 from minikafka.node import Channel, Closed, Message, Node, Request, Response, Unmuted
 from minikafka.simulator.hardware import Link, links_of
+from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.replay.recording import Recording, recorded
+from minikafka.simulator.targets import Target
+from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import warn_caller, warn_unknown
 from minikafka.wire.connection import (
     SIZE_BYTES,
@@ -79,8 +82,10 @@ Parcel = tuple[Callable[..., None], Any, int]
 """What happens when a message arrives: the action, the message, and its cause."""
 
 
-class Network:
+class Network(HidesInternals):
     """All links. `set_link("a", "b", Link(loss=0.1))` changes one direction from now on."""
+
+    _INTERNAL = words_in("cut direction forget heal held latency_us place places recording starts")
 
     def __init__(self, seed: int, default: Link | str) -> None:
         self._seed = seed
@@ -96,29 +101,44 @@ class Network:
         """The messages held on each cut direction, by (source, target)."""
         self._namesakes: Callable[[str], list[str]] = lambda name: []  # set by the simulator
         self._spared: set[str] = set()  # the clients that a warning has named
+        self._named: set[str] = set()  # the targets whose latest fault was given a name
+        self._name_of: Callable[[Target], str] = str  # set by the simulator
 
-    @recorded
-    def set_link(self, source: str, target: str, link: Link) -> None:
-        """Change one direction, including its open channels. Takes node names or addresses."""
-        for name in (source, target):
-            if not isinstance(name, str):
-                raise TypeError(f"expected a node name such as 'broker-1', not {name!r}")
+    @exclusive
+    def set_link(self, source: Target, target: Target, link: Link) -> None:
+        """Change the latency, bandwidth or loss of one direction, including its open connections.
+
+        Each end is a machine, a client or a process, or its name or address. `sim.heal` does not
+        undo this. To undo it, set the link that `default_link` returns.
+        """
+        source, target = (
+            end.partition(":")[0] if isinstance(end, str) else end for end in (source, target)
+        )
+        names = self._name_of(source), self._name_of(target)
         if not isinstance(link, Link):
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
-        source, target = source.partition(":")[0], target.partition(":")[0]
-        warn_unknown("node", (source, target), self.starts)
-        ends = self.place(source), self.place(target)
-        self._links[ends] = link
-        for direction in self._open.get(ends, ()):
-            direction.link = link
+        warn_unknown("node", names, self.starts)
+        ends = self.place(names[0]), self.place(names[1])
+        self._set_link(ends, link)
         if link != self.default_link(*ends):
             self._warn_of_spared(source, target, lambda ends: self._link(*ends) == link)
 
+    @recorded
+    def _set_link(self, ends: tuple[str, str], link: Link) -> None:
+        self._links[ends] = link
+        for direction in self._open.get(ends, ()):
+            direction.link = link
+
     def _warn_of_spared(
-        self, source: str, target: str, is_hit: Callable[[tuple[str, str]], bool]
+        self, one: Target, two: Target, is_hit: Callable[[tuple[str, str]], bool]
     ) -> None:
         """Warn once if a fault names "billing", and a live "billing#2" does not have it too."""
-        for name in source, target:
+        source, target = self._name_of(one), self._name_of(two)
+        for given, name in (one, source), (two, target):
+            if not isinstance(given, str):  # the user has chosen exactly this client
+                self._named.discard(name)
+                continue
+            self._named.add(name)
             links = {
                 other: (self.place(other), target)
                 if name == source
@@ -141,7 +161,7 @@ class Network:
         """
         self._spared.discard(name)
         original = name.rpartition("#")[0]
-        if name not in self._namesakes(original):
+        if original not in self._named or name not in self._namesakes(original):
             return
         changed = (ends for ends, link in self._links.items() if link != self.default_link(*ends))
         faulty = {end for ends in [*self.held, *changed] for end in ends}
@@ -151,11 +171,12 @@ class Network:
     def _link(self, source: str, target: str) -> Link:
         return self._links.get((source, target)) or self.default_link(source, target)
 
-    def default_link(self, source: str, target: str) -> Link:
+    def default_link(self, source: Target, target: Target) -> Link:
         """The link of a direction that `set_link` has not changed."""
         near, far = self._defaults
         if near is far:
             return near
+        source, target = self._name_of(source), self._name_of(target)
         return near if bool(_REMOTE.match(source)) == bool(_REMOTE.match(target)) else far
 
     def place(self, name: str) -> str:

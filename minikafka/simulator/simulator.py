@@ -31,6 +31,7 @@ import gc
 from collections.abc import Callable, Iterable, Sequence
 from heapq import heappop
 from importlib import import_module
+from math import inf
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -38,7 +39,8 @@ from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.facade import as_keywords
-from minikafka.engine.config import ConfigError, lists_configs
+from minikafka.engine.config import ConfigError
+from minikafka.engine.config_help import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.raft.config import QuorumConfig
@@ -50,7 +52,9 @@ from minikafka.node import (
     Node,
 )
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.simulator import leaders, targets
 from minikafka.simulator.arrivals import Arrivals
+from minikafka.simulator.clusters import MAIN_CONFIGS, NodeLayout, members, numbered
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.hardware import Hardware, Link
@@ -61,7 +65,9 @@ from minikafka.simulator.network import Network
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.replay.recording import Recording, recorded
+from minikafka.simulator.targets import Target
 from minikafka.simulator.transport import Transport
+from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.dates import Calendar
 from minikafka.support.garbage import without_collections
 from minikafka.support.numeric import int_if_whole, plain
@@ -70,12 +76,12 @@ from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 if TYPE_CHECKING:
     from pathlib import Path as FilePath
 
+    from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.admin import Admin
     from minikafka.engine.broker.settings.cluster_file import Membership
     from minikafka.engine.consumer.consumer import Consumer
     from minikafka.engine.producer.producer import Producer
     from minikafka.engine.program import Program, Servers
-    from minikafka.simulator.clusters import NodeLayout
     from minikafka.simulator.listening.listener import Listener
     from minikafka.simulator.programs.process import Process
     from minikafka.simulator.snapshot import Snapshot
@@ -101,7 +107,7 @@ class Copy(NamedTuple):
     not_copied: Sequence[str]
 
 
-class Simulator(Transport):
+class Simulator(Transport, HidesInternals):
     """A world of nodes in virtual time.
 
         sim = mk.Simulator(seed=7)
@@ -109,11 +115,24 @@ class Simulator(Transport):
         sim.producer().send("orders", b"tea").result().offset  # 0
         sim.run(60_000)  # a minute of virtual time
 
+    - Start nodes with `broker`, `cluster`, `producer`, `consumer`, `admin` and `process`.
+    - Let time pass with `run` and `run_until`, in milliseconds. `sim.now` is in microseconds.
+    - Break a machine with `leader_of(topic).kill()`, and the network with `isolate` or `cut`.
+    - Look at the run with `records` and `reads`, or end a notebook's cell with `sim`.
+    - Compare settings with `minikafka.lab.sweep`. In a function, Tab needs `sim: mk.Simulator`.
+
     `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
     which is faster). `network` is the link that all pairs use unless `sim.network.set_link` says
     otherwise, or a name such as "one rack"; `hardware` is the cost model for every machine. `rules`
     replaces functions of `minikafka.rules` by name, for all brokers and clients of this simulator.
     """
+
+    _INTERNAL = words_in(
+        "all_arrivals arriving blocked called_at close delivered fired has_plans host_in_process "
+        "idleness is_advancing is_interrupted is_virtual longest_timeout_ms nested_us "
+        "problem_with push push_call pushed record recording running send send_copy sends servers "
+        "start_member starts visitors warns_of_loops warns_of_nesting withdraw withdraw_requests"
+    )
 
     is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
@@ -167,6 +186,7 @@ class Simulator(Transport):
         """The clients that a theatre's acts have started, by name."""
         self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
         links._namesakes = self._namesakes
+        links._name_of = self._name_of
         self._calendar = Calendar()
         self.starts = self.network.starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
@@ -242,19 +262,19 @@ class Simulator(Transport):
         return host
 
     @recorded
-    @lists_configs(BrokerConfig, without=["node_id"])
+    @lists_configs(BrokerConfig)
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
         """Start a stand-alone broker as broker-N, at "broker-N:9092", and return its machine.
 
-            sim = mk.Simulator(seed=7)
-            broker = sim.broker(num_partitions=3)
-            broker.crash()
-            broker.restart()
-
-        `configs` are Kafka's broker configs in snake case.
+        sim = mk.Simulator(seed=7)
+        broker = sim.broker(num_partitions=3)
+        broker.crash()
+        broker.restart()
         """
         from minikafka.engine.broker.broker import Broker
 
+        if TYPE_CHECKING:
+            config_keywords.broker(**configs)
         if isinstance(node_id, dict):
             raise TypeError("the first argument is node_id; pass a dict as sim.broker(**configs)")
         address = f"broker-{plain(node_id)}:9092"
@@ -272,7 +292,7 @@ class Simulator(Transport):
         return host
 
     @recorded
-    @lists_configs(BrokerConfig, QuorumConfig, without=["node_id"])
+    @lists_configs(BrokerConfig, QuorumConfig, main=MAIN_CONFIGS)
     def cluster(
         self,
         brokers: int = 3,
@@ -298,8 +318,8 @@ class Simulator(Transport):
 
         Returns their machines when the cluster is ready, brokers first.
         """
-        from minikafka.simulator.clusters import numbered
-
+        if TYPE_CHECKING:
+            config_keywords.cluster(**configs)
         return self._start_cluster(numbered(*plain((brokers, controllers, racks))), name, configs)
 
     def cluster_like(
@@ -324,8 +344,6 @@ class Simulator(Transport):
     def _start_cluster(
         self, nodes: Sequence[NodeLayout], name: str, configs: dict[str, Any]
     ) -> list[SimulatedBroker]:
-        from minikafka.simulator.clusters import members
-
         if not isinstance(name, str) or not (name == "" or name.isalnum()):
             raise ValueError(f"name must have only letters and digits, not {name!r}")
         hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
@@ -343,7 +361,7 @@ class Simulator(Transport):
     def start_member(
         self, name: str, config: BrokerConfig, membership: Membership
     ) -> SimulatedBroker:
-        """Start a cluster node on a new machine with an empty disk."""
+        """Internal: start a cluster node on a new machine with an empty disk."""
         from minikafka.engine.broker.member import Member
         from minikafka.engine.broker.settings.listeners import Endpoint
 
@@ -389,7 +407,10 @@ class Simulator(Transport):
         return [host for host in self.cluster_hosts(cluster) if host.address]
 
     @recorded
-    @lists_configs(ProducerConfig, without=["bootstrap_servers"])
+    @lists_configs(
+        ProducerConfig,
+        keywords={"key_serializer": None, "value_serializer": None, "partitioner": None},
+    )
     def producer(
         self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
     ) -> Producer:
@@ -406,10 +427,15 @@ class Simulator(Transport):
         """
         from minikafka.engine.producer.producer import Producer
 
+        if TYPE_CHECKING:
+            config_keywords.producer(**configs)
         return Producer(world=self, **self._client_configs("producer", cluster, given, configs))
 
     @recorded
-    @lists_configs(ConsumerConfig, without=["bootstrap_servers"])
+    @lists_configs(
+        ConsumerConfig,
+        keywords={"key_deserializer": None, "value_deserializer": None, "consumer_timeout_ms": inf},
+    )
     def consumer(
         self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
     ) -> Consumer:
@@ -430,10 +456,12 @@ class Simulator(Transport):
         """
         from minikafka.engine.consumer.consumer import Consumer
 
+        if TYPE_CHECKING:
+            config_keywords.consumer(**configs)
         return Consumer(world=self, **self._client_configs("consumer", cluster, given, configs))
 
     @recorded
-    @lists_configs(AdminConfig, without=["bootstrap_servers"])
+    @lists_configs(AdminConfig)
     def admin(
         self, given: Servers | None = None, /, *, cluster: str | None = None, **configs: Any
     ) -> Admin:
@@ -448,6 +476,8 @@ class Simulator(Transport):
         """
         from minikafka.engine.admin import Admin
 
+        if TYPE_CHECKING:
+            config_keywords.admin(**configs)
         return Admin(world=self, **self._client_configs("admin", cluster, given, configs))
 
     def _client_configs(
@@ -463,7 +493,7 @@ class Simulator(Transport):
         return ours | configs
 
     def problem_with(self, servers: object) -> str:
-        """Says why a client with these `bootstrap.servers` would find no broker, if that is so."""
+        """Internal: why a client with these `bootstrap.servers` would find no broker, or ""."""
         addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
         if not addresses or any(address in self._hosts for address in addresses):
             return ""
@@ -478,7 +508,7 @@ class Simulator(Transport):
     ) -> Process:
         """Start `async def program(app)` as a process. It runs whenever time advances.
 
-        The default name is the function's name with a number. See program.py.
+        The default name is the function's name with a number. `help(mk.App)` has an example.
         """
         from minikafka.engine.program import name_of
         from minikafka.simulator.programs.process import Process
@@ -493,7 +523,7 @@ class Simulator(Transport):
         return self.processes[name]
 
     def host_in_process(self, node: Node, process: str, on_turn: Callable[[], None]) -> ProcessHost:
-        """Run a client for a `Process`."""
+        """Internal: run a client for a `Process`."""
         return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
 
     def _start_node(self, node: Node, start: Callable[[], _Host]) -> _Host:
@@ -566,35 +596,104 @@ class Simulator(Transport):
         return Random(f"{self.seed}/{name}")
 
     # --- faults ------------------------------------------------------------------------
-    @recorded
-    def cut(self, source: str, target: str, *, both_ways: bool = True) -> None:
-        """Block all messages between two nodes or processes, given by name, until `heal`.
+    @exclusive
+    def leader_of(
+        self, topic: str, partition: int = 0, *, cluster: str | None = None
+    ) -> SimulatedBroker:
+        """The machine of the broker that leads a partition.
+
+            sim = mk.Simulator(seed=7)
+            sim.cluster(brokers=3)
+            sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+            sim.leader_of("orders").kill()
+
+        The newest committed metadata decides, so a dead leader is returned until the controller has
+        replaced it. No time passes. Raises ValueError if the partition is unknown or has no leader.
+        """
+        self.address(cluster)  # raises an error if there is no such cluster
+        host: SimulatedBroker = leaders.leader_of(self.cluster_hosts(cluster), topic, partition)
+        return host
+
+    @exclusive
+    def active_controller(self, *, cluster: str | None = None) -> SimulatedBroker:
+        """The machine of the controller that leads the quorum, and so chooses the other leaders.
+
+            sim = mk.Simulator(seed=7)
+            sim.cluster(brokers=3)
+            sim.active_controller().pause()
+
+        It is the living leader with the highest epoch, so a paused one is returned until another
+        has been elected. No time passes. Raises ValueError if nobody leads, as during an election.
+        """
+        self.address(cluster)  # raises an error if there is no such cluster
+        host: SimulatedBroker = leaders.active_controller(self.cluster_hosts(cluster))
+        return host
+
+    @exclusive
+    def isolate(self, target: Target) -> None:
+        """Cut off a machine, a client or a process, or the one with this name, until `heal`.
+
+            sim = mk.Simulator(seed=7)
+            sim.cluster(brokers=3)
+            sim.isolate(sim.active_controller())
+
+        A broker or a controller loses the other servers of its cluster, but clients still reach it.
+        A client or a process loses all brokers. `cut` says what happens to their messages.
+        """
+        name = self._name_of(target)
+        warn_unknown("node", [name], self.starts)
+        servers = {host.name: host for host in self._hosts.values()}
+        if name in servers:
+            others = [it.name for it in self._servers(servers[name].cluster) if it.name != name]
+        else:
+            others = [host.name for host in servers.values() if host.address]
+        if not others:
+            warn_caller(
+                f"isolating {name} has no effect, because there is no other server. To keep "
+                "clients from a broker, use sim.cut(client, broker) or broker.pause()"
+            )
+        for other in others:
+            self._cut(name, other, both_ways=True)
+        for other in others:  # afterwards, because a warning can raise an exception
+            self.network._warn_of_spared(target, other, lambda ends: ends in self.network.held)
+
+    @exclusive
+    def cut(self, source: Target, target: Target, *, both_ways: bool = True) -> None:
+        """Block all messages between two machines, clients or processes, until `heal`.
 
         As with TCP, the nodes are not notified, and connections stay open. Messages sent in the
-        meantime arrive afterwards, even if their sender has closed the connection. A name that no
-        node has yet causes a warning.
+        meantime arrive afterwards, even if their sender has closed the connection. The clients of
+        one process share their links, and so do producers and admins with one `client.id`.
 
-        A client's name is its `client.id`, so producers and admins with one id share their links.
-        A second consumer or real process with the id "a" is "a#2", and a cut that spares it warns.
+        Names work too, such as "broker-1" or a `client.id`, and an unknown one causes a warning. A
+        second consumer or real process with the id "a" is "a#2", and a cut of "a" warns about it.
         """
-        for name in source, target:
-            if not isinstance(name, str):
-                raise TypeError(f"expected a node name such as 'broker-1', not {name!r}")
-        warn_unknown("node", (source, target), self.starts)
+        names = self._name_of(source), self._name_of(target)
+        warn_unknown("node", names, self.starts)
+        self._cut(*names, both_ways=both_ways)
+        self.network._warn_of_spared(source, target, lambda ends: ends in self.network.held)
+
+    @exclusive
+    def heal(self, source: Target | None = None, target: Target | None = None) -> None:
+        """Undo `cut` and `isolate`: between two nodes, around one node, or everywhere."""
+        names = [self._name_of(each) for each in (source, target) if each is not None]
+        warn_unknown("node", names, self.starts)
+        self._heal(tuple(map(self.network.place, names)))
+
+    def _name_of(self, target: Target) -> str:
+        return targets.name_of(self, target)
+
+    @recorded
+    def _cut(self, source: str, target: str, *, both_ways: bool) -> None:
         places = self.network.place(source), self.network.place(target)
         for ends in (places, places[::-1])[: 1 + both_ways]:
             self.record(ends[0], "cut", {"to": ends[1]})
             self.network.cut(*ends)
-        self.network._warn_of_spared(source, target, lambda ends: ends in self.network.held)
 
     @recorded
-    def heal(self, source: str | None = None, target: str | None = None) -> None:
-        """Undo `cut` in both directions: between two nodes, around one node, or everywhere."""
-        source, target = (name and self.network.place(name) for name in (source, target))
-        names = [name for name in (source, target) if name is not None]
-        warn_unknown("node", names, self.starts)
+    def _heal(self, names: tuple[str, ...]) -> None:
         every = [ends for ends in self.network.held if all(name in ends for name in names)]
-        for ends in [(source, target), (target, source)] if source and target else every:
+        for ends in [names, names[::-1]] if len(names) == 2 else every:
             if ends in every:
                 self.record(ends[0], "healed", {"to": ends[1]})
                 at = self.now + self.network.latency_us(*ends)
@@ -621,11 +720,11 @@ class Simulator(Transport):
         self.push_call(self.now + int(delay_ms * MS), call)
 
     def push_call(self, time: int, call: Callable[[], object]) -> None:
-        """Schedule `call` for the virtual `time` in µs. Programs use `call_later` instead."""
+        """Internal: schedule `call` for the virtual `time` in µs. Programs use `call_later`."""
         self.push(time, call, _SCHEDULED_CALL, NO_CAUSE)
 
     def has_plans(self) -> bool:
-        """Whether a process, a scheduled call or a much delayed message may still do something."""
+        """Internal: whether a process, a scheduled call or a late message may still act."""
         soon = self.now + 60_000 * MS
         return any(process.alive for process in self.processes.values()) or any(
             message is _SCHEDULED_CALL or (message is not None and at > soon)
@@ -647,7 +746,7 @@ class Simulator(Transport):
         """
         function("call", call, "buy")
         per_ms = plain(per_ms)
-        if not isinstance(per_ms, int | float) or not 0 < per_ms < float("inf"):
+        if not isinstance(per_ms, int | float) or not 0 < per_ms < inf:
             raise ValueError(f"per_ms must be a positive number, not {per_ms!r}")
         random = self.random_for(name or self._name("arrivals"))
         self.all_arrivals.append(Arrivals(self, per_ms, call, random))

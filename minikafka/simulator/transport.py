@@ -68,16 +68,16 @@ class Transport:
 
     @property
     def servers(self) -> Mapping[str, SimulatedHost]:
-        """The machines that listen, by address."""
+        """Internal: the machines that listen, by address."""
         return self._hosts
 
     def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
-        """Schedule `action` for the virtual `time` in µs. Programs use `call_later` instead."""
+        """Internal: schedule `action` for the virtual `time` in µs. Programs use `call_later`."""
         self.pushed += 1
         heappush(self._heap, (time, self.pushed, action, message, cause))
 
     def withdraw(self, after: int, last: int) -> None:
-        """Remove messages from the heap, by number, because their sender died before they left.
+        """Internal: remove messages by number, because their sender died before they left.
 
         `Closed` notifications are still delivered.
         """
@@ -89,7 +89,7 @@ class Transport:
         heapify(self._heap)
 
     def withdraw_requests(self, after: int) -> None:
-        """Remove the requests that were pushed after this number, and nothing else."""
+        """Internal: remove the requests that were pushed after this number, and nothing else."""
         self._heap[:] = [
             entry
             for entry in self._heap
@@ -98,13 +98,13 @@ class Transport:
         heapify(self._heap)
 
     def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
-        """Trace an external action on a machine. It has no cause, and causes the next events."""
+        """Internal: trace an external action on a machine, which causes the next events."""
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)
 
     def send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
-        """Send one message from `source` when its current turn ends."""
+        """Internal: send one message from `source` when its current turn ends."""
         if type(message) is Unmuted:
             return
         channel = message.channel
@@ -139,7 +139,7 @@ class Transport:
             self.send_copy(message, path.server, at, sent)
 
     def send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
-        """Deliver a request again, on a connection that drops the response."""
+        """Internal: deliver a request again, on a connection that drops the response."""
         channel = Channel(message.channel.client, message.channel.server)
         channel.link = ENDED
         channel.principal = message.channel.principal  # the proxy has logged in, too
@@ -199,7 +199,7 @@ class Transport:
             )
 
     def close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
-        """Close one end of a channel. The other end notices after the link's latency."""
+        """Internal: close one end of a channel. The other end notices after the link's latency."""
         by.channels.pop(channel, None)
         path = channel.link
         if not isinstance(path, Path):

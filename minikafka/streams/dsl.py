@@ -20,7 +20,7 @@ from inspect import iscoroutinefunction
 from typing import Any
 
 from minikafka.engine.client.arguments import INT32_MAX, INT64_MAX, function, whole_number
-from minikafka.engine.config import lists_configs
+from minikafka.engine.config_help import lists_configs
 from minikafka.streams import joins, operators, windows
 from minikafka.streams.config import StreamsConfig, checked_name
 from minikafka.streams.instance import StreamsProgram

@@ -174,21 +174,85 @@ CONFIGURED = {
     "sim.broker": [BrokerConfig],
     "sim.cluster": [BrokerConfig, QuorumConfig],
 }
-SET_BY_THE_FUNCTION = {"bootstrap_servers", "node_id", "listeners", "log_dirs"}
+
+
+def help_of(value):
+    return pydoc.plain(pydoc.render_doc(value))
+
+
+def entries_in(text, keys):
+    """The configs that a text lists with their default and their meaning."""
+    flat = "".join(text.replace("|", " ").split())
+    entries = {key.snake: f"{key.snake}={key.default!r}{key.meaning}" for key in keys}
+    return {name for name, entry in entries.items() if "".join(entry.split()) in flat}
 
 
 def assert_lists_configs(name, text):
-    flat = " ".join(text.replace("|", " ").split())
-    for config in CONFIGURED[name]:
-        for key in config.TABLE:
-            entry = " ".join(f"{key.snake}={key.default!r} {key.documentation}".split())
-            assert entry in flat or key.snake in SET_BY_THE_FUNCTION, key.name
+    keys = [key for config in CONFIGURED[name] for key in config.TABLE]
+    assert len(entries_in(text, keys)) == (3 if "admin" in name.lower() else 12)
+    rest = "".join(map(help_of, re.findall(r'configs: help\("(.*)"\)', text)))
+    assert entries_in(rest, keys) == {key.snake for key in keys}
 
 
 @pytest.mark.parametrize("name", CONFIGURED)
-def test_help_lists_the_configs_with_their_defaults(name):
-    value = eval(name, {"mk": mk, "sim": SIM})
-    assert_lists_configs(name, pydoc.plain(pydoc.render_doc(value)))
+def test_help_lists_the_main_configs_and_says_how_to_get_all(name):
+    assert_lists_configs(name, help_of(eval(name, {"mk": mk, "sim": SIM})))
+
+
+@pytest.mark.parametrize("name", CONFIGURED)
+def test_a_signature_has_the_configs_that_work_or_a_brokers_main_ones(name):
+    parameters = inspect.signature(eval(name, {"mk": mk, "sim": SIM})).parameters
+    keys = [key for config in CONFIGURED[name] for key in config.TABLE if key.has_effect]
+    keys = [key for key in keys if key.snake not in ("bootstrap_servers", "node_id")]
+    offered = [key for key in keys if key.snake in parameters]
+    assert len(offered) == (12 if BrokerConfig in CONFIGURED[name] else len(keys))
+    assert all(parameters[key.snake].default == key.default for key in offered)
+    assert [*parameters][-1] == "configs" and "ssl_keystore_password" not in parameters
+
+
+@pytest.mark.parametrize("kind", ["Producer", "Consumer", "Admin"])
+def test_the_simulator_offers_the_keywords_of_a_clients_class(kind):
+    of_class = inspect.signature(getattr(mk, kind)).parameters
+    of_method = inspect.signature(getattr(SIM, kind.lower())).parameters
+    assert of_class.keys() - of_method.keys() <= {"bootstrap_servers", "world", "rules"}
+
+
+@pytest.mark.parametrize("owner", [mk.NewTopic, SIM.broker])
+def test_help_says_that_a_config_has_no_effect(owner):
+    text = help_of(re.search(r'help\("(.*)"\)', owner.__doc__)[1])
+    assert re.search(r"preallocate=False\n.* has no effect", text)
+
+
+def objects_by_usual_names():
+    async def idle(app):
+        pass
+
+    sim = mk.Simulator()
+    return {
+        "sim": sim,
+        r"leader|machine|host|server|brokers\[\w\]": sim.broker(),
+        "producer|shop": sim.producer(),
+        "consumer|billing": sim.consumer(),
+        r"admin|admin\(\)": sim.admin(),
+        "process|program|a": sim.process(idle),
+        r"sim\.network": sim.network,
+    }
+
+
+def test_tab_hides_internal_names_but_they_keep_working():
+    sim, machine, producer, *_ = objects_by_usual_names().values()
+    for owner, name in (sim, "pushed"), (sim, "withdraw"), (machine, "due"), (producer, "tell"):
+        assert hasattr(owner, name) and name not in dir(owner)
+
+
+@pytest.mark.slow
+def test_tab_offers_all_that_the_manual_and_the_chapters_use():
+    root = configs.PAGE.parent.parent
+    paths = [root / "README.md", *root.glob("docs/*.md"), *root.glob("notebooks/src/**/*.py")]
+    text = "\n".join(path.read_text(encoding="utf-8") for path in paths)
+    for names, owner in objects_by_usual_names().items():
+        used = {it for it in re.findall(rf"\b(?:{names})\.(\w+)", text) if hasattr(owner, it)}
+        assert used and not used - {*dir(owner)}, names
 
 
 @pytest.mark.parametrize("module", [mk, viz, lab])
@@ -208,6 +272,20 @@ for shell.Completer.use_jedi in True, False:
             found = shell.Completer.completions(f"{name}.", len(name) + 1)
             offered = {each.text.rpartition(".")[2] for each in found}
         assert {*shell.user_ns[name].__all__} <= offered, (name, offered)
+shell.Completer.use_jedi = True
+calls = {
+    "sim.producer(": "linger_ms=",
+    "sim.consumer(": "group_id=",
+    "sim.cluster(": "min_insync_replicas=",
+    "mk.Producer('a', ": "linger_ms=",
+}
+own_cell = "import minikafka as mk; sim = mk.Simulator(seed=7); "
+for before in "", own_cell, "def story(sim: mk.Simulator):\\n    ":
+    for call, config in calls.items():
+        typed = before + call + config[:4]
+        with provisionalcompleter():
+            found = shell.Completer.completions(typed, len(typed))
+            assert config in [each.text for each in found], typed
 for name in %r:
     print("\\0", shell.object_inspect_text(name))
 """
@@ -256,6 +334,7 @@ def test_the_reference_links_to_a_list_wherever_help_lists_configs():
 
 def test_the_page_of_configs_is_fresh():
     assert configs.PAGE.read_text(encoding="utf-8") == configs.page(), "run `make configs`"
+    assert configs.KEYWORDS.read_text(encoding="utf-8") == configs.keywords(), "run `make configs`"
 
 
 def test_the_page_of_configs_has_every_config_with_its_default():

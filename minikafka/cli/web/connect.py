@@ -242,7 +242,7 @@ def _definition(key: ConfigKey) -> dict[str, Any]:
         "required": False,
         "default_value": None if key.default is None else text_of(key.default),
         "importance": key.importance.name,
-        "documentation": key.documentation,
+        "documentation": key.meaning,
         "group": "Common",
         "display_name": key.name,
         "dependents": [],

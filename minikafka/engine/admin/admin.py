@@ -93,7 +93,7 @@ from minikafka.engine.client.arguments import (
 )
 from minikafka.engine.client.facade import given_configs
 from minikafka.engine.client.waiting import waits
-from minikafka.engine.config import lists_configs
+from minikafka.engine.config_help import lists_configs
 from minikafka.version import __version__
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -156,6 +156,7 @@ from minikafka.wire.messages.offset_delete import (
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 
 if TYPE_CHECKING:
+    from minikafka.engine import config_keywords  # for Tab
     from minikafka.node import World
 
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
@@ -189,6 +190,8 @@ class Admin(TransactionCalls, SecurityCalls):
         world: World | None = None,
         **configs: object,
     ) -> None:
+        if TYPE_CHECKING:
+            config_keywords.admin(**configs)
         self.config = AdminConfig.of(given_configs(bootstrap_servers, configs))
         self._node = AdminNode(self.config)
         super().__init__(self._node, world)

@@ -43,6 +43,8 @@ class NewTopic:
 
     Instead of these counts, `replicas` can list each partition's brokers: [[1, 2], [2, 3]].
     `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
+
+    All topic configs: help("minikafka.engine.log.config.LogConfig.TABLE")
     """
 
     name: str

@@ -74,6 +74,12 @@ class ClientConfig(SecurityConfig, kind="client"):
 class AdminConfig(ClientConfig, kind="admin"):
     """The admin client's own configs, in addition to the common client configs."""
 
+    MAIN = (
+        "default_api_timeout_ms",
+        "request_timeout_ms",
+        "client_id",
+    )
+
     default_api_timeout_ms: int = int_(
         60_000, "How long a call may take in total, including retries.", at_least(0)
     )

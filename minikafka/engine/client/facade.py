@@ -26,6 +26,7 @@ from minikafka.engine.client.node import ClientNode, Pending
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.config import ConfigError
 from minikafka.node import WorldStopped
+from minikafka.support.completion import HidesInternals, words_in
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
@@ -38,11 +39,15 @@ FORGOTTEN_TIMEOUT_MS = 10_000
 T = TypeVar("T")
 
 
-class Facade:
+class Facade(HidesInternals):
     """The base class of `Producer`, `Consumer` and `Admin`. It wraps a node running in a world.
 
     The default world has real sockets, and a thread for each client.
     """
+
+    _INTERNAL = words_in(
+        "add_callback begin_end end leave_to_parent plain_class recording tell wait_for"
+    )
 
     _is_real = False  # whether the client has started on real sockets
     _guard: Any = (

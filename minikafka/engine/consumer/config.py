@@ -127,6 +127,21 @@ class _Protocol:
 class ConsumerConfig(ClientConfig, kind="consumer"):
     """The consumer's own configs, in addition to the common client configs."""
 
+    MAIN = (
+        "group_id",
+        "auto_offset_reset",
+        "enable_auto_commit",
+        "max_poll_records",
+        "max_poll_interval_ms",
+        "session_timeout_ms",
+        "group_protocol",
+        "partition_assignment_strategy",
+        "fetch_min_bytes",
+        "fetch_max_wait_ms",
+        "isolation_level",
+        "client_id",
+    )
+
     @classmethod
     def of(cls, given: Mapping[str, object] | None = None, /, **more: object) -> Self:
         """Like the base method, but a group config can be None, which means unset.

@@ -48,7 +48,7 @@ from minikafka.engine.client.arguments import (
 from minikafka.engine.client.facade import given_configs, given_rules, warn
 from minikafka.engine.client.node import Pending
 from minikafka.engine.client.waiting import finish, waits
-from minikafka.engine.config import lists_configs
+from minikafka.engine.config_help import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.lookups import Lookups, Partitions
 from minikafka.engine.consumer.member import State
@@ -62,6 +62,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.primitives import MAX_STRING_BYTES
 
 if TYPE_CHECKING:
+    from minikafka.engine import config_keywords  # for Tab
     from minikafka.node import World
     from minikafka.ruleset import Rules
 
@@ -139,6 +140,8 @@ class Consumer(Lookups):
             function("value_deserializer", value_deserializer, "bytes.decode")
         self._key_deserializer, self._value_deserializer = key_deserializer, value_deserializer
         self._iteration_ms = milliseconds(consumer_timeout_ms, "consumer_timeout_ms")
+        if TYPE_CHECKING:
+            config_keywords.consumer(**configs)
         self.config = ConsumerConfig.of(given_configs(bootstrap_servers, configs))
         self._node = ConsumerNode(self.config, given_rules(rules, world))
         self._listeners: dict[str, Listener | None] = {}  # keyed by `subscribe` argument name

@@ -17,7 +17,7 @@ from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.listeners import WILDCARDS, Endpoint, check_unsecured
 from minikafka.engine.broker.settings.security import ListenerConfig
 from minikafka.engine.broker.storage.identity import check_alone
-from minikafka.engine.config import lists_configs
+from minikafka.engine.config_help import lists_configs
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.runtime.accepting import CannotListen, own_name, written
 from minikafka.engine.runtime.driver_log import log_event
@@ -29,6 +29,7 @@ from minikafka.support.loggers import Level, Loggers
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:
+    from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.broker.settings.cluster_file import Membership
 
 OTHER_DESCRIPTORS = 24
@@ -107,7 +108,7 @@ def run_broker(
 
 
 @contextmanager
-@lists_configs(BrokerConfig, without=["node_id", "listeners", "log_dirs"])
+@lists_configs(BrokerConfig)
 def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) -> Iterator[Driver]:
     """Run a real broker in a thread, on a free port and with a temporary data directory.
 
@@ -132,6 +133,8 @@ def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) ->
     """
     from tempfile import TemporaryDirectory  # takes 5 ms, and other brokers do not need it
 
+    if TYPE_CHECKING:
+        config_keywords.broker(**configs)
     config, rules = local_config(configs), RuleSet.of(rules)
     with TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True) as data:
         directory = config.log_dirs[0] if "log.dirs" in config.given else data

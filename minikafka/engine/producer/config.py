@@ -46,6 +46,21 @@ MAX_IN_FLIGHT_WITH_IDEMPOTENCE = 5
 class ProducerConfig(ClientConfig, kind="producer"):
     """The producer's own configs, in addition to the common client configs."""
 
+    MAIN = (
+        "acks",
+        "linger_ms",
+        "batch_size",
+        "compression_type",
+        "enable_idempotence",
+        "retries",
+        "delivery_timeout_ms",
+        "request_timeout_ms",
+        "max_in_flight_requests_per_connection",
+        "buffer_memory",
+        "transactional_id",
+        "client_id",
+    )
+
     acks: int = string(
         "all",
         "Which replicas must have a batch before it is acknowledged: all in-sync replicas (all, "

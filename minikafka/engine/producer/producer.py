@@ -37,7 +37,7 @@ from minikafka.engine.client.arguments import (
 )
 from minikafka.engine.client.facade import Facade, given_configs, given_rules, warn
 from minikafka.engine.client.waiting import finish, waits
-from minikafka.engine.config import lists_configs
+from minikafka.engine.config_help import lists_configs
 from minikafka.engine.producer.accumulator import ProducerBatch, ProducerStatistics, Record
 from minikafka.engine.producer.block import TransactionBlock
 from minikafka.engine.producer.config import ProducerConfig
@@ -55,6 +55,7 @@ from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
+    from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.client.node import Pending
     from minikafka.engine.producer.transactions import TransactionalSender
     from minikafka.node import World
@@ -135,6 +136,8 @@ class Producer(Facade):
         ):
             if given is not None:
                 function(name, given, example)
+        if TYPE_CHECKING:
+            config_keywords.producer(**configs)
         self.config = ProducerConfig.of(given_configs(bootstrap_servers, configs))
         self._key_serializer, self._value_serializer = key_serializer, value_serializer
         self._warns_of_key = key_serializer is not None  # until bytes have skipped it

@@ -41,6 +41,7 @@ from minikafka.simulator.programs.sleep_warning import SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
 from minikafka.simulator.replay.recording import recorded
+from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.extras import MissingExtra
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -92,8 +93,13 @@ def muted() -> Iterator[None]:
         yield
 
 
-class Process:
+class Process(HidesInternals):
     """A program in the simulator. When it has ended, it has a `result` or an `error`."""
+
+    _INTERNAL = words_in(
+        "databases deaths exit_calls had_handler handles_sigterm has_run has_threads "
+        "is_recovering killed_at last_step recording script steps_in_this_ms stopped_at struck_at"
+    )
 
     def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
         self.name, self.program, self.recording = name, program, sim.recording
@@ -121,10 +127,12 @@ class Process:
 
     @property
     def alive(self) -> bool:
+        """Whether the program is running or paused."""
         return self._run.state in ("running", "paused")
 
     @property
     def is_paused(self) -> bool:
+        """Whether it has been paused, and waits for `resume`."""
         return self._run.state == "paused"
 
     @property

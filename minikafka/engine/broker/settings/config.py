@@ -110,6 +110,21 @@ class BrokerConfig(
 ):
     """One broker's configs. Created by `BrokerConfig.of`."""
 
+    MAIN = (
+        "num_partitions",
+        "auto_create_topics_enable",
+        "min_insync_replicas",
+        "message_max_bytes",
+        "log_segment_bytes",
+        "log_retention_hours",
+        "log_retention_ms",
+        "log_retention_bytes",
+        "log_retention_check_interval_ms",
+        "log_cleanup_policy",
+        "log_flush_interval_messages",
+        "group_initial_rebalance_delay_ms",
+    )
+
     listeners: tuple[str, ...] = list_(
         ("PLAINTEXT://:9092",),
         "Where to listen: name://host:port, separated by commas. An empty host means all "

@@ -1,0 +1,62 @@
+"""Shows configs where a notebook's user looks for them: in a docstring, and in a signature.
+
+A function that takes `**configs` tells Tab nothing. IPython completes the names in a function's
+`__signature__`, so the configs are added there. That does not change what the function accepts.
+config_keywords.py does the same where IPython can only read the source.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from inspect import Parameter, signature
+from typing import Any, TypeVar
+
+from minikafka.engine.config import CONFIGS_HEADING, Config, ConfigKey, listing
+
+T = TypeVar("T")
+
+MOST_IN_SIGNATURE = 60
+"""Of a longer table, Tab offers only the main configs, because all would bury the docstring."""
+
+
+def lists_configs(
+    *configs: type[Config], main: Sequence[str] = (), keywords: dict[str, Any] | None = None
+) -> Callable[[T], T]:
+    """A decorator for a class or a function with `**configs`, and a docstring of several lines.
+
+    The docstring gets the `main` configs, by default the first class's `MAIN`. `keywords` are the
+    names and defaults of further arguments that `**configs` passes on.
+    """
+    keys = {key.snake: key for config in configs for key in config.TABLE}
+    listed = [keys[name] for name in main or configs[0].MAIN or keys]
+    others = [key for key in keys.values() if key.has_effect and key.snake != "bootstrap_servers"]
+    offered = listed if len(keys) > MOST_IN_SIGNATURE else listed + others
+    defaults = {key.snake: key.default for key in offered} | (keywords or {})
+
+    def extend(owner: Any) -> Any:
+        _extend_signature(vars(owner).get("__init__", owner), defaults)
+        if owner.__doc__:  # `python -OO` removes docstrings
+            _extend_docstring(owner, listed, configs if len(listed) < len(keys) else ())
+        return owner
+
+    return extend
+
+
+def _extend_signature(function: Any, defaults: dict[str, Any]) -> None:
+    written = signature(function)
+    *named, rest = written.parameters.values()
+    added = [
+        Parameter(name, Parameter.KEYWORD_ONLY, default=default)
+        for name, default in defaults.items()
+        if name not in written.parameters
+    ]
+    function.__signature__ = written.replace(parameters=[*named, *added, rest])
+
+
+def _extend_docstring(owner: Any, keys: list[ConfigKey], more: Collection[type[Config]]) -> None:
+    lines = ["", CONFIGS_HEADING, "", *listing(keys), ""]
+    for config in more:
+        path = f"{config.__module__}.{config.__name__}.TABLE"
+        lines.append(f'All {config.TABLE.kind} configs: help("{path}")')
+    text, _, margin = owner.__doc__.rpartition("\n")
+    owner.__doc__ = f"\n{margin}".join([text, *lines, ""])

@@ -1,0 +1,126 @@
+"""Finds a partition's leader and the active controller, in the state of a cluster's nodes.
+
+A real admin asks a broker, which takes time, and that broker may be behind. The simulator can look
+into all nodes at once. Each has applied a part of the same metadata log, and only committed
+records, so the node that has applied the most knows the newest leaders.
+
+A tiny broker is recognized by its attributes, because an exported Kafka has its own classes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
+from typing import Any, NamedTuple, TypeAlias
+
+from minikafka.support.numeric import plain
+
+Machine: TypeAlias = Any  # a SimulatedBroker, whose file imports this one
+
+
+class Metadata(NamedTuple):
+    """What a node has learned from the committed metadata, up to `offset`."""
+
+    offset: int
+    topics: Mapping[str, Mapping[int, Any]]
+    """The state of each partition, which has its `leader`."""
+
+
+NO_METADATA = Metadata(-1, {})
+
+
+def newest_metadata(hosts: Iterable[Machine]) -> Metadata:
+    """The newest metadata that any of these machines has had, even before a restart."""
+    known = [NO_METADATA]
+    for host in hosts:
+        known += [_metadata_in(host), host._earlier_metadata]
+    return max(known, key=attrgetter("offset"))
+
+
+def _metadata_in(host: Machine) -> Metadata:
+    node = host.node
+    if _is_tiny(node):
+        return Metadata(node.metadata.high_watermark, node.topics)
+    if hasattr(node, "image") and host.is_engine:  # it has none if it has died while starting
+        topics = {name: topic.partitions for name, topic in node.image.topics.items()}
+        return Metadata(node.image.offset, topics)
+    return NO_METADATA
+
+
+def leader_of(hosts: Sequence[Machine], topic: str, partition: int) -> Machine:
+    """The machine that leads a partition. Raises ValueError if there is none."""
+    partition = plain(partition)
+    if not isinstance(topic, str) or type(partition) is not int:
+        raise TypeError(
+            "expected a topic's name and a partition's number, as in leader_of('orders', 0), "
+            f"not {topic!r} and {partition!r}"
+        )
+    catalogs = [newest_metadata(group).topics for group in _by_metadata_log(hosts)]
+    found = [topics[topic] for topics in catalogs if topic in topics]
+    if not found:
+        names = sorted(name for topics in catalogs for name in topics)
+        raise ValueError(f"there is no topic {topic!r}; {_about_topics(topic, names)}")
+    if len(found) > 1:
+        raise ValueError(f"several stand-alone brokers have their own topic {topic!r}")
+    partitions = found[0]
+    if partition not in partitions:
+        raise ValueError(f"{topic} has the partitions 0 to {max(partitions)}, but not {partition}")
+    state = partitions[partition]
+    for host in hosts:
+        if host.node_id == state.leader:
+            return host
+    raise ValueError(
+        f"{topic}-{partition} has no leader now. Its replicas are on the brokers "
+        f"{list(state.replicas)}; repair those that have a fault, and let time pass with sim.run"
+    )
+
+
+def _about_topics(missing: str, names: list[str]) -> str:
+    stem, _, number = missing.rpartition("-")
+    if stem in names and number.isdigit():
+        return f"for that partition, write leader_of({stem!r}, {number})"
+    if not names:
+        return "create it with sim.admin().create_topics"
+    return f"the topics are {', '.join(names[:10])}{', …' if names[10:] else ''}"
+
+
+def active_controller(hosts: Sequence[Machine]) -> Machine:
+    """The living leader of the quorum with the highest epoch. Raises ValueError if none leads."""
+    members, *others = _by_metadata_log(hosts)
+    if others:
+        raise ValueError("each stand-alone broker is its own controller; use sim.cluster instead")
+    by_epoch = {}
+    for host in members:
+        node = host.node
+        if not host.alive:
+            continue
+        if host.is_engine and node.quorum.leader is not None:
+            by_epoch[node.quorum.epoch] = host
+        elif _is_tiny(node) and node.metadata.is_leader:
+            by_epoch[node.metadata.state.leader_epoch] = host
+    if not by_epoch:
+        raise ValueError(
+            "there is no active controller now. An election needs a majority of the controllers, "
+            "and some time, which passes in sim.run"
+        )
+    return by_epoch[max(by_epoch)]
+
+
+def _by_metadata_log(hosts: Sequence[Machine]) -> list[list[Machine]]:
+    """The machines that share each metadata log. A stand-alone broker has its own."""
+    groups = []
+    members = []
+    for host in hosts:
+        if host.is_engine and not hasattr(host.node, "membership"):
+            groups.append([host])
+        elif host.is_engine or _is_tiny(host.node):
+            members.append(host)
+    if members:
+        groups.append(members)
+    if not groups:
+        raise ValueError("only the engine's brokers and tiny ones tell the simulator who leads")
+    return groups
+
+
+def _is_tiny(node: object) -> bool:
+    return hasattr(node, "part_classes") and hasattr(node, "metadata")

@@ -1,0 +1,48 @@
+"""Turns the target of a network fault into its name in the network.
+
+      sim.cut(consumer, leader)     is     sim.cut("billing#2", "broker-1")
+
+A recording (replay/recording.py) stores only these names, because a fork has its own objects.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from minikafka.engine.client.facade import Facade
+
+if TYPE_CHECKING:
+    from minikafka.node import Host
+    from minikafka.simulator.programs.process import Process
+    from minikafka.tiny.batching import Client
+
+Target: TypeAlias = "str | Host | Facade | Client | Process"
+"""A machine, a client or a process, or its name."""
+
+
+def name_of(sim: Any, target: Target) -> str:
+    """The name of a target in this simulator. Raises TypeError or ValueError if it has none."""
+    if isinstance(target, str):
+        return target
+    if isinstance(target, Facade) and target._is_real:
+        return _name_of_real(sim, target)
+    owner: Any = getattr(target, "host", target)  # a machine or a process
+    if not hasattr(owner, "_sim") or not hasattr(owner, "name"):
+        raise TypeError(
+            "expected a node name such as 'broker-1', or a machine, a client or a process, not "
+            f"{target!r}. The name of another library's client is its client.id"
+        )
+    if owner._sim is not sim:
+        raise ValueError(f"{owner.name} belongs to another simulator, perhaps of an earlier cell")
+    return str(owner.name)
+
+
+def _name_of_real(sim: Any, client: Facade) -> str:
+    """The node that stands for a client of this process, which has connected to `sim.listen()`."""
+    for name, node in sim._outside_clients.items():
+        if node.program.client_id == client.name and node.program.may_be_ours:
+            return str(name)
+    raise ValueError(
+        f"{client!r} uses real sockets, and has not connected to this simulator. For a fault that "
+        "begins before it connects, give its client.id"
+    )
