@@ -164,14 +164,12 @@ Offsets(sim, title="One key, one partition")
 from minikafka.viz import Failover
 
 sim = mk.Simulator(seed=7)
-brokers = sim.cluster(brokers=3, fast_failover_enable=False)  # use Apache Kafka's timing
-admin = sim.admin()
-admin.create_topics([mk.NewTopic("orders", replication_factor=3)])
+sim.cluster(brokers=3, fast_failover_enable=False)  # use Apache Kafka's timing
+sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 producer = sim.producer(client_id="shop")
 producer.send("orders", b"tea").result()
 
-leader = admin.describe_topics(["orders"])["orders"].partitions[0].leader
-brokers[leader - 1].kill()  # brokers count from 1
+sim.leader_of("orders").kill()
 producer.send("orders", b"cake")
 sim.run(15_000)  # let this many milliseconds pass
 Failover(sim, title="The leader dies")

@@ -170,8 +170,7 @@ from ipywidgets import Dropdown
 
 def cut_off(acks):
     sim, _, shop = open_shop(acks)
-    for other in ("broker-1", "broker-3", "controller-4"):
-        sim.cut("broker-2", other)
+    sim.isolate(sim.leader_of("orders"))
     for order in (b"cake", b"pie"):
         shop.send("orders", order)
     sim.run(15_000)

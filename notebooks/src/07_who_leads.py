@@ -57,7 +57,8 @@ import minikafka as mk
 def quorum(brokers=3, seed=3, **settings):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
     nodes = sim.cluster(brokers, fast_failover_enable=False, **settings)
-    leader = nodes.pop(sim.admin().describe_quorum().leader - 1)
+    leader = sim.active_controller()
+    nodes.remove(leader)
     sim.run(2_000)
     return sim, leader, nodes
 
@@ -131,9 +132,8 @@ LiveChart(split, after_ms=IntSlider(2_500, 2_500, 3_500, step=500, description="
 # picture's list shows what happens when it is back.
 
 # %%
-sim, leader, (behind, other) = quorum(seed=1)
-sim.cut(behind.name, leader.name)
-sim.cut(behind.name, other.name)
+sim, leader, (behind, _) = quorum(seed=1)
+sim.isolate(behind)
 sim.admin().create_topics([mk.NewTopic("menu")])
 leader.kill()
 sim.call_later(2_500, sim.heal)  # repairs all links
@@ -163,9 +163,8 @@ Election(sim, title="Node 1 has missed a record")
 
 # %%
 def cut_off(after_ms):
-    sim, leader, others = quorum()
-    for other in others:
-        sim.cut(leader.name, other.name)
+    sim, leader, _ = quorum()
+    sim.isolate(leader)
     sim.call_later(4_000, sim.heal)
     sim.run(after_ms)
     return Election(sim, title="The leader is cut off")
@@ -185,8 +184,7 @@ LiveChart(cut_off, after_ms=IntSlider(2_400, 2_400, 4_800, step=800, description
 
 # %%
 sim, leader, others = quorum()
-for other in (leader, others[0]):
-    sim.cut(others[1].name, other.name)
+sim.isolate(others[1])
 sim.run(6_000)
 sim.heal()
 sim.run(3_000)
@@ -295,9 +293,9 @@ show_rule("grants_vote", folded=True)
 # %%
 def election(seed):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
-    nodes = sim.cluster(brokers=3, fast_failover_enable=False)
+    sim.cluster(brokers=3, fast_failover_enable=False)
     sim.run(2_000)
-    nodes[sim.admin().describe_quorum().leader - 1].kill()
+    sim.active_controller().kill()
     sim.run(8_000)
     return sim
 

@@ -70,6 +70,16 @@ Failover(sim, title="The leader dies")
 # [heartbeat](glossary.ipynb#heartbeat). The picture at the top had a shorter timeout, and you can
 # have one too: try `open_shop(broker_session_timeout_ms=3_000)`.
 #
+# You can ask who leads, too. A real cluster has no `sim.leader_of`, so you use an admin client, or
+# `kafka-topics.sh --describe`. Before the fault, the answer is broker 1.
+
+# %%
+sim, _, _ = open_shop()
+admin = sim.admin()  # for a real cluster: mk.Admin("127.0.0.1:9092")
+partition = admin.describe_topics(["orders"])["orders"].partitions[0]
+print("leader:", partition.leader, "in sync:", partition.in_sync_replicas)
+
+# %% [markdown]
 # ## Can a retry cause duplicate messages?
 #
 # That retry was easy, because the cake had never arrived. But suppose that it did arrive, and was
@@ -130,8 +140,7 @@ ask("08.impatient", last, Failover(sim, title="The program sends cake again"))
 # %%
 def old_leader(returns):
     sim, brokers, shop = open_shop(acks=1)
-    sim.cut("broker-1", "broker-2")
-    sim.cut("broker-1", "broker-3")
+    sim.isolate(brokers[1])
     shop.send("orders", b"cake").result()
     brokers[1].kill()
     shop.send("orders", b"pie").result()

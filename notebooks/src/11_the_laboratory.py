@@ -96,8 +96,7 @@ def outage(sim, seconds):
     producer, numbers = sim.producer(client_id="shop", acks=1), count()
     sim.arrivals(0.005, lambda: producer.send("orders", b"tea %d" % next(numbers)))
     sim.run(1_000)
-    for other in "broker-2", "broker-3", "controller-4":
-        sim.cut("broker-1", other)
+    sim.isolate("broker-1")
     sim.run(seconds * 1_000)
     sim.heal("broker-1")
     sim.run(3_000)

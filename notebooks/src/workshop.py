@@ -40,19 +40,13 @@ def work(members):
 
 
 # %% jupyter={"source_hidden": true}
-# Two helpers for tasks 5 and 6
-def leader_of(sim, topic):
-    """The broker that leads the topic's first partition."""
-    partition = sim.admin().describe_topics([topic])[topic].partitions[0]
-    return sim.broker_hosts()[partition.leader - 1]  # brokers count from 1
-
-
+# A helper for task 6
 def cut_off(sim, leader):
     """Wait for a second, and then cut the network between the leader and the other brokers."""
     sim.run(1_000)
     for broker in sim.broker_hosts():
         if broker is not leader:
-            sim.cut(leader.name, broker.name)
+            sim.cut(leader, broker)
 
 
 # %% jupyter={"source_hidden": true}
@@ -570,7 +564,7 @@ shop = sim.producer(client_id="shop")
 
 # result() waits for the acknowledgement
 shop.send("orders", b"tea", key=b"ann").result()
-leader = leader_of(sim, "orders")
+leader = sim.leader_of("orders")
 leader.kill()
 shop.send("orders", b"cake", key=b"ann")
 sim.run(20_000)  # 20 seconds pass
@@ -628,7 +622,7 @@ sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 shop = sim.producer(client_id="shop", acks=1)
 shop.send("orders", b"tea").result()
-leader = leader_of(sim, "orders")
+leader = sim.leader_of("orders")
 cut_off(sim, leader)
 shop.send("orders", b"cake").result()
 leader.kill()
@@ -676,7 +670,7 @@ topic = mk.NewTopic("orders", replication_factor=3, configs=configs)
 sim.admin().create_topics([topic])
 shop = sim.producer(client_id="shop", acks=1)  # TODO
 shop.send("orders", b"tea", key=b"ann").result()
-leader = leader_of(sim, "orders")
+leader = sim.leader_of("orders")
 cut_off(sim, leader)  # the followers cannot reach it any more
 shop.send("orders", b"cake", key=b"ann")
 sim.run(50_000)

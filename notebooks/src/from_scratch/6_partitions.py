@@ -42,8 +42,7 @@ def open_shop(kafka):
 # The run, with a leader that does not wait for copies
 def cut_off(kafka):
     sim, shop = open_shop(kafka)
-    for follower in "broker-2", "broker-3":
-        sim.cut("broker-1", follower)
+    sim.isolate("broker-1")
     shop.send("orders", b"cake").result()
     sim.run(20_000)
     return sim
