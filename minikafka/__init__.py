@@ -132,6 +132,8 @@ def __getattr__(name: str) -> Any:
         hint = f"; it is called {ours[0]} here" if ours else ""
         if name in ("bootstrap_servers", "topic", "group", "stop", "kill", "restart"):
             hint = "; to use the pytest fixture, give the test an argument named minikafka"
+        if name in ("lab", "viz", "tiny", "streams", "connect"):
+            hint = f"; import it first: from minikafka import {name}"
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}{hint}")
     from importlib import import_module
 

@@ -177,7 +177,10 @@ class ConfigKey(NamedTuple):
 
     @property
     def meaning(self) -> str:
-        """What the config does in minikafka, for `help` and the manual."""
+        """What the config does in minikafka, for `help` and the manual.
+
+        DescribeConfigs sends `documentation` instead, which is thus a part of many traces.
+        """
         if self.has_effect:
             return self.documentation
         return "minikafka accepts this config, but it has no effect."
@@ -329,7 +332,7 @@ class ConfigTable:
     @property
     def __doc__(self) -> str:  # type: ignore[override]
         """The text of `help(table)`."""
-        lines = listing(self.keys[name] for name in sorted(self.keys))
+        lines = listing(sorted(self, key=lambda key: key.name), in_dict=self.kind == "topic")
         return "\n".join([f"All {self.kind} configs, with their defaults:", "", *lines])
 
     def __iter__(self) -> Iterator[ConfigKey]:
@@ -503,8 +506,12 @@ CONFIGS_HEADING = "The main configs, with their defaults:"
 HELP_WIDTH = 96
 
 
-def listing(keys: Iterable[ConfigKey]) -> Iterator[str]:
-    """The lines for `help`: each config with its default, and below that its meaning."""
+def listing(keys: Iterable[ConfigKey], in_dict: bool = False) -> Iterator[str]:
+    """The lines for `help`: each config with its default, and below that its meaning.
+
+    A config is written as a keyword, or with dots if users pass it `in_dict`.
+    """
     for key in keys:
-        yield f"    {key.snake}={key.default!r}"
+        name = f"{key.name!r}: " if in_dict else f"{key.snake}="
+        yield f"    {name}{key.default!r}"
         yield from wrap(key.meaning, HELP_WIDTH, initial_indent=8 * " ", subsequent_indent=8 * " ")

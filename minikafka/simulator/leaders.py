@@ -14,8 +14,13 @@ from operator import attrgetter
 from typing import Any, NamedTuple, TypeAlias
 
 from minikafka.support.numeric import plain
+from minikafka.wire.errors import ErrorCode, KafkaError
 
 Machine: TypeAlias = Any  # a SimulatedBroker, whose file imports this one
+
+
+class NoLeader(KafkaError, ValueError):
+    """Nobody leads at the moment. Faults can cause that, so a search expects this KafkaError."""
 
 
 class Metadata(NamedTuple):
@@ -69,9 +74,10 @@ def leader_of(hosts: Sequence[Machine], topic: str, partition: int) -> Machine:
     for host in hosts:
         if host.node_id == state.leader:
             return host
-    raise ValueError(
+    raise NoLeader(
+        ErrorCode.LEADER_NOT_AVAILABLE,
         f"{topic}-{partition} has no leader now. Its replicas are on the brokers "
-        f"{list(state.replicas)}; repair those that have a fault, and let time pass with sim.run"
+        f"{list(state.replicas)}; repair those that have a fault, and let time pass with sim.run",
     )
 
 
@@ -99,9 +105,11 @@ def active_controller(hosts: Sequence[Machine]) -> Machine:
         elif _is_tiny(node) and node.metadata.is_leader:
             by_epoch[node.metadata.state.leader_epoch] = host
     if not by_epoch:
-        raise ValueError(
+        raise NoLeader(
+            ErrorCode.NOT_CONTROLLER,
             "there is no active controller now. An election needs a majority of the controllers, "
-            "and some time, which passes in sim.run"
+            "and some time, such as sim.run(10_000). Afterwards, Election(sim) from minikafka.viz "
+            "and sim.trace.of('quorum_role') show when it ended",
         )
     return by_epoch[max(by_epoch)]
 

@@ -107,6 +107,12 @@ class Copy(NamedTuple):
     not_copied: Sequence[str]
 
 
+def _checked(hardware: Hardware | None) -> Hardware:
+    if not isinstance(hardware, Hardware | None):
+        raise TypeError(f"hardware must be a Hardware object, not {hardware!r}")
+    return hardware or Hardware()
+
+
 class Simulator(Transport, HidesInternals):
     """A world of nodes in virtual time.
 
@@ -117,9 +123,10 @@ class Simulator(Transport, HidesInternals):
 
     - Start nodes with `broker`, `cluster`, `producer`, `consumer`, `admin` and `process`.
     - Let time pass with `run` and `run_until`, in milliseconds. `sim.now` is in microseconds.
-    - Break a machine with `leader_of(topic).kill()`, and the network with `isolate` or `cut`.
+    - Cause faults with `leader_of(topic).kill()`, `client.host.kill()`, `isolate` and `cut`.
     - Look at the run with `records` and `reads`, or end a notebook's cell with `sim`.
-    - Compare settings with `minikafka.lab.sweep`. In a function, Tab needs `sim: mk.Simulator`.
+    - Compare settings with `sweep`, after `from minikafka.lab import sweep`.
+    - In a function, Tab needs the type: `def story(sim: mk.Simulator)`.
 
     `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
     which is faster). `network` is the link that all pairs use unless `sim.network.set_link` says
@@ -153,8 +160,6 @@ class Simulator(Transport, HidesInternals):
             raise TypeError(
                 f"network must be a Link, such as Link(latency_us=500), not {network!r}"
             )
-        if not isinstance(hardware, Hardware | None):
-            raise TypeError(f"hardware must be a Hardware object, not {hardware!r}")
         seed = int_if_whole(plain(seed))  # 7.0 would silently give another run than 7
         links = Network(seed, network or Link())
         super().__init__(links, Trace() if trace else None, bytes_on_wire)
@@ -164,7 +169,7 @@ class Simulator(Transport, HidesInternals):
         """Messages that have arrived so far."""
         self.fired = 0
         """Timers that have fired, including the program's own (`call_later`)."""
-        self.hardware = hardware or Hardware()
+        self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
@@ -215,6 +220,16 @@ class Simulator(Transport, HidesInternals):
     def count(self) -> int:
         """The number of events so far: delivered messages and fired timers."""
         return self.delivered + self.fired
+
+    @property
+    def hardware(self) -> Hardware:
+        """The `Hardware` that each new machine gets. A story can set it in its first line."""
+        return self._hardware
+
+    @hardware.setter
+    @recorded
+    def hardware(self, hardware: Hardware) -> None:
+        self._hardware = _checked(hardware)
 
     # --- nodes ---------------------------------------------------------------------
     @exclusive
@@ -424,6 +439,7 @@ class Simulator(Transport, HidesInternals):
         `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
         producer-1, producer-2, … The keywords of `Producer`, such as `value_serializer`, work too,
         and so does a dict with Kafka's names: sim.producer({"linger.ms": 20}).
+        `producer.host.kill()` ends it as SIGKILL does.
         """
         from minikafka.engine.producer.producer import Producer
 
@@ -452,6 +468,7 @@ class Simulator(Transport, HidesInternals):
         consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
         too, and so does a dict with Kafka's names: sim.consumer({"group.id": "billing"}).
 
+        `consumer.close()` leaves its group, and `consumer.host.kill()` ends it without that.
         If open consumers share the id "a", their machines are named a, a#2, a#3, …
         """
         from minikafka.engine.consumer.consumer import Consumer
@@ -623,7 +640,8 @@ class Simulator(Transport, HidesInternals):
             sim.active_controller().pause()
 
         It is the living leader with the highest epoch, so a paused one is returned until another
-        has been elected. No time passes. Raises ValueError if nobody leads, as during an election.
+        has been elected. No time passes. Raises ValueError if nobody leads, as during an election,
+        so wait for one with `run`, and not with this method in `run_until`.
         """
         self.address(cluster)  # raises an error if there is no such cluster
         host: SimulatedBroker = leaders.active_controller(self.cluster_hosts(cluster))
@@ -638,9 +656,11 @@ class Simulator(Transport, HidesInternals):
             sim.isolate(sim.active_controller())
 
         A broker or a controller loses the other servers of its cluster, but clients still reach it.
-        A client or a process loses all brokers. `cut` says what happens to their messages.
+        A client or a process loses all brokers, and so do the clients that share its links (`cut`).
         """
         name = self._name_of(target)
+        if name in self._hosts:  # an address
+            name = self._hosts[name].name
         warn_unknown("node", [name], self.starts)
         servers = {host.name: host for host in self._hosts.values()}
         if name in servers:
@@ -662,11 +682,11 @@ class Simulator(Transport, HidesInternals):
         """Block all messages between two machines, clients or processes, until `heal`.
 
         As with TCP, the nodes are not notified, and connections stay open. Messages sent in the
-        meantime arrive afterwards, even if their sender has closed the connection. The clients of
-        one process share their links, and so do producers and admins with one `client.id`.
+        meantime arrive afterwards, even if their sender has closed the connection. Names work too,
+        such as "broker-1" or a `client.id`, and an unknown one causes a warning.
 
-        Names work too, such as "broker-1" or a `client.id`, and an unknown one causes a warning. A
-        second consumer or real process with the id "a" is "a#2", and a cut of "a" warns about it.
+        Clients share their links if they have one simulated process or one `client.id`. But a
+        second simulated consumer or real process with the id "a" is "a#2", and has its own links.
         """
         names = self._name_of(source), self._name_of(target)
         warn_unknown("node", names, self.starts)

@@ -217,10 +217,19 @@ def test_the_simulator_offers_the_keywords_of_a_clients_class(kind):
     assert of_class.keys() - of_method.keys() <= {"bootstrap_servers", "world", "rules"}
 
 
-@pytest.mark.parametrize("owner", [mk.NewTopic, SIM.broker])
-def test_help_says_that_a_config_has_no_effect(owner):
+@pytest.mark.parametrize(
+    ("owner", "entry"),
+    [(mk.NewTopic, "'local.retention.ms': -2"), (SIM.broker, "log_preallocate=False")],
+)
+def test_help_spells_a_config_as_it_is_passed_and_says_if_it_has_no_effect(owner, entry):
     text = help_of(re.search(r'help\("(.*)"\)', owner.__doc__)[1])
-    assert re.search(r"preallocate=False\n.* has no effect", text)
+    assert re.search(rf"{entry}\n.* has no effect", text)
+
+
+def test_a_subpackage_that_is_not_imported_yet_gets_a_hint(monkeypatch):
+    monkeypatch.delitem(sys.modules, "minikafka.lab")
+    with pytest.raises(AttributeError, match="from minikafka import lab"):
+        mk.__getattr__("lab")
 
 
 def objects_by_usual_names():

@@ -1,11 +1,12 @@
 """`leader_of`, `active_controller` and `isolate`, and faults that are given objects."""
 
+import warnings
 from itertools import product
 
 import pytest
 
 import minikafka as mk
-from minikafka import tiny
+from minikafka import lab, tiny
 from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.trace import to_json
 
@@ -124,7 +125,7 @@ def test_each_cluster_has_its_own_leaders_and_links():
     assert sim.leader_of("orders", cluster="west") is west[1]
     assert sim.active_controller(cluster="west") is west[2]
     assert sim.leader_of("orders") not in west and sim.active_controller() not in west
-    sim.isolate(west[1])
+    sim.isolate(west[1].address)
     assert {*sim.network.held} == links("west-broker-2", ["west-broker-1", "west-controller-3"])
     sim.heal(west[1])
     sim.isolate(sim.process(idle, "a"))
@@ -227,11 +228,30 @@ def test_a_tiny_client_can_be_isolated():
 
 
 @pytest.mark.slow
+def test_a_search_does_not_report_that_its_fault_has_left_no_controller():
+    def story(sim):
+        sim.cluster(fast_failover_enable=False)
+        for _ in range(20):
+            sim.run(500)
+            try:
+                sim.active_controller()
+            except ValueError as error:
+                errors.append(error)
+                raise
+
+    errors = []
+    with warnings.catch_warnings(action="ignore"):  # that most runs have ended early
+        assert not lab.search(story, seeds=10, workers=1) and errors
+
+
+@pytest.mark.slow
 @every_kafka
 def test_the_theatre_can_fork_such_a_run(kafka):
     from minikafka.viz.instruments.theatre.forks import Forks
 
     sim = shop(kafka)
+    sim.hardware = mk.Hardware(request_us=500)
+    sim.call_later(700, sim.consumer().host.kill)
     producer = sim.producer()
     producer.send("orders", b"tea").result()
     sim.arrivals(0.01, lambda: producer.send("orders", b"tea"))

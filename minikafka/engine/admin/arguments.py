@@ -44,6 +44,7 @@ class NewTopic:
     Instead of these counts, `replicas` can list each partition's brokers: [[1, 2], [2, 3]].
     `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
 
+    The names in `configs` have dots, because they are sent to the broker as they are.
     All topic configs: help("minikafka.engine.log.config.LogConfig.TABLE")
     """
 

@@ -189,9 +189,11 @@ class Process(HidesInternals):
 
     @recorded
     def stop(self, step: int | None = None) -> None:
-        """Send SIGTERM, now or at a step, and kill the process if it still runs after 30 s.
+        """Send SIGTERM, now or at a step. Without a handler for it, that is the same as `kill`.
 
-        Without a handler for that signal, it dies at once. Whatever it raises now is no failure.
+        Only `mk.script` and `mk.asyncio_program` can have a handler. They get 30 s to end, and
+        whatever they raise is no failure. To stop an `async def program(app)` cleanly, let it
+        return, for example when a flag is set. Its consumers then leave their groups.
         """
         if step:
             self._run.steps_left, self._run.stops_at_step = plain(step), True

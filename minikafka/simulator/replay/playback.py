@@ -17,6 +17,7 @@ from functools import partial
 from types import MethodType
 from typing import Any
 
+from minikafka.engine.client.facade import Facade
 from minikafka.node import MS
 from minikafka.ruleset import RuleError
 from minikafka.simulator.replay.recording import Call, Callback
@@ -53,6 +54,9 @@ class Playback:
         result = call.function(self._new[id(target)], *map(self._translate, arguments), **keywords)
         created = result if name.endswith("cluster") else [result]
         self._new.update(zip(map(id, call.created), created, strict=False))
+        for old in call.created or [target]:
+            if isinstance(old, Facade):  # the program may call `client.host.kill()`
+                self._new[id(old.host)] = self._new[id(old)].host
 
     def _translate(self, argument: Any) -> Any:
         if isinstance(argument, MethodType) and isinstance(argument.__self__, Callback):

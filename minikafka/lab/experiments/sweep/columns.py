@@ -134,7 +134,7 @@ OTHER_CONSUMERS_NOTE = (
 )
 WITHOUT_JOIN = (
     "Where a group has joined early and before any fault, the poll times leave out the records "
-    "that were sent until then."
+    "that were sent until then, but peak_lag counts them."
 )
 WITH_JOIN = (
     "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
@@ -210,7 +210,7 @@ class Meter:
         has_others = any(write.is_foreign for write in writes)
         row["failed"] = None if has_others else failed
         row["waiting"] = None if has_others else unacknowledged - failed
-        self._note(THROUGHPUT_NOTE, self._count_slowed(account) > MANY * acknowledged)
+        self._note(THROUGHPUT_NOTE, self._count_slowed(account, first_fault) > MANY * acknowledged)
         self._note(ACKS_0_NOTE, tally.has_acks_0)
         self._note(OTHER_PRODUCERS_NOTE, has_others)
         return row
@@ -236,11 +236,12 @@ class Meter:
             times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
         return times
 
-    def _count_slowed(self, account: Account) -> int:
+    def _count_slowed(self, account: Account, first_fault: int) -> int:
         """The number of acknowledged records from producers whose start has lowered their rate."""
-        return sum(len(ends) for ends in _acknowledgements(account) if self._is_slowed(ends))
+        producers = _acknowledgements(account)
+        return sum(len(ends) for ends in producers if self._is_slowed(ends, first_fault))
 
-    def _is_slowed(self, ends: dict[Send, int]) -> bool:
+    def _is_slowed(self, ends: dict[Send, int], first_fault: int) -> bool:
         """Whether a producer has sent most records during its start, or much faster after it."""
         times = sorted(map(self._began, ends))
         early_count = bisect_left(times, min(ends.values()))
@@ -250,6 +251,8 @@ class Meter:
             return False  # `sim.arrivals` sets the rate, so any difference is random
         # A warm-up may continue after the first acknowledgement.
         later = times[max(early_count, int(MANY * len(times))) :]
+        if times[0] < first_fault < later[0]:
+            return False  # an outage may have slowed the first records
         # In a paced loop, the last record is followed by a pause, as all others are.
         pause = median([after - before for before, after in pairwise(times)] or [0])
         end = max(*ends.values(), min(times[-1] + pause, self._sim.now))

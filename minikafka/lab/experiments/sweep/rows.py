@@ -100,7 +100,7 @@ class Rows(list[Row]):
         With `against`, it is a curve through the medians, and each bar spans the runs of all seeds.
         `against` is on the x axis: a setting, or a column with a point for each first setting.
         If a program has failed, the title says so, and a cross marks each of those runs.
-        The notes of the printed table are below the chart.
+        The notes of the printed table are below the chart, and count towards its `layout.height`.
         """
         with needs("a chart", "lab"):
             from minikafka.viz.render.plots import Chart

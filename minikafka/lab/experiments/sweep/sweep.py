@@ -49,17 +49,23 @@ def sweep(
 ) -> Rows:
     """Play `story(sim, **combination)` for each combination of `settings`, and each seed.
 
-        def shop(sim, linger_ms):
+        def shop(sim: mk.Simulator, linger_ms):
             sim.broker()
             producer = sim.producer(linger_ms=linger_ms)
             sim.arrivals(0.05, lambda: producer.send("orders", b"tea"))
             sim.run(1_000)
 
-        print(sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1))
+        rows = sweep(shop, {"linger_ms": [0, 50]}, seeds=2, workers=1, network="one region")
+        print(rows)
+        rows.figure("p50_ms", against="linger_ms")
 
+    Pass a `network` to measure times: "one rack", "one region", "two regions" or a `Link`. Without
+    one, a message takes 15 to 23 ms, which suits an animation, but can reverse a comparison.
+
+    `rows.titles` explains the columns. `p99_ms`, `duplicated` and `unavailable_s` are about writes.
     If the story returns a dict, its items become further columns. The percentiles of the latency
     leave out the start of each producer. A story with consumers also gets their columns, such as
-    the time from send to poll.
+    `poll_p99_ms` and `no_reader_s`.
 
     `records_per_s` counts from the first send to the end of the story, so it includes a producer's
     start and any warm-up. Simulated throughputs depend on `mk.Hardware`: use only their ratios.
@@ -71,8 +77,7 @@ def sweep(
     is replaced at once, unless the story sets `fast.failover.enable` to false.
 
     `workers` is a number of processes, or any `concurrent.futures.Executor`. The rows do not depend
-    on it. `network` is "one rack", "one region", "two regions" or a `Link`; the default is the
-    theatre's.
+    on it.
 
     A story has one thread, and that has three consequences:
 

@@ -39,6 +39,19 @@ def test_a_burst_gets_the_note_even_after_a_warm_up(acks, options):
 
 
 @pytest.mark.slow
+def test_an_early_outage_is_not_blamed_on_the_start():
+    def story(sim):
+        sim.cluster(fast_failover_enable=False, default_replication_factor=3)
+        producer = sim.producer(acks=1)
+        for number in range(300):
+            if number == 10:
+                sim.leader_of("orders").kill()
+            producer.send("orders").result()
+
+    assert THROUGHPUT_NOTE not in measure(story)["notes"]
+
+
+@pytest.mark.slow
 def test_the_notes_advice_leaves_out_the_start():
     one, every = rows = sweep(burst, {"acks": [1, "all"]}, **RACK | {"workers": 2})
     assert one["records_per_s"] > 20 * every["records_per_s"] and THROUGHPUT_NOTE in str(rows)
