@@ -158,7 +158,7 @@ Offsets(sim, title="One key, one partition")
 #
 # You have to ask for those copies. **By default, a partition has only one copy**, and that was true
 # of all our topics so far. This time we ask for three, with `replication_factor`, and kill the
-# leader between two orders.
+# broker that leads between two orders.
 
 # %%
 from minikafka.viz import Failover

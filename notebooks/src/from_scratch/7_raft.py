@@ -43,11 +43,11 @@ def five(*logs):
 # The run, with nodes that vote only for node 1
 def controller_dies(kafka):
     sim = mk.Simulator(seed=2)
-    nodes = kafka.cluster(sim, brokers=3, default_replication_factor=3)
+    kafka.cluster(sim, brokers=3, default_replication_factor=3)
     shop = sim.producer()
     shop.send("orders", b"tea").result()
     sim.run(2_000)
-    next(each for each in nodes if each.node.metadata.is_leader).kill()
+    sim.active_controller().kill()
     orders = [shop.send("orders", order) for order in (b"cake", b"soup")]
     sim.run(20_000)
     is_sold = all(order.done() and order.result() for order in orders)
