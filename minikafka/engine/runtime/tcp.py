@@ -21,6 +21,7 @@ new to wait for.
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -180,6 +181,8 @@ class Driver:
 
     def close(self) -> None:
         self.stop()
+        if sys.is_finalizing():
+            return  # Python has frozen the thread, so it would never end
         thread = self._thread
         if thread is not None and thread is not threading.current_thread() and thread.is_alive():
             self._waiters.wait(lambda: self._ended, None)  # unlike `join`, this releases the lock
