@@ -111,9 +111,13 @@ def run_cluster(addresses: list[str], port: int, data: Path | None) -> None:
             children.append(child)
         click.echo(f"To restart one: python -m {__package__} {' '.join(options)} --node=N")
         click.echo(f"bootstrap.servers={','.join(addresses)}")
-        while any(child.poll() is None for child in children):
+        # In this loop, a signal must not raise an exception, which could leave `poll` locked.
+        signals: list[int] = []
+        on_stop_signals(lambda number, _: signals.append(number))
+        while not signals and any(child.poll() is None for child in children):
             time.sleep(0.1)  # on Windows, Ctrl-C does not interrupt `wait`
-        if any(child.returncode != 0 for child in children):
+        on_stop_signals(lambda *_: sys.exit())  # a second signal interrupts the shutdown
+        if not signals and any(child.returncode != 0 for child in children):
             sys.exit(1)
 
 

@@ -175,3 +175,22 @@ def test_a_disk_error_is_one_sentence(tmp_path, when, options):
         assert launcher.wait(60) == 1
     errors = (tmp_path / "errors").read_text()
     assert errors.endswith("Error: the log is damaged\n") and "Traceback" not in errors
+
+
+SIGNAL_IN_POLL = """
+import signal, subprocess
+from minikafka.tiny.__main__ import main
+
+def poll(child):
+    child._waitpid_lock.acquire()  # as in Popen.poll, whose `try` begins only afterwards
+    signal.raise_signal(signal.SIGTERM)
+    child._waitpid_lock.release()
+
+subprocess.Popen.poll = poll
+main()
+"""
+
+
+def test_a_signal_ends_the_launcher_even_while_it_polls_a_broker():
+    command = [sys.executable, "-c", SIGNAL_IN_POLL, "--brokers=1", f"--port={free_row(1)}"]
+    subprocess.run(command, check=True, timeout=60)
