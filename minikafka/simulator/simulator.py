@@ -281,10 +281,12 @@ class Simulator(Transport, HidesInternals):
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
         """Start a stand-alone broker as broker-N, at "broker-N:9092", and return its machine.
 
-        sim = mk.Simulator(seed=7)
-        broker = sim.broker(num_partitions=3)
-        broker.crash()
-        broker.restart()
+            sim = mk.Simulator(seed=7)
+            broker = sim.broker(num_partitions=3)
+            broker.crash()
+            broker.restart()
+
+        `configs` are Kafka's broker configs in snake case.
         """
         from minikafka.engine.broker.broker import Broker
 
@@ -659,8 +661,6 @@ class Simulator(Transport, HidesInternals):
         A client or a process loses all brokers, and so do the clients that share its links (`cut`).
         """
         name = self._name_of(target)
-        if name in self._hosts:  # an address
-            name = self._hosts[name].name
         warn_unknown("node", [name], self.starts)
         servers = {host.name: host for host in self._hosts.values()}
         if name in servers:

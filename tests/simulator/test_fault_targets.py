@@ -125,7 +125,7 @@ def test_each_cluster_has_its_own_leaders_and_links():
     assert sim.leader_of("orders", cluster="west") is west[1]
     assert sim.active_controller(cluster="west") is west[2]
     assert sim.leader_of("orders") not in west and sim.active_controller() not in west
-    sim.isolate(west[1].address)
+    sim.isolate(west[1])
     assert {*sim.network.held} == links("west-broker-2", ["west-broker-1", "west-controller-3"])
     sim.heal(west[1])
     sim.isolate(sim.process(idle, "a"))
