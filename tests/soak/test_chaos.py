@@ -94,6 +94,7 @@ def play_with(name, seed):
         ("late_marker", " replay "),
         ("late_commit", " consumer-1 @coordinator for 9000"),
         ("missed_topic", " create later"),
+        ("endless_commits", " join consumer-2 classic"),
         ("truncated_voters", " 2100 remove-voter "),
         ("trusted_after_kill", " kill "),
         ("silent_stop", " stop "),
@@ -105,6 +106,7 @@ def test_the_search_finds(name, step):
     firsts = {"frozen_isr": SHORTAGE_SEED, "late_truncation": HANDOVER_SEED}
     firsts |= dict.fromkeys(("late_proposal", "late_marker"), REPLAY_SEED)
     firsts |= dict.fromkeys(("late_commit", "missed_topic", "truncated_voters"), MEMBERSHIP_SEED)
+    firsts["endless_commits"] = MEMBERSHIP_SEED
     firsts["trusted_after_kill"] = LAST_STANDING_SEED
     first = firsts.get(name, TRANSACTION_SEED if is_for_clerks else 0)
     seeds = [

@@ -102,8 +102,9 @@ class ClassicMembership(Membership):
         super()._maybe_rebalance(now)
         if self.state is State.STABLE and self.rejoin_reason and self._added is None:
             self._on("rebalance")
-            self.commits.auto_commit(now)
-        if self.state is State.REVOKING and not self.commits.is_busy() and not self.is_revoking():
+            self.commits.prepare_rebalance(now)
+        keeps_all = self.state is State.REVOKING and not self.is_revoking()
+        if keeps_all and not self.commits.delays_rebalance():
             self._on("revoked")
 
     def _partitions_to_revoke(self) -> list[TopicPartition]:

@@ -223,6 +223,7 @@ class Commits(_Tasks):
         """When the next automatic commit is due."""
         self._sender = "", NO_GENERATION  # member id and generation of the pending request
         self._names: dict[bytes, str] = {}  # its topics, by id
+        self._awaited: list[_Task] = []  # what was pending when the last rebalance began
 
     def commit(
         self, offsets: Offsets, deadline: int, then: Callable[[KafkaError | None], object]
@@ -257,6 +258,19 @@ class Commits(_Tasks):
             self.due = now + self._interval_us
             if self.member.commit_error() is None:
                 self.commit(self.positions(), now + self._timeout_us, self._auto_committed)
+
+    def prepare_rebalance(self, now: int) -> None:
+        """Make the automatic commit of a rebalance, and note the commits that it must wait for."""
+        self.auto_commit(now)
+        self._awaited = [*self._sent, *self._waiting]
+
+    def delays_rebalance(self) -> bool:
+        """Whether a commit from before the rebalance is still pending.
+
+        Later ones do not count, because a program may start a new one before each poll.
+        """
+        oldest = self._sent or self._waiting
+        return bool(oldest) and oldest[0] in self._awaited
 
     def positions(self) -> dict[TopicPartition, OffsetAndMetadata]:
         """The program's position in each partition that has one."""

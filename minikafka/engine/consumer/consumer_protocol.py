@@ -90,7 +90,7 @@ class ConsumerMembership(Membership):
         self._revoking = sorted(tp for each, tp in self._owned.items() if each not in wanted)
         if self._revoking:
             self._on("rebalance")
-            self.commits.auto_commit(now)
+            self.commits.prepare_rebalance(now)
             return
         added = sorted(tp for each, tp in wanted.items() if each not in self._owned)
         is_complete = len(wanted) == len(self._assignment or ())

@@ -139,7 +139,8 @@ class Membership(GroupMember, ABC):
         """
         self._polled_at = now
         self.was_interrupted = False
-        self.commits.maybe_auto_commit(now)
+        if not self.is_revoking():  # its positions have not moved since the rebalance's commit
+            self.commits.maybe_auto_commit(now)
         if not self.is_subscribed:
             return None
         self._maybe_raise()
@@ -216,7 +217,7 @@ class Membership(GroupMember, ABC):
             return ListenerCall("on_lost", sorted(self.node.partitions))
         if self.state is State.STABLE and self._added is not None:
             return ListenerCall("on_assign", self._added)
-        if self.is_revoking() and not self.commits.is_busy():
+        if self.is_revoking() and not self.commits.delays_rebalance():
             return ListenerCall("on_revoke", self._partitions_to_revoke())
         return None
 

@@ -177,7 +177,7 @@ HANDOVER_SEED = 5_600
 REPLAY_SEED = 5_700
 """From this seed on, every fifth schedule also has the steps of `_replays`."""
 MEMBERSHIP_SEED = 5_800
-"""From this seed on, three schedules in 50 are `_expulsion`, `_slow_sync` and `_lost_removal`."""
+"""From this seed on, four schedules in 50 change a group's members or the voters at a bad moment."""
 LAST_STANDING_SEED = 5_900
 """From this seed on, one schedule in 25 is `_last_standing`."""
 DEFAULT_SWARM_SEEDS = (
@@ -315,7 +315,8 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
         setup |= {"topics": TOPIC, "cluster.auto.leader.rebalance.enable": "false"}
         setup["cluster.replica.lag.time.max.ms"] = "30000"
         return setup, sorted(_handover(*random.sample("123", 3)))
-    membership_steps = {3: _expulsion, 7: _slow_sync, 9: _lost_removal}.get(seed % 50)
+    by_remainder = {1: _busy_member, 3: _expulsion, 7: _slow_sync, 9: _lost_removal}
+    membership_steps = by_remainder.get(seed % 50)
     if seed >= MEMBERSHIP_SEED and membership_steps is not None:
         return setup, sorted(membership_steps(random, setup))
     if seed >= LAST_STANDING_SEED and seed % 25 == 2:
@@ -376,6 +377,15 @@ def _handover(a: str, b: str, c: str) -> Iterator[Fault]:
     for turn, replicas in enumerate([(a, b, c), (b, a, c), (a, b, c), (c, a, b), (a, b, c)], 1):
         yield Fault(turn * 2_000, "move", f"{TOPIC}-0", ",".join(replicas))
         yield Fault(turn * 2_000 + 100, "elect", f"{TOPIC}-0")
+
+
+def _busy_member(random: Random, setup: Setup) -> Iterator[Fault]:
+    """A group rebalances while a member with a backlog commits faster than it gets answers."""
+    setup |= _draw(random, "protocols=classic burst=8 reader.max.poll.records=1 tail.ms=3000")
+    setup |= {"topics": TOPIC, "cluster.log.flush.interval.messages": "1"}
+    setup["classic.partition.assignment.strategy"] = "cooperative-sticky"
+    yield Fault(2_000, "slow-flush", "@coordinator", "30", 5_000)
+    yield Fault(random.randint(2_500, 3_500), "join", "consumer-2", "classic")
 
 
 def _expulsion(random: Random, setup: Setup) -> Iterator[Fault]:

@@ -34,9 +34,11 @@ from functools import partial
 from typing import Any
 
 from minikafka.engine.consumer.consumer import Consumer
+from minikafka.engine.consumer.member import State
 from minikafka.engine.consumer.membership import SubscriptionPattern
 from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.lab.chaos.history import ClientHistory
+from minikafka.lab.chaos.invariants import Violation
 from minikafka.lab.chaos.schedules import COMPACTED, SCRATCH, TOPIC, Fault, Setup
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -69,6 +71,7 @@ class Workload:
         self._counts: Counter[bytes] = Counter()  # the sends of each key
         self._changes: Counter[str] = Counter()  # of each consumer's subscription
         self._uncommitted: set[str] = set()  # the consumers that have to commit again
+        self._must_leave: dict[str, int | None] = {}  # see `_check_rejoining`
         self.is_over = False
 
     def configs(self, section: str) -> dict[str, Any]:
@@ -185,10 +188,12 @@ class Workload:
         """Poll and commit every READ_MS."""
         name = consumer.config.client_id
 
-        def noted(offsets: Any, error: KafkaError | None) -> None:
+        def noted(generation: int | None, offsets: Any, error: KafkaError | None) -> None:
             if error is not None:
                 self._uncommitted.add(name)
                 return
+            if offsets:
+                self._must_leave[name] = generation
             for tp, committed in offsets.items():
                 self.history.commit(tp, committed.offset)
 
@@ -201,14 +206,25 @@ class Workload:
                 raise
             self.change_group(Fault(0, "vanish", name))
             consumer, records = self.reader(name, consumer.config.group_protocol), []
+        self._check_rejoining(name, consumer)
         for each in records:
             tp = each.topic, each.partition
             self.history.poll(name, tp, each.offset, (each.key, each.value))
         if records or name in self._uncommitted:
             self._uncommitted.discard(name)
-            consumer.commit_async(callback=noted)
+            consumer.commit_async(callback=partial(noted, _ending_generation(consumer)))
         is_behind = len(records) == consumer.config.max_poll_records
         self.sim.call_later(BACKLOG_MS if is_behind else READ_MS, lambda: self.read(consumer))
+
+    def _check_rejoining(self, name: str, consumer: Consumer) -> None:
+        """A member may wait for its earlier commits before it rejoins, but not for later ones.
+
+        Otherwise, a program that commits after each poll could hold up its group for ever. So when
+        a commit from within the rebalance has succeeded, the next poll must rejoin.
+        """
+        generation = self._must_leave.pop(name, None)
+        if generation is not None and generation == _ending_generation(consumer):
+            raise Violation(f"GroupProgress: {name} keeps committing, and does not rejoin")
 
     def change_group(self, step: Fault) -> None:
         """Carry out a consumer's step. Skip it if it is not possible now."""
@@ -224,3 +240,11 @@ class Workload:
             case "vanish", True:
                 host: Any = self.consumers.pop(name).host
                 host.kill()
+
+
+def _ending_generation(consumer: Consumer) -> int | None:
+    """The generation of a classic member that is about to rejoin its group, or else None."""
+    group = consumer._node.group
+    assert group is not None
+    is_ending = group.state is State.REVOKING and consumer.config.group_protocol == "classic"
+    return group.generation if is_ending else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from minikafka.engine.broker.member import Member
 from minikafka.engine.broker.registration import Registration
 from minikafka.engine.consumer.classic_protocol import ClassicMembership
+from minikafka.engine.consumer.commits import Commits
 from minikafka.engine.controller import elections, partitions
 from minikafka.engine.controller.controller import Controller
 from minikafka.engine.group import consumer
@@ -209,6 +210,11 @@ def late_commit(patch):
     patch.setattr(RuleSet, "commit_error", staticmethod(commit_error))
 
 
+def endless_commits(patch):
+    """A member rejoins its group only at a poll at which it has no commit in flight."""
+    patch.setattr(Commits, "delays_rebalance", Commits.is_busy)
+
+
 def missed_topic(patch):
     """A group's leader ignores the partitions that it discovers during its SyncGroup."""
 
@@ -235,6 +241,7 @@ FOUND_AS = {
     "truncated_voters": "VotersInLog",
     "late_commit": "lost-commit",
     "missed_topic": "GroupProgress",
+    "endless_commits": "GroupProgress",
     "late_proposal": "StrongIsr",
     "late_marker": "aborted-read",
     "hasty_coordinator": "CurrentOffsets",

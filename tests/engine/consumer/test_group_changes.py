@@ -148,3 +148,29 @@ def test_a_busy_member_can_commit_after_a_downgrade(assignor: str, upgrades_agai
     assert world.admin.list_consumer_group_offsets("g")[tp].offset == 2
     third.close()
     assert poll(busy, other) == [3, 3]
+
+
+@pytest.mark.parametrize("is_automatic", [True, False])
+@pytest.mark.parametrize(
+    "protocol",
+    [{}, {"partition_assignment_strategy": "cooperative-sticky"}, {"group_protocol": "consumer"}],
+    ids=["eager", "cooperative", "KIP-848"],
+)
+def test_a_member_that_commits_at_every_poll_does_not_hold_up_a_rebalance(protocol, is_automatic):
+    """Its polls never wait, so a commit is in flight during each of them."""
+    sim = World(partitions=2).sim
+    shop = sim.producer()
+    slow = sim.consumer(group_id="g", enable_auto_commit=is_automatic, **protocol)
+    slow.subscribe("t")
+    read(slow)
+    new = sim.consumer(group_id="g", **protocol)
+    new.subscribe("t")
+    for _ in range(8):
+        for partition in range(2):
+            shop.send("t", b"x", partition=partition)
+        read(new, polls=6)  # longer than auto.commit.interval.ms
+        sim.run(6_000)
+        if not is_automatic:
+            slow.commit_async()
+        slow.poll(0)
+    assert (len(slow.assignment()), len(new.assignment())) == (1, 1)
