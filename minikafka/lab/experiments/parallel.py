@@ -75,18 +75,22 @@ def fan_out(
         from loky import ProcessPoolExecutor
 
         pool = ProcessPoolExecutor(count, initializer=signal, initargs=(SIGINT, SIG_IGN))
-        try:
-            yield _there_or_here(pool, function, items, own)
+        try:  # loky's shutdown drops the waiting runs, and prints an error if one was cancelled
+            yield _there_or_here(pool, function, items, own, cancels=False)
         finally:  # only this process handles Ctrl-C
             pool.shutdown(kill_workers=True)
 
 
 def _there_or_here(
-    executor: Executor, function: Callable[[T], R], items: Sequence[T], own: Iterable[object]
+    executor: Executor,
+    function: Callable[[T], R],
+    items: Sequence[T],
+    own: Iterable[object],
+    cancels: bool = True,
 ) -> Generator[R, None, None]:
     done = 0
     try:
-        for result in results_of(executor, function, items, own):
+        for result in results_of(executor, function, items, own, cancels):
             done += 1
             yield result
     except Differs as reason:
@@ -146,9 +150,16 @@ def _call(packed: bytes, expected: bytes, cells: bytes, item: object) -> Any:
 
 
 def results_of(
-    executor: Executor, function: Callable[[T], R], items: Iterable[T], own: Iterable[object]
+    executor: Executor,
+    function: Callable[[T], R],
+    items: Iterable[T],
+    own: Iterable[object],
+    cancels: bool = True,
 ) -> Iterator[R]:
-    """Run `function` on the executor. Raises Differs if that might run other code."""
+    """Run `function` on the executor. Raises Differs if that might run other code.
+
+    With `cancels`, the runs that still wait at the end are cancelled.
+    """
     names = {each.__module__ for each in own if isinstance(each, FunctionType)}
     names = {name for name in names & {*sys.modules} if "minikafka." not in name}
     sent = names if find_spec("cloudpickle") else set()
@@ -165,8 +176,9 @@ def results_of(
             if wait([pending[0]], WAKE_S).done or pending[0].cancelled():
                 yield pending.popleft().result()
     finally:
-        for future in pending:
-            future.cancel()
+        if cancels:
+            for future in pending:
+                future.cancel()
 
 
 @contextmanager

@@ -140,6 +140,8 @@ WITH_JOIN = (
     "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
     "times include the records that were sent until then."
 )
+DEFINITIONS = WITHOUT_START, WITH_START, WITHOUT_JOIN, WITH_JOIN, THROUGHPUT_NOTE
+"""These notes only say how our columns are counted, so they do not concern a story's own."""
 
 
 class Meter:

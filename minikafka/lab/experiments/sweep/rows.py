@@ -9,7 +9,7 @@ from statistics import median
 from textwrap import TextWrapper, fill, wrap
 from typing import TYPE_CHECKING, Any
 
-from minikafka.lab.experiments.sweep.columns import FAILURE, TITLES, Row
+from minikafka.lab.experiments.sweep.columns import DEFINITIONS, FAILURE, TITLES, Row
 from minikafka.simulator.account.tables import WIDTH, lines_of
 from minikafka.support.extras import needs
 from minikafka.viz.render.theme import LIGHT
@@ -101,6 +101,7 @@ class Rows(list[Row]):
         `against` is on the x axis: a setting, or a column with a point for each first setting.
         If a program has failed, the title says so, and a cross marks each of those runs.
         The notes of the printed table are below the chart, and count towards its `layout.height`.
+        A chart of the story's own columns omits those that only define the other columns.
         """
         with needs("a chart", "lab"):
             from minikafka.viz.render.plots import Chart
@@ -136,7 +137,10 @@ class Rows(list[Row]):
             layout |= self._alarming_title(layout["title"])
             layout["scattermode"] = "overlay" if against else "group"
             layout["scattergap"] = 0.3  # as between boxes
-        if notes := [*filter(None, self._failures()), *self._hidden_harms(), *self.notes]:
+        draws_ours = of in self.titles or against in self.titles
+        notes = [*filter(None, self._failures()), *self._hidden_harms()]
+        notes += [note for note in self.notes if draws_ours or note not in DEFINITIONS]
+        if notes:
             is_category = layout["xaxis"].get("type") == "category"
             labels = {str(row[first]) for row in self if is_category}
             layout |= _footnotes(notes, layout, _axis_height(labels))

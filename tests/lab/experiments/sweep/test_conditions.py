@@ -100,6 +100,14 @@ def noted_rows(values=(1, "all")):
 
 
 @pytest.mark.slow
+def test_a_chart_of_the_storys_own_column_keeps_only_the_notes_about_the_run():
+    rows = Rows([{"acks": 1, "seed": 0, "warm_per_s": 5}])
+    rows.notes = FAST_FAILOVER_NOTE, THROUGHPUT_NOTE
+    (notes,) = rows.figure("warm_per_s").layout.annotations
+    assert " ".join(unescape(notes.text).replace("<br>", "").split()) == f"• {FAST_FAILOVER_NOTE}"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("against", ["", "size", "lost"])
 def test_a_figure_has_every_note_of_the_table(against):
     rows = noted_rows()

@@ -188,3 +188,13 @@ def test_the_other_tools_name_the_defaults_too():
     assert twins(shop, {}, {"acks": 1}, seeds=1, network="one rack").notes == ()
     with pytest.raises(AssertionError, match=r"(?s)lost.*fast\.failover\.enable.*network="):
         verify(shop, {"acks": 1}, acts=["2 s: isolate broker-2", "2.5 s: kill broker-2"])
+
+
+@pytest.mark.slow
+def test_a_story_that_raises_in_a_worker_shows_only_its_own_error(caplog, capfd):
+    def broken(sim, acks):
+        raise KeyError("tea")
+
+    with pytest.raises(KeyError, match="tea"):
+        sweep(broken, {"acks": [1]}, seeds=50, workers=2)
+    assert (caplog.text, capfd.readouterr().err) == ("", "")
