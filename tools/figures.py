@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from pathlib import Path
 
-from drawings import language, libraries, readme, speed, tuning
+from drawings import language, libraries, linger, readme, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
@@ -234,6 +234,7 @@ def figures() -> dict[str, str]:
     clients = libraries.chart(stored(libraries.NAME), WIDTH - 2 * MARGIN)
     tuned = tuning.chart(stored(tuning.NAME), WIDTH - 2 * MARGIN)
     traded = trade_chart.chart(stored(trade_chart.NAME), WIDTH - 2 * MARGIN)
+    swept = linger.chart(WIDTH - 2 * MARGIN)
     states = group_states()
     failover = a_failover()
     return {
@@ -243,6 +244,8 @@ def figures() -> dict[str, str]:
         **readme_figures(),
         "group-states.svg": svg(states, LIGHT),
         "group-states-dark.svg": svg(states, DARK),
+        "linger.svg": svg(swept, LIGHT),
+        "linger-dark.svg": svg(swept, DARK),
         "lost-acknowledgement.svg": moving_svg(pictures, tokens=LIGHT),
         "lost-acknowledgement-dark.svg": moving_svg(pictures, tokens=DARK),
         "log-strip.svg": log_strip_svg(story, landing, width=WIDTH, tokens=LIGHT),

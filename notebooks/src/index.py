@@ -31,6 +31,10 @@ from minikafka.lab import contents
 
 contents()
 
+# %% [markdown]
+# With a question or a program of your own, copy one of [six experiments](experiments.ipynb), or
+# connect your program to the [playground](playground.ipynb), and break its brokers.
+
 # %%
 from minikafka.lab import Progress
 

@@ -132,6 +132,7 @@ def new_terminal(lab):
 def test_no_other_chapter_has_a_block_of_commands():
     scripts = [path for path in SCRIPTS.rglob("*.py") if b"```sh" in path.read_bytes()]
     tested = {"00_the_whole_game", "02_segments_and_indexes", "16_on_call", "8_failover", "handout"}
+    tested |= {"playground"}
     assert {path.stem for path in scripts} == tested, "add the new commands to this file"
 
 
@@ -142,6 +143,18 @@ def test_an_order_reaches_the_simulator(new_terminal):
     with sim.listen() as listener:
         new_terminal().run(produce.replace("127.0.0.1:19092", listener.bootstrap_servers))
     assert [(row["value"], row["fate"]) for row in sim.records()] == [(b"cake", "stored")]
+
+
+def test_the_playground_without_a_program(new_terminal):
+    (produce,) = commands_of("playground")
+    consume = mentioned_in("playground", "minikafka consume")
+    sim = mk.Simulator()
+    sim.broker()
+    with sim.listen() as listener:
+        address = "127.0.0.1:19094", listener.bootstrap_servers
+        new_terminal().run(produce.replace(*address).replace("9999", "3"))
+        assert new_terminal().run(f"{consume.replace(*address)} --count 3").count("tea") == 3
+    assert [row["key"] for row in sim.records()] == [b"1", b"2", b"3"]
 
 
 def test_a_broker_and_its_files(new_terminal):

@@ -45,14 +45,14 @@ def run(code, names, monkeypatch):
 
 
 @contextmanager
-def apache_kafka(folder, brokers=1, on_start=lambda address: None, **configs):
+def apache_kafka(folder, brokers=1, on_start=lambda address: None, controllers=None, **configs):
     try:
         kafka_libraries()
     except Unavailable as error:
         pytest.skip(str(error))
     configs = {"default_replication_factor": 1, "min_insync_replicas": 1} | configs
     texts = {name: str(value) for name, value in configs.items()}
-    with Cluster(folder, [ApacheNode] * brokers, **texts) as cluster:
+    with Cluster(folder, [ApacheNode] * brokers, controllers, **texts) as cluster:
         on_start(cluster.address)
         with mk.Admin(cluster.address) as admin:  # a node answers before the others have joined
             wait_until(lambda: len(admin.describe_cluster().brokers) == brokers, within_s=90)

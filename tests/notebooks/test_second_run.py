@@ -8,6 +8,7 @@ from nbclient import NotebookClient
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = sorted([*FOLDER.glob("*.ipynb"), *FOLDER.glob("from_scratch/*.ipynb")])
+SAMPLE = "04_the_producer", "1_segments", "workshop", "playground"
 NOT_COMPARED = {"image/png", "application/vnd.jupyter.widget-view+json"}
 
 MUST_DIFFER = {
@@ -36,7 +37,7 @@ def run_twice(cells, folder):
     return client.execute(cwd=folder).cells
 
 
-@pytest.mark.sample(where=lambda path: path.stem in ("04_the_producer", "1_segments", "workshop"))
+@pytest.mark.sample(where=lambda path: path.stem in SAMPLE)
 @pytest.mark.slow
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_each_cell_shows_the_same_when_it_runs_twice(path):

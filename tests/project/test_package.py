@@ -16,8 +16,6 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from minikafka.lab.course.notebook_copies import CONTENTS
-
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
@@ -87,7 +85,8 @@ def test_the_course_comes_along_and_runs_without_the_checkout(
     )
     assert done.returncode == 0, done.stderr
     notebooks = [f"{path.stem}.ipynb" for path in CHAPTERS]
-    others = "glossary.ipynb", "handout.ipynb", CONTENTS, "workshop.ipynb"
+    pages = "experiments", "glossary", "handout", "index", "playground", "workshop"
+    others = [f"{name}.ipynb" for name in pages]
     assert done.stdout.splitlines()[-1].split() == [*notebooks, *others]
 
 

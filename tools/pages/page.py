@@ -253,6 +253,8 @@ class _Page:
             return f'<div class="part" data-control="{escape(json.dumps(control))}"></div>'
         if state["_model_name"] == "HTMLModel":
             return f'<div class="output">{state["value"]}</div>'
+        if state["_model_name"] == "ButtonModel":  # only a kernel could answer its click
+            return f"<button disabled>{escape(state['description'])}</button>"
         if state["_model_name"] == "LabelModel":
             return f'<pre class="output">{plain(state["value"])}</pre>'
         parts = [*map(self._model, state.get("children", ()))]

@@ -15,6 +15,9 @@ for ten topics needs only one commit and one fsync, and a test can inspect a dec
 The active controller plans against its own image, to which its records are applied as soon as they
 are appended (see replica/decisions.py). Only sessions, which come from heartbeats, are not in the
 log.
+
+Differs: a silent broker is fenced as soon as its session ends. Kafka looks for such brokers eight
+times per session, so its failover takes up to an eighth longer.
 """
 
 from __future__ import annotations

@@ -62,16 +62,40 @@ def sweep(
     Pass a `network` to measure times: "one rack", "one region", "two regions" or a `Link`. Without
     one, a message takes 15 to 23 ms, which suits an animation, but can reverse a comparison.
 
-    `rows.titles` explains the columns. `p99_ms`, `duplicated` and `unavailable_s` are about writes.
-    If the story returns a dict, its items become further columns. The percentiles of the latency
-    leave out the start of each producer. A story with consumers also gets their columns, such as
-    `poll_p99_ms` and `no_reader_s`.
+    Each run is a dict with its settings, its `seed`, and these columns. If the story returns a
+    dict, its items become further columns. `rows.titles` has the titles of their axes.
 
-    `records_per_s` counts from the first send to the end of the story, so it includes a producer's
-    start and any warm-up. Simulated throughputs depend on `mk.Hardware`: use only their ratios.
+    - `sent`, `acknowledged`: the records of all producers, even if their transaction aborts.
+    - `failed`, `waiting`, `unacknowledged`: the records whose producer has reported an error, those
+      without an outcome at the end, and their sum. Unlike fates, these do not depend on the log.
+    - `records_per_s`: acknowledged records per second, from the first `send` to the story's end, so
+      including a producer's start and any warm-up. It depends on `mk.Hardware`, so use only ratios.
+    - `p50_ms`, `p95_ms`, `p99_ms`: percentiles of the time from `send`, or from its user's arrival,
+      to the acknowledgement. They leave out the start of each producer.
+    - `lost`, `duplicated`: the records whose fate is "lost", and the extra copies of those that are
+      "written twice".
+    - `unavailable_s`: the time during which a partition's leader was down, paused or isolated. A
+      leader that lacks in-sync replicas does not count.
+    - `requests`, `batch_records`, `batch_bytes`: the number of produce requests, and the average
+      size of a batch in them. Its bytes are counted after compression.
+    - `late_arrivals`, `missed_arrivals`: the users of `sim.arrivals` who had to wait for an earlier
+      one, and those whose call never began.
+    - `work_lost`, `work_repeated`, `work_reordered`: the counts of `count_work`.
+    - `program_failure`: how a program has failed, or has lost work without any fault. If one has,
+      the table and the figures begin with that, and the column is "" for the other runs.
 
-    If a program fails, or loses work without any fault, the table and the figures begin with that.
-    Each row then begins with the column `program_failure`, which is "" for the other runs.
+    A story with consumers gets six more columns:
+
+    - `poll_p50_ms`, `poll_p99_ms`: percentiles of the time from `send` to the first `poll` that
+      returns the record, for all groups together.
+    - `fetches`: the number of fetch requests of all consumers.
+    - `peak_lag`: the highest lag of a group, summed over its partitions. It counts from the
+      position, not from the committed offset. Give a group seven seconds to start before the first
+      record, or the records that wait for it decide this column.
+    - `no_reader_s`: the longest time that a partition had no reader, as during a rebalance. A
+      member that is only busy still counts as a reader.
+    - `unpolled`: the acknowledged records that no poll has returned, in the group that has the
+      most. They still wait, or were skipped, aborted or lost.
 
     `acts` are faults for every run, such as `["3 s: kill the leader of orders-0"]`. A killed broker
     is replaced at once, unless the story sets `fast.failover.enable` to false.

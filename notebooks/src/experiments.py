@@ -1,0 +1,317 @@
+# ---
+# jupyter:
+#   jupytext:
+#     text_representation:
+#       extension: .py
+#       format_name: percent
+#   kernelspec:
+#     display_name: Python 3 (ipykernel)
+#     language: python
+#     name: python3
+# ---
+
+# %% [markdown]
+# # Six experiments to copy
+#
+# Each section answers a question with one cell, which runs alone in a few seconds. **To ask your
+# own question, copy the nearest cell, and change it.**
+#
+# A cell's function is a *story*: it starts a simulated cluster and its clients, and lets time pass.
+# `sweep` plays it with every combination of the settings, and a dict that the story returns adds
+# columns to the result. `print(rows)` shows all columns, and `help(sweep)` explains them. [Chapter
+# 11](11_the_laboratory.ipynb) teaches this tool.
+#
+# In the network `"one region"`, a message takes about 0.6 ms. `fast_failover_enable=False` makes
+# the brokers wait for a dead one as Apache Kafka does. We have measured the last two experiments on
+# Apache Kafka too. **The first four come only from a model** of networks and processors, because
+# brokers that share one machine cannot show what a network costs.
+
+# %% [markdown]
+# ## What do `linger.ms` and `batch.size` buy, and cost?
+#
+# A shop sends 1,000 orders a second, each of 1 kB, to one partition with three replicas.
+
+# %%
+import minikafka as mk
+from minikafka.lab import sweep
+
+
+def shop(sim, linger_ms, batch_size):
+    sim.cluster(brokers=3, fast_failover_enable=False)
+    sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
+    producer = sim.producer(linger_ms=linger_ms, batch_size=batch_size)
+    sim.arrivals(1, lambda: producer.send("orders", bytes(1_000)))  # one order per ms
+    sim.run(2_000)
+
+
+settings = {"linger_ms": [0, 5, 10, 50], "batch_size": [16_384, 131_072]}
+rows = sweep(shop, settings, seeds=2, network="one region")
+chart = rows.figure("p99_ms", against="requests", title="What does batching buy, and cost?")
+chart.update_traces(selector=1, line_dash="dot", textposition="bottom left")  # the curves overlap
+chart.update_xaxes(title="produce requests in 2 s (labels: linger.ms)", type="log", tickformat=",")
+
+# %% [markdown]
+# **They buy fewer requests, and cost waiting.** With `linger.ms=5`, the brokers get a quarter of
+# the requests, and the orders are no slower than with 0. That is because a broker handles a
+# connection's requests one at a time, so many small ones wait for each other. Beyond that, each
+# millisecond of `linger.ms` adds one to the latency.
+#
+# `batch.size` matters only when a batch fills up. One of 16 kB is full after about 16 ms here, and
+# then leaves early. So only the larger batch waits the whole 50 ms.
+#
+# **How far to believe it:** the times come from the model, which has no garbage collection and no
+# busy disks, so a real 99th percentile is higher. The point at which waiting begins to cost depends
+# on your load. With ten orders a second (`sim.arrivals(0.01, …)`), lingering saves almost no
+# request.
+
+# %% [markdown]
+# ## What does `acks=all` cost, once the producer has started?
+#
+# A producer's first order also waits for metadata, and with `acks=all` for a producer id. So this
+# story sends a warm-up order before it starts the clock.
+
+# %%
+from minikafka.lab import sweep
+
+
+def burst(sim, orders, acks):
+    sim.cluster(brokers=3, default_replication_factor=3, fast_failover_enable=False)
+    producer = sim.producer(acks=acks, batch_size=16_384)
+    producer.send("orders", b"warm-up").result()
+    sim.run(100)
+    began_us = sim.now
+    for _ in range(orders):
+        producer.send("orders", bytes(100))
+    producer.flush()
+    return {"burst_ms": (sim.now - began_us) / 1_000}
+
+
+settings = {"orders": [1, 10, 100, 1_000, 10_000], "acks": [1, "all"]}
+rows = sweep(burst, settings, seeds=3, network="one region")
+chart = rows.figure("burst_ms", against="orders", title="What does acks=all cost?")
+chart.update_xaxes(title="orders of 100 bytes, sent at once")
+chart.update_yaxes(title="time until all are acknowledged, ms", type="log", tickformat=",")
+
+# %% [markdown]
+# **One order takes twice as long, and a large burst five times.** The leader answers only after the
+# followers have fetched the records, which is a second round trip. A burst pays that for each batch
+# of 16 kB, one after another. With `acks=1`, the leader answers at once, so five batches can share
+# a round trip.
+#
+# So the cost depends on the batches and on the distance between the brokers. With
+# `batch_size=1_000_000`, the large burst takes only twice as long. With `network="two regions"`,
+# one order needs over 70 ms, because one follower is far away. [Chapter 06](06_replication.ipynb)
+# shows what you get for it.
+#
+# **How far to believe it:** the times come from the model, so use only their ratios. The model's
+# producer needs no time to create a record. A real one does, with either setting, and that makes
+# the ratio smaller.
+
+# %% [markdown]
+# ## At which bandwidth does compression pay?
+#
+# The producer sends 2,000 orders of JSON over a link that we choose. It really compresses them, to
+# about a sixth of their size.
+
+# %%
+import json
+
+import minikafka as mk
+from minikafka.lab import sweep
+
+
+def upload(sim, mbit_per_s, codec):
+    brokers = sim.cluster(brokers=3, fast_failover_enable=False)
+    producer = sim.producer(compression_type=codec, batch_size=131_072)
+    for broker in brokers:
+        sim.network.set_link(producer, broker, mk.Link(latency_us=500, bytes_per_us=mbit_per_s / 8))
+    producer.send("orders", b"warm-up").result()
+    random, began_us = sim.random_for("orders"), sim.now
+    for _ in range(2_000):
+        items = [{"item": random.randrange(10**6), "count": random.randrange(9)} for _ in range(30)]
+        producer.send("orders", json.dumps(items).encode())
+    producer.flush()
+    return {"per_s": 2_000 * 1e6 / (sim.now - began_us)}
+
+
+settings = {"mbit_per_s": [10, 100, 300, 1_000, 3_000, 10_000], "codec": ["none", "gzip", "zstd"]}
+rows = sweep(upload, settings, seeds=1, network="one region")
+chart = rows.figure("per_s", against="mbit_per_s", title="When does compression pay?")
+chart.update_xaxes(title="the producer's bandwidth, Mbit/s")
+chart.update_yaxes(title="orders per second", type="log", dtick=1, tickformat=",")
+
+# %% [markdown]
+# **Compression pays while the link is slower than the codec.** On a slow link, both codecs deliver
+# over five times as many orders. Then their curves become flat, because the producer's processor is
+# the limit. So gzip loses at 1,000 Mbit/s, and the faster zstd at 3,000.
+#
+# **How far to believe it:** the sizes are real, but the speeds come from the model. It assumes 100
+# MB/s for gzip and 250 MB/s for zstd, and these decide where the curves cross. `mk.Hardware` takes
+# your own speeds. The model ignores the time to decompress, and the chart ignores the disk space
+# that you save. Try your own records, because random bytes do not compress at all.
+
+# %% [markdown]
+# ## How many consumers help, and what does a hot key do?
+#
+# 600 orders wait in six partitions, and each needs 20 ms of work. `hot_share` is the part of them
+# that has one and the same key.
+
+# %%
+from minikafka.lab import sweep
+
+
+def bill(sim, consumers, hot_share):
+    async def member(app):
+        consumer = app.consumer(group_id="bills", auto_offset_reset="earliest", max_poll_records=1)
+        consumer.subscribe("orders")
+        while True:
+            if await consumer.poll(1_000):
+                await app.sleep(20)  # the work for one order, in ms
+
+    sim.cluster(brokers=3, num_partitions=6, fast_failover_enable=False)
+    with sim.producer() as shop:
+        for n in range(600):
+            shop.send("orders", b"tea", key=b"hot" if n < 600 * hot_share else b"%d" % n)
+    for _ in range(consumers):
+        sim.process(member)
+    sim.run(20_000)
+    times_ms = [row["read_ms"] for row in sim.reads()]
+    return {"per_s": 1_000 * len(times_ms) / (max(times_ms) - min(times_ms))}
+
+
+rows = sweep(bill, {"consumers": range(1, 9), "hot_share": [0, 0.5]}, seeds=1, network="one region")
+chart = rows.figure("per_s", against="consumers", title="How many consumers help?")
+chart.update_yaxes(title="orders per second")
+
+# %% [markdown]
+# **No more consumers help than there are partitions,** because a group gives each partition to only
+# one member. The member with the most work decides when the group has finished. With three, four or
+# five members, somebody has two partitions, so those groups are almost equally fast.
+#
+# **A hot key limits any group,** because all its orders are in one partition. If it has half of the
+# orders, no number of consumers is twice as fast as one. More partitions would not change that, so
+# choose another key.
+#
+# **How far to believe it:** this comes from the model too, but the assignment and the 20 ms decide
+# it, not the network. It assumes that a consumer works on one order at a time, and that consumers
+# share no bottleneck, such as a database. The group's start is not counted.
+
+# %% [markdown]
+# ## How long does a failover take, by session timeout?
+#
+# We kill a partition's leader while a shop writes. The controller has a machine of its own
+# (`controllers=1`). Otherwise, the kill would sometimes hit it too, and its election would blur the
+# result.
+
+# %%
+from minikafka.lab import sweep
+
+
+def failover(sim, session_s):
+    configs = {"broker_session_timeout_ms": session_s * 1_000, "default_replication_factor": 3}
+    sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **configs)
+    shop = sim.producer()
+    stop = sim.arrivals(0.02, lambda: shop.send("orders", b"tea"))
+    sim.run(sim.random_for("kill").uniform(2_000, 6_000))  # each seed kills at another time
+    sim.leader_of("orders").kill()
+    sim.run(1_000)
+    stop()
+    shop.flush()
+    return {"wait_s": max(row["latency_ms"] for row in sim.records()) / 1_000}
+
+
+rows = sweep(failover, {"session_s": [4, 9, 18]}, seeds=11, network="one region")
+chart = rows.figure("wait_s", against="session_s", title="How long does a failover take?")
+chart.update_xaxes(title="the brokers' session timeout, s", rangemode="tozero")
+chart.update_yaxes(title="longest wait for an acknowledgement, s")
+
+# %% [markdown]
+# **Writes wait for about one session timeout.** The controller chooses a new leader only when it
+# has had no heartbeat for `broker.session.timeout.ms`, which is 9 s by default. Each bar spans
+# eleven runs. They differ because the last heartbeat was up to 2 s before the kill, and because the
+# producer pauses between its retries. A shorter session has a price: the controller then also
+# replaces a broker that has only paused.
+#
+# **How far to believe it:** Apache Kafka takes a little longer. Its controller looks for silent
+# brokers only eight times per session, and ours notices them at once. These are the medians and the
+# ranges, in seconds:
+#
+# | session timeout | this chart | Apache Kafka |
+# |--:|--:|--:|
+# | 4 | 4.1 (3.2 to 4.5) | 4.5 (2.5 to 5.5) |
+# | 9 | 9.0 (8.0 to 9.3) | 9.7 (8.8 to 11.1) |
+# | 18 | 17.8 (17.0 to 18.8) | 19.4 (18.8 to 20.9) |
+
+# %% [markdown]
+# ## How long does a rebalance stop the reading, by protocol?
+#
+# A group reads three partitions. Its quick member has two of them, and its slow member works for 10
+# s after each poll. Then a new member joins. One of the quick member's partitions moves to it, and
+# the other stays.
+
+# %%
+from minikafka.lab import sweep
+
+COOPERATIVE = {"partition_assignment_strategy": "cooperative-sticky"}
+PROTOCOLS = {"eager": {}, "cooperative": COOPERATIVE, "KIP-848": {"group_protocol": "consumer"}}
+
+
+def rebalance(sim, protocol, partition, slow_ms=10_000):
+    async def member(app):
+        consumer = app.consumer(group_id="billing", **PROTOCOLS[protocol])
+        consumer.subscribe("orders")
+        while True:
+            await consumer.poll(1_000)
+            await app.sleep(slow_ms if app.name == "slow" else 0)
+
+    sim.cluster(brokers=1, num_partitions=3, fast_failover_enable=False)
+    for name in "quick", "slow", "new":
+        sim.run(sim.random_for(name).uniform(30_000, 41_000))
+        sim.process(member, name)
+    shop = sim.producer()
+    for n in range(400):
+        sim.call_later(100 * n, lambda n=n: shop.send("orders", b"tea", partition=n % 3))
+    sim.run(60_000)
+    reader = {"stays": "quick", "moves": "new"}[partition]
+    waits_ms = [row["latency_ms"] for row in sim.reads() if row["consumer"].startswith(reader)]
+    return {"longest wait, s": max(waits_ms) / 1_000}
+
+
+settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}
+rows = sweep(rebalance, settings, seeds=5, network="one region")
+rows.figure("longest wait, s", title="How long does a rebalance stop the reading?")
+
+# %% [markdown]
+# **Only an eager rebalance stops the partition that stays.** Every member gives up all its
+# partitions, and gets new ones only when the slow member has polled again. That takes up to 10 s,
+# so it differs between the five runs.
+#
+# **A cooperative rebalance stops only the partition that moves, but for longest.** That partition
+# has no owner during a second round, which waits for the slow member too. With KIP-848, it waits
+# only for the new member's next heartbeat, which comes every 5 s.
+#
+# **With quick members, eager pauses least** (`slow_ms=0`). Its one round takes milliseconds, while
+# the other protocols wait for a heartbeat.
+#
+# **How far to believe it:** all three points hold on Apache Kafka too. But its cooperative
+# rebalance takes longer, because Java's consumer handles the coordinator's answer only in its next
+# poll, and ours also between polls. These are the medians and the ranges, in seconds. Here, 0.1 is
+# only the start of the shop's producer.
+#
+# | protocol | partition | this chart | Apache Kafka | quick members, here | quick members, Apache Kafka |
+# |---|---|--:|--:|--:|--:|
+# | eager | stays | 3.9 (1.1 to 9.5) | 6.0 (0.0 to 9.7) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.1) |
+# | eager | moves | 3.7 (1.2 to 9.6) | 6.0 (0.0 to 9.7) | 0.0 (0.0 to 0.0) | 0.0 (0.0 to 0.0) |
+# | cooperative | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.1) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.0) |
+# | cooperative | moves | 19.8 (19.7 to 20.0) | 33.0 (25.9 to 39.0) | 2.9 (2.8 to 3.0) | 3.0 (2.9 to 3.0) |
+# | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.4) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.4) |
+# | KIP-848 | moves | 2.2 (0.7 to 4.3) | 2.2 (0.4 to 3.5) | 2.2 (0.7 to 4.3) | 3.6 (1.4 to 4.4) |
+
+# %% [markdown]
+# ## How we measured Apache Kafka
+#
+# `pytest -s tests/soak/test_experiments_beside_kafka.py`, in minikafka's repository, plays the last
+# two stories on Apache Kafka 4.3.1 with its Java clients. Each figure is from eleven runs on one
+# machine with two cores. We have not tuned the simulator to fit them.
+#
+# [Contents](index.ipynb) · [A playground for your own program](playground.ipynb)

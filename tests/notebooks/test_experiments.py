@@ -1,0 +1,134 @@
+"""Each chart of experiments.ipynb shows what its text says, also after the changes it proposes."""
+
+import json
+import re
+from collections import defaultdict
+from pathlib import Path
+from statistics import median
+
+import pytest
+
+import minikafka as mk
+
+pytestmark = [pytest.mark.slow, pytest.mark.simulated]
+
+NOTEBOOK = Path(__file__).parents[2] / "notebooks/experiments.ipynb"
+CELLS = json.loads(NOTEBOOK.read_bytes())["cells"]
+CODE = ["".join(cell["source"]) for cell in CELLS if cell["cell_type"] == "code"]
+TEXT = "".join(line for cell in CELLS if cell["cell_type"] == "markdown" for line in cell["source"])
+
+
+def run(story, old="", new=""):
+    """Run the cell of this story alone, and return its variables. `chart` is its last line."""
+    (code,) = (each for each in CODE if f"def {story}(" in each)
+    assert old in code
+    statements, _, last = code.replace(old, new).rpartition("\n")
+    exec(f"{statements}\nchart = {last}", names := {"__name__": "cell"})
+    layout = names["chart"].layout
+    assert layout.title.text.endswith("?")
+    assert all(note.text.count("•") == 1 and story == "shop" for note in layout.annotations)
+    return names
+
+
+def curves(*cell):
+    """The points of each curve in the chart, by its labels or by x."""
+    return [dict(zip(each.x, each.y, strict=True)) for each in run(*cell)["chart"].data]
+
+
+def batching(*change):
+    """For the small and the large batches, the requests and the latency by linger.ms."""
+    return [
+        (dict(zip(it.text, it.x, strict=True)), dict(zip(it.text, it.y, strict=True)))
+        for it in run("shop", *change)["chart"].data
+    ]
+
+
+def summary(values):
+    return f"{median(values):.1f} ({min(values):.1f} to {max(values):.1f})"
+
+
+def test_batching_buys_fewer_requests_and_costs_waiting():
+    (requests, small_ms), (_, large_ms) = batching()
+    assert 0.2 < requests["5"] / requests["0"] < 0.3 and small_ms["5"] <= small_ms["0"]
+    assert large_ms["50"] - large_ms["5"] == pytest.approx(45, abs=1)
+    assert small_ms["10"] == pytest.approx(large_ms["10"], abs=0.5) and small_ms["50"] < 30
+
+
+def test_lingering_saves_few_requests_at_a_low_rate():
+    (requests, _), _ = batching("arrivals(1,", "arrivals(0.01,")
+    assert requests["5"] > 0.9 * requests["0"] and requests["50"] > 0.6 * requests["0"]
+
+
+@pytest.mark.parametrize(("batch_size", "factor"), [("16_384", 5), ("1_000_000", 2)])
+def test_acks_all_doubles_one_order_and_costs_a_burst_more(batch_size, factor):
+    one, every = curves("burst", "16_384", batch_size)
+    assert round(every[1] / one[1]) == 2 and round(every[10_000] / one[10_000]) == factor
+
+
+def test_acks_all_waits_for_the_other_region():
+    one, every = curves("burst", "one region", "two regions")
+    assert one[1] < 2 and 70 < every[1] < 80
+
+
+def test_compression_pays_while_the_link_is_slower_than_the_codec():
+    none, gzip, zstd = curves("upload")
+    assert 5 < gzip[10] / none[10] < 7 and 5 < zstd[10] / none[10] < 7
+    assert [mbit for mbit in none if gzip[mbit] < none[mbit]] == [1_000, 3_000, 10_000]
+    assert [mbit for mbit in none if zstd[mbit] < none[mbit]] == [3_000, 10_000]
+    speeds = mk.Hardware().compress_bytes_per_us
+    assert (speeds["gzip"], speeds["zstd"]) == (100, 250)
+
+
+def test_partitions_and_a_hot_key_limit_a_group():
+    even, hot = curves("bill")
+    assert even[6] > 5 * even[1] and even[8] == pytest.approx(even[6], rel=0.01)
+    assert even[5] < 1.1 * even[3]
+    assert hot[1] < max(hot.values()) < 2 * hot[1]
+
+
+def test_a_failover_takes_about_one_session():
+    waits_s = defaultdict(list)
+    for row in run("failover")["rows"]:
+        waits_s[row["session_s"]].append(row["wait_s"])
+    for session_s, values in waits_s.items():
+        assert median(values) == pytest.approx(session_s, abs=1)
+        assert f"\n| {session_s} | {summary(values)} |" in TEXT, "copy this into the table"
+
+
+def rebalances(column, *change):
+    """The median wait by protocol and partition. It must be in this column of the table."""
+    waits_s = defaultdict(list)
+    for row in run("rebalance", *change)["rows"]:
+        waits_s[row["protocol"], row["partition"]].append(row["longest wait, s"])
+    for (protocol, partition), values in waits_s.items():
+        (line,) = re.findall(rf"\| {protocol} \| {partition} \|.*", TEXT)
+        assert line.split(" | ")[column] == summary(values), "copy this into the table"
+    return {key: median(values) for key, values in waits_s.items()}
+
+
+def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
+    waits_s = rebalances(2)
+    assert [key for key in waits_s if waits_s[key] < 0.5] == [
+        ("cooperative", "stays"),
+        ("KIP-848", "stays"),
+    ]
+    assert waits_s["cooperative", "moves"] > 10 > waits_s["eager", "moves"]
+    assert waits_s["KIP-848", "moves"] < 5
+
+
+def test_with_quick_members_eager_pauses_least():
+    waits_s = rebalances(4, "slow_ms=10_000", "slow_ms=0")
+    assert waits_s["eager", "moves"] < 0.1 < 1 < waits_s["KIP-848", "moves"]
+    assert waits_s["cooperative", "moves"] > 1
+
+
+@pytest.mark.parametrize("protocol", ["eager", "cooperative", "KIP-848"])
+def test_the_new_member_takes_one_of_the_quick_members_two_partitions(protocol):
+    """The story tells the partitions apart by their readers, which is right only then."""
+    (code,) = (each for each in CODE if "def rebalance(" in each)
+    exec(code.partition("\nsettings =")[0], names := {})
+    names["rebalance"](sim := mk.Simulator(network="one region"), protocol, "moves")
+    readers = defaultdict(set)
+    for row in sim.reads():
+        readers[row["partition"]].add(row["consumer"].partition("-")[0])
+    assert sorted(map(sorted, readers.values())) == [["new", "quick"], ["quick"], ["slow"]]
