@@ -15,8 +15,8 @@ consumption stops during a rebalance. With `cooperative-sticky` alone, a member 
 new assignment tells it which partitions to give up. It does so and rejoins, and they are then
 assigned to other members (KIP-429; assignors.py).
 
-Differs: a classic member sends SyncGroup between two polls too. Java's consumer handles the response
-to JoinGroup only in its next poll, so a slow member can make a cooperative rebalance last longer.
+Differs: a classic member sends SyncGroup between two polls too. Java's consumer handles the
+response to JoinGroup only in its next poll, so a slow member delays a cooperative rebalance more.
 
 Sources: `AbstractCoordinator`, `ConsumerCoordinator`, KIP-345, KIP-394, KIP-429.
 """

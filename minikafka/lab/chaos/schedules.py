@@ -177,7 +177,7 @@ HANDOVER_SEED = 5_600
 REPLAY_SEED = 5_700
 """From this seed on, every fifth schedule also has the steps of `_replays`."""
 MEMBERSHIP_SEED = 5_800
-"""From this seed on, four schedules in 50 change a group's members or the voters at a bad moment."""
+"""From this seed on, four schedules in 50 change members or voters at a bad moment."""
 LAST_STANDING_SEED = 5_900
 """From this seed on, one schedule in 25 is `_last_standing`."""
 DEFAULT_SWARM_SEEDS = (
