@@ -107,7 +107,7 @@ class ClassicMembership(Membership):
             self._on("rebalance")
             self.commits.prepare_rebalance(now)
         keeps_all = self.state is State.REVOKING and not self.is_revoking()
-        if keeps_all and not self.commits.delays_rebalance():
+        if keeps_all and not self.commits.delays_rebalance(revoked=()):
             self._on("revoked")
 
     def _partitions_to_revoke(self) -> list[TopicPartition]:

@@ -224,6 +224,7 @@ class Commits(_Tasks):
         self._sender = "", NO_GENERATION  # member id and generation of the pending request
         self._names: dict[bytes, str] = {}  # its topics, by id
         self._awaited: list[_Task] = []  # what was pending when the last rebalance began
+        self._answered: dict[TopicPartition, int] = {}  # the offsets of the last commits that ended
 
     def commit(
         self, offsets: Offsets, deadline: int, then: Callable[[KafkaError | None], object]
@@ -235,6 +236,7 @@ class Commits(_Tasks):
             return
 
         def committed(now: int, response: Any) -> None:
+            self._answered.update({tp: each.offset for tp, each in offsets.items()})
             then(response if isinstance(response, KafkaError) else None)
 
         self.add(offsets, deadline, committed)
@@ -264,13 +266,18 @@ class Commits(_Tasks):
         self.auto_commit(now)
         self._awaited = [*self._sent, *self._waiting]
 
-    def delays_rebalance(self) -> bool:
-        """Whether a commit from before the rebalance is still pending.
+    def delays_rebalance(self, revoked: Iterable[TopicPartition]) -> bool:
+        """Whether a commit is pending that must end before the member gives up these partitions.
 
-        Later ones do not count, because a program may start a new one before each poll.
+        That is one from before the rebalance, or one with a new offset for these partitions. Others
+        do not count, because a program may start one before each poll, and would never rejoin.
         """
-        oldest = self._sent or self._waiting
-        return bool(oldest) and oldest[0] in self._awaited
+        pending = [*self._sent, *self._waiting]
+        return any(task in self._awaited for task in pending) or any(
+            wanted is not None and wanted.offset != self._answered.get(tp)
+            for tp in revoked
+            for wanted in (task.offsets.get(tp) for task in pending)
+        )
 
     def positions(self) -> dict[TopicPartition, OffsetAndMetadata]:
         """The program's position in each partition that has one."""

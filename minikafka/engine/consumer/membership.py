@@ -217,8 +217,10 @@ class Membership(GroupMember, ABC):
             return ListenerCall("on_lost", sorted(self.node.partitions))
         if self.state is State.STABLE and self._added is not None:
             return ListenerCall("on_assign", self._added)
-        if self.is_revoking() and not self.commits.delays_rebalance():
-            return ListenerCall("on_revoke", self._partitions_to_revoke())
+        if self.is_revoking():
+            revoked = self._partitions_to_revoke()
+            if not self.commits.delays_rebalance(revoked):
+                return ListenerCall("on_revoke", revoked)
         return None
 
     # --- the machine's turn ----------------------------------------------------------------

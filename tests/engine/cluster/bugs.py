@@ -212,7 +212,7 @@ def late_commit(patch):
 
 def endless_commits(patch):
     """A member rejoins its group only at a poll at which it has no commit in flight."""
-    patch.setattr(Commits, "delays_rebalance", Commits.is_busy)
+    patch.setattr(Commits, "delays_rebalance", lambda self, revoked: self.is_busy())
 
 
 def missed_topic(patch):

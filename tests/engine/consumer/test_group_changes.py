@@ -174,3 +174,23 @@ def test_a_member_that_commits_at_every_poll_does_not_hold_up_a_rebalance(protoc
             slow.commit_async()
         slow.poll(0)
     assert (len(slow.assignment()), len(new.assignment())) == (1, 1)
+
+
+@pytest.mark.parametrize("kind", PROTOCOLS)
+def test_a_rebalance_waits_for_a_later_commit_that_has_a_new_offset(kind):
+    """A program may finish its work, and commit it, some polls after it has got the records."""
+    world = World()
+    consumer = world.consumer(kind)
+    assert read(consumer) == [0, 1, 2]
+    world.admin.create_topics([mk.NewTopic("other")])
+    consumer.subscribe("other")
+    while not consumer._node.group.is_revoking():
+        world.sim.run(100)
+        consumer.poll(0)
+    world.sim.run(100)  # the rebalance's own commit ends
+    errors = []
+    consumer.commit_async({TP: 1}, callback=lambda _, error: errors.append(error))
+    consumer.poll(0)
+    assert consumer.assignment()
+    consumer.poll(1_000)
+    assert errors == [None] and TP not in consumer.assignment()
