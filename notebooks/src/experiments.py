@@ -48,13 +48,14 @@ settings = {"linger_ms": [0, 5, 10, 50], "batch_size": [16_384, 131_072]}
 rows = sweep(shop, settings, seeds=2, network="one region")
 chart = rows.figure("p99_ms", against="requests", title="What does batching buy, and cost?")
 chart.update_traces(selector=1, line_dash="dot", textposition="bottom left")  # the curves overlap
-chart.update_xaxes(title="produce requests in 2 s (labels: linger.ms)", type="log", tickformat=",")
+chart.update_xaxes(title="produce requests in 2 s (each label is a linger.ms)")
+chart.update_xaxes(type="log", dtick="D2", tickformat=",")
 
 # %% [markdown]
 # **They buy fewer requests, and cost waiting.** With `linger.ms=5`, the brokers get a quarter of
 # the requests, and the orders are no slower than with 0. That is because a broker handles a
 # connection's requests one at a time, so many small ones wait for each other. Beyond that, each
-# millisecond of `linger.ms` adds one to the latency.
+# millisecond of `linger.ms` makes the slowest orders wait one millisecond longer.
 #
 # `batch.size` matters only when a batch fills up. One of 16 kB is full after about 16 ms here, and
 # then leaves early. So only the larger batch waits the whole 50 ms.
@@ -90,7 +91,8 @@ settings = {"orders": [1, 10, 100, 1_000, 10_000], "acks": [1, "all"]}
 rows = sweep(burst, settings, seeds=3, network="one region")
 chart = rows.figure("burst_ms", against="orders", title="What does acks=all cost?")
 chart.update_xaxes(title="orders of 100 bytes, sent at once")
-chart.update_yaxes(title="time until all are acknowledged, ms", type="log", tickformat=",")
+chart.update_yaxes(title="time until all are acknowledged, ms")
+chart.update_yaxes(type="log", dtick="D2", tickformat=",")
 
 # %% [markdown]
 # **One order takes twice as long, and a large burst five times.** The leader answers only after the
@@ -138,7 +140,7 @@ settings = {"mbit_per_s": [10, 100, 300, 1_000, 3_000, 10_000], "codec": ["none"
 rows = sweep(upload, settings, seeds=1, network="one region")
 chart = rows.figure("per_s", against="mbit_per_s", title="When does compression pay?")
 chart.update_xaxes(title="the producer's bandwidth, Mbit/s")
-chart.update_yaxes(title="orders per second", type="log", dtick=1, tickformat=",")
+chart.update_yaxes(title="orders per second", type="log", dtick=1)
 
 # %% [markdown]
 # **Compression pays while the link is slower than the codec.** On a slow link, both codecs deliver
@@ -160,37 +162,37 @@ chart.update_yaxes(title="orders per second", type="log", dtick=1, tickformat=",
 from minikafka.lab import sweep
 
 
-def bill(sim, consumers, hot_share):
+def bill(sim, consumers, hot_share, orders=600):
     async def member(app):
-        consumer = app.consumer(group_id="bills", auto_offset_reset="earliest", max_poll_records=1)
+        consumer = app.consumer(group_id="billing", max_poll_records=10)
         consumer.subscribe("orders")
         while True:
-            if await consumer.poll(1_000):
+            for _ in await consumer.poll(1_000):
                 await app.sleep(20)  # the work for one order, in ms
+                done_us.append(sim.now)
 
     sim.cluster(brokers=3, num_partitions=6, fast_failover_enable=False)
-    with sim.producer() as shop:
-        for n in range(600):
-            shop.send("orders", b"tea", key=b"hot" if n < 600 * hot_share else b"%d" % n)
+    shop, done_us = sim.producer(), []
     for _ in range(consumers):
         sim.process(member)
-    sim.run(20_000)
-    times_ms = [row["read_ms"] for row in sim.reads()]
-    return {"per_s": 1_000 * len(times_ms) / (max(times_ms) - min(times_ms))}
+    sim.run(20_000)  # the group starts
+    for n in range(orders):
+        shop.send("orders", b"tea", key=b"hot" if n < orders * hot_share else b"%d" % n)
+    sim.run_until(lambda: len(done_us) >= orders)
+    return {"orders per second": orders * 1e6 / (done_us[-1] - done_us[0])}
 
 
 rows = sweep(bill, {"consumers": range(1, 9), "hot_share": [0, 0.5]}, seeds=1, network="one region")
-chart = rows.figure("per_s", against="consumers", title="How many consumers help?")
-chart.update_yaxes(title="orders per second")
+rows.figure("orders per second", against="consumers", title="How many consumers help?")
 
 # %% [markdown]
-# **No more consumers help than there are partitions,** because a group gives each partition to only
-# one member. The member with the most work decides when the group has finished. With three, four or
-# five members, somebody has two partitions, so those groups are almost equally fast.
+# **Consumers help only until each partition has its own,** because a group gives each partition to
+# only one member. The member with the most work decides when the group has finished. With three,
+# four or five members, somebody has two partitions, so those groups are almost equally fast.
 #
 # **A hot key limits any group,** because all its orders are in one partition. If it has half of the
-# orders, no number of consumers is twice as fast as one. More partitions would not change that, so
-# choose another key.
+# orders, even a large group is less than twice as fast as one consumer. More partitions would not
+# change that, so choose another key.
 #
 # **How far to believe it:** this comes from the model too, but the assignment and the 20 ms decide
 # it, not the network. It assumes that a consumer works on one order at a time, and that consumers
@@ -211,13 +213,12 @@ def failover(sim, session_s):
     configs = {"broker_session_timeout_ms": session_s * 1_000, "default_replication_factor": 3}
     sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **configs)
     shop = sim.producer()
-    stop = sim.arrivals(0.02, lambda: shop.send("orders", b"tea"))
+    sim.arrivals(0.01, lambda: shop.send("orders", b"tea"))
     sim.run(sim.random_for("kill").uniform(2_000, 6_000))  # each seed kills at another time
     sim.leader_of("orders").kill()
-    sim.run(1_000)
-    stop()
-    shop.flush()
-    return {"wait_s": max(row["latency_ms"] for row in sim.records()) / 1_000}
+    sim.run(session_s * 1_000 + 8_000)
+    waits_ms = [row["latency_ms"] for row in sim.records() if row["acknowledged_ms"]]
+    return {"wait_s": max(waits_ms) / 1_000}
 
 
 rows = sweep(failover, {"session_s": [4, 9, 18]}, seeds=11, network="one region")
@@ -227,27 +228,28 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 
 # %% [markdown]
 # **Writes wait for about one session timeout.** The controller chooses a new leader only when it
-# has had no heartbeat for `broker.session.timeout.ms`, which is 9 s by default. Each bar spans
-# eleven runs. They differ because the last heartbeat was up to 2 s before the kill, and because the
-# producer pauses between its retries. A shorter session has a price: the controller then also
-# replaces a broker that has only paused.
+# has had no heartbeat for `broker.session.timeout.ms`, which is 9 s by default. Each point is the
+# median of eleven runs, and its vertical line shows their range. The runs differ because the last
+# heartbeat was up to 2 s before the kill, and because the producer pauses between its retries. A
+# shorter session has a price: the controller then also replaces a broker that has only paused. And
+# it must be well above the 2 s between two heartbeats.
 #
 # **How far to believe it:** Apache Kafka takes a little longer. Its controller looks for silent
 # brokers only eight times per session, and ours notices them at once. These are the medians and the
 # ranges, in seconds:
 #
-# | session timeout | this chart | Apache Kafka |
+# | session timeout | simulator | Apache Kafka |
 # |--:|--:|--:|
-# | 4 | 4.1 (3.2 to 4.5) | 4.5 (2.5 to 5.5) |
-# | 9 | 9.0 (8.0 to 9.3) | 9.7 (8.8 to 11.1) |
-# | 18 | 17.8 (17.0 to 18.8) | 19.4 (18.8 to 20.9) |
+# | 4 | 4.1 (3.1 to 4.6) | 4.2 (2.9 to 5.3) |
+# | 9 | 8.9 (8.0 to 9.3) | 9.6 (7.7 to 10.7) |
+# | 18 | 17.8 (17.0 to 18.8) | 19.6 (18.1 to 20.7) |
 
 # %% [markdown]
 # ## How long does a rebalance stop the reading, by protocol?
 #
 # A group reads three partitions. Its quick member has two of them, and its slow member works for 10
 # s after each poll. Then a new member joins. One of the quick member's partitions moves to it, and
-# the other stays.
+# the other stays. [Chapter 09](09_groups.ipynb) introduces rebalances and their protocols.
 
 # %%
 from minikafka.lab import sweep
@@ -266,12 +268,12 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
 
     sim.cluster(brokers=1, num_partitions=3, fast_failover_enable=False)
     for name in "quick", "slow", "new":
-        sim.run(sim.random_for(name).uniform(30_000, 41_000))
+        sim.run(sim.random_for(name).uniform(2, 3) * (slow_ms + 5_000))  # the group settles
         sim.process(member, name)
     shop = sim.producer()
-    for n in range(400):
-        sim.call_later(100 * n, lambda n=n: shop.send("orders", b"tea", partition=n % 3))
-    sim.run(60_000)
+    for n, at_ms in enumerate(range(0, 3 * slow_ms + 10_000, 100)):
+        sim.call_later(at_ms, lambda n=n: shop.send("orders", b"tea", partition=n % 3))
+    sim.run(5 * slow_ms + 15_000)
     reader = {"stays": "quick", "moves": "new"}[partition]
     waits_ms = [row["latency_ms"] for row in sim.reads() if row["consumer"].startswith(reader)]
     return {"longest wait, s": max(waits_ms) / 1_000}
@@ -279,39 +281,44 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
 
 settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}
 rows = sweep(rebalance, settings, seeds=5, network="one region")
-rows.figure("longest wait, s", title="How long does a rebalance stop the reading?")
+rows.figure("longest wait, s", title="How long does the reading stop?")
 
 # %% [markdown]
 # **Only an eager rebalance stops the partition that stays.** Every member gives up all its
 # partitions, and gets new ones only when the slow member has polled again. That takes up to 10 s,
 # so it differs between the five runs.
 #
-# **A cooperative rebalance stops only the partition that moves, but for longest.** That partition
-# has no owner during a second round, which waits for the slow member too. With KIP-848, it waits
-# only for the new member's next heartbeat, which comes every 5 s.
+# **A cooperative rebalance stops only the partition that moves, but that pause is the longest.**
+# That partition has no owner during a second round, which waits for the slow member too. With
+# KIP-848, it waits only for the new member's next heartbeat, which comes every 5 s. That is because
+# its former owner is quick. A partition that leaves the slow member waits for that member's polls
+# in every protocol.
 #
 # **With quick members, eager pauses least** (`slow_ms=0`). Its one round takes milliseconds, while
 # the other protocols wait for a heartbeat.
 #
 # **How far to believe it:** all three points hold on Apache Kafka too. But its cooperative
 # rebalance takes longer, because Java's consumer handles the coordinator's answer only in its next
-# poll, and ours also between polls. These are the medians and the ranges, in seconds. Here, 0.1 is
-# only the start of the shop's producer.
+# poll, and ours also between polls. These are the medians and the ranges, in seconds. A wait of 0.1
+# s is no pause, because a new producer needs that long to start.
 #
-# | protocol | partition | this chart | Apache Kafka | quick members, here | quick members, Apache Kafka |
-# |---|---|--:|--:|--:|--:|
-# | eager | stays | 3.9 (1.1 to 9.5) | 6.0 (0.0 to 9.7) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.1) |
-# | eager | moves | 3.7 (1.2 to 9.6) | 6.0 (0.0 to 9.7) | 0.0 (0.0 to 0.0) | 0.0 (0.0 to 0.0) |
-# | cooperative | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.1) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.0) |
-# | cooperative | moves | 19.8 (19.7 to 20.0) | 33.0 (25.9 to 39.0) | 2.9 (2.8 to 3.0) | 3.0 (2.9 to 3.0) |
-# | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.4) | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.4) |
-# | KIP-848 | moves | 2.2 (0.7 to 4.3) | 2.2 (0.4 to 3.5) | 2.2 (0.7 to 4.3) | 3.6 (1.4 to 4.4) |
+# | `slow_ms` | protocol | partition | simulator | Apache Kafka |
+# |--:|---|---|--:|--:|
+# | 10,000 | eager | stays | 8.4 (0.1 to 9.6) | 6.0 (0.0 to 9.7) |
+# | 10,000 | eager | moves | 8.5 (0.0 to 9.7) | 6.0 (0.0 to 9.7) |
+# | 10,000 | cooperative | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.1) |
+# | 10,000 | cooperative | moves | 19.8 (19.7 to 20.0) | 33.0 (25.9 to 39.0) |
+# | 10,000 | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.4) |
+# | 10,000 | KIP-848 | moves | 2.8 (1.6 to 4.6) | 2.2 (0.4 to 3.5) |
+# | 0 | eager | moves | 0.0 (0.0 to 0.0) | 0.0 (0.0 to 0.0) |
+# | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 3.0 (2.9 to 3.0) |
+# | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 3.6 (1.4 to 4.4) |
 
 # %% [markdown]
 # ## How we measured Apache Kafka
 #
 # `pytest -s tests/soak/test_experiments_beside_kafka.py`, in minikafka's repository, plays the last
-# two stories on Apache Kafka 4.3.1 with its Java clients. Each figure is from eleven runs on one
-# machine with two cores. We have not tuned the simulator to fit them.
+# two stories on Apache Kafka 4.3.1 with its Java clients. Each of Apache Kafka's figures is from
+# eleven runs on one machine with two cores. We have not tuned the simulator to fit them.
 #
 # [Contents](index.ipynb) · [A playground for your own program](playground.ipynb)

@@ -32,8 +32,8 @@ from minikafka.lab import contents
 contents()
 
 # %% [markdown]
-# With a question or a program of your own, copy one of [six experiments](experiments.ipynb), or
-# connect your program to the [playground](playground.ipynb), and break its brokers.
+# To answer a question of your own, copy one of [six experiments](experiments.ipynb). To test a
+# program of your own, connect it to the [playground](playground.ipynb), and break the brokers.
 
 # %%
 from minikafka.lab import Progress

@@ -18,11 +18,14 @@
 # All** starts the cluster, and leaves it open.
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+import random
+
 import minikafka as mk
 
 if "kafka" in globals():  # this cell has run before, so start again with an empty cluster
     globals().pop("kafka").close()
-sim = mk.Simulator(network="one region")
+seed = random.randrange(10**9)  # new ids tell a running client that this is another cluster
+sim = mk.Simulator(seed, network="one region")
 topics = {"num_partitions": 3, "default_replication_factor": 3, "min_insync_replicas": 2}
 brokers = sim.cluster(brokers=3, fast_failover_enable=False, **topics)  # as Apache Kafka
 sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
@@ -30,13 +33,13 @@ try:
     kafka = sim.listen(port=19094)
 except OSError:
     kafka = sim.listen()
-    print("Port 19094 is taken, perhaps by another notebook. Use this address in its place.")
+    print("Port 19094 is taken, perhaps by another notebook. Replace it in the commands below.")
 print("bootstrap.servers =", kafka.bootstrap_servers)
 
 # %% [markdown]
 # Give that address to your program. If you have none yet, open **File ▸ New ▸ Terminal**, and run
-# this line. It writes two orders a second, until you press Ctrl-C. On Windows, begin at
-# `minikafka`, and type lines such as `1:tea`.
+# this line. It writes two orders a second, until you press Ctrl-C. On Windows, run only the part
+# after `|`, and type lines such as `1:tea`.
 #
 # ```sh
 # for n in $(seq 9999); do echo $n:tea; sleep 0.5; done | minikafka produce orders --key-separator : -b 127.0.0.1:19094
@@ -60,12 +63,13 @@ def button(text, act):
     return new
 
 
-status = Label()
+status = globals().get("status", Label())  # a second run changes the widgets that are on the page
+buttons = globals().get("buttons", VBox())
 kill = [button(f"kill broker {i + 1}", lambda i=i: brokers[i].kill()) for i in range(3)]
 restart = [button(f"restart broker {i + 1}", lambda i=i: brokers[i].restart()) for i in range(3)]
 isolate = [button(f"isolate broker {i + 1}", lambda i=i: sim.isolate(brokers[i])) for i in range(3)]
 heal = [button("heal all links", lambda: sim.heal()), status]
-buttons = VBox([HBox(row) for row in (kill, restart, isolate, heal)])
+buttons.children = [HBox(row) for row in (kill, restart, isolate, heal)]
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from minikafka.viz import ClusterWatch
@@ -78,8 +82,9 @@ VBox([buttons, watch])
 
 # %% [markdown]
 # The picture shows the topics and groups whose names contain `filter`, and the groups that read
-# those topics. So change it if your topic has another name. The brokers create a new topic with
-# three partitions and three replicas.
+# those topics. If your topic has another name, change `filter`. The brokers create a new topic with
+# three partitions and three replicas. Once a consumer group exists, the counts also include the 50
+# partitions of the topic that stores its offsets.
 #
 # ## What to try
 #
@@ -88,8 +93,8 @@ VBox([buttons, watch])
 #   wait, give up, or crash?
 # - **Isolate a leader.** Its clients still reach it, but the other brokers do not. With `acks=1`,
 #   it goes on acknowledging orders, and those are lost when another broker takes over.
-# - **Kill two brokers.** Each broker is also a controller, and one controller is no majority. So no
-#   new leader is chosen, and writes with `acks=all` wait until you restart one.
+# - **Kill two brokers.** Each broker is also a controller, and the controllers need a majority. So
+#   no new leader is chosen, and writes with `acks=all` wait until you restart one.
 # - **Cut off your program.** Run `sim.isolate("shop")` in a new cell, with your own `client.id`.
 #   `kafka.clients` lists the names.
 #
@@ -98,10 +103,10 @@ VBox([buttons, watch])
 #
 # ## What has happened?
 #
-# Run the next cell whenever you want to see the run so far. Its sentences name the views that show
-# more, and `sim.records(text=True)` lists each record with its fate. **The cluster stands still
-# while a view is drawn,** for some seconds after a long run, but your program's timeouts go on.
-# That is why only the picture above updates itself.
+# Run the next cell whenever you want to see the run so far. Beside each finding stands the code of
+# a more detailed view. `sim.records(text=True)` lists the records. **The cluster stands still while
+# a view is drawn,** for some seconds after a long run, but your program's timeouts go on. That is
+# why only the picture above updates itself.
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from minikafka.viz import Overview

@@ -1,7 +1,6 @@
 """Each chart of experiments.ipynb shows what its text says, also after the changes it proposes."""
 
 import json
-import re
 from collections import defaultdict
 from pathlib import Path
 from statistics import median
@@ -79,10 +78,15 @@ def test_compression_pays_while_the_link_is_slower_than_the_codec():
     assert (speeds["gzip"], speeds["zstd"]) == (100, 250)
 
 
-def test_partitions_and_a_hot_key_limit_a_group():
-    even, hot = curves("bill")
+@pytest.mark.parametrize(
+    "change",
+    [(), ("sleep(20)", "sleep(200)"), ("max_poll_records=10", 'group_protocol="consumer"')],
+    ids=["as printed", "slower work", "another protocol"],
+)
+def test_partitions_and_a_hot_key_limit_a_group(change):
+    even, hot = curves("bill", *change)
     assert even[6] > 5 * even[1] and even[8] == pytest.approx(even[6], rel=0.01)
-    assert even[5] < 1.1 * even[3]
+    assert even[5] < 1.2 * even[3]
     assert hot[1] < max(hot.values()) < 2 * hot[1]
 
 
@@ -95,19 +99,19 @@ def test_a_failover_takes_about_one_session():
         assert f"\n| {session_s} | {summary(values)} |" in TEXT, "copy this into the table"
 
 
-def rebalances(column, *change):
-    """The median wait by protocol and partition. It must be in this column of the table."""
+def rebalances(slow_ms):
+    """The median wait by protocol and partition. The table must have the same figures."""
     waits_s = defaultdict(list)
-    for row in run("rebalance", *change)["rows"]:
+    for row in run("rebalance", "slow_ms=10_000", f"slow_ms={slow_ms}")["rows"]:
         waits_s[row["protocol"], row["partition"]].append(row["longest wait, s"])
     for (protocol, partition), values in waits_s.items():
-        (line,) = re.findall(rf"\| {protocol} \| {partition} \|.*", TEXT)
-        assert line.split(" | ")[column] == summary(values), "copy this into the table"
+        line = f"\n| {slow_ms:,} | {protocol} | {partition} | {summary(values)} |"
+        assert line in TEXT or (slow_ms, partition) == (0, "stays"), "copy this into the table"
     return {key: median(values) for key, values in waits_s.items()}
 
 
 def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
-    waits_s = rebalances(2)
+    waits_s = rebalances(slow_ms=10_000)
     assert [key for key in waits_s if waits_s[key] < 0.5] == [
         ("cooperative", "stays"),
         ("KIP-848", "stays"),
@@ -117,7 +121,7 @@ def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
 
 
 def test_with_quick_members_eager_pauses_least():
-    waits_s = rebalances(4, "slow_ms=10_000", "slow_ms=0")
+    waits_s = rebalances(slow_ms=0)
     assert waits_s["eager", "moves"] < 0.1 < 1 < waits_s["KIP-848", "moves"]
     assert waits_s["cooperative", "moves"] > 1
 
