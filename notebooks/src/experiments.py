@@ -61,9 +61,9 @@ chart.update_xaxes(type="log", dtick="D2", tickformat=",")
 # then leaves early. So only the larger batch waits the whole 50 ms.
 #
 # **How far to believe it:** the times come from the model, which has no garbage collection and no
-# busy disks, so a real 99th percentile is higher. The point at which waiting begins to cost depends
-# on your load. With ten orders a second (`sim.arrivals(0.01, …)`), lingering saves almost no
-# request.
+# busy disks, so a real 99th percentile is usually higher. The point at which waiting begins to cost
+# depends on your load. With ten orders a second (`sim.arrivals(0.01, …)`), `linger.ms=5` saves
+# almost no request.
 
 # %% [markdown]
 # ## What does `acks=all` cost, once the producer has started?

@@ -103,10 +103,10 @@ VBox([buttons, watch])
 #
 # ## What has happened?
 #
-# Run the next cell whenever you want to see the run so far. Beside each finding stands the code of
-# a more detailed view. `sim.records(text=True)` lists the records. **The cluster stands still while
-# a view is drawn,** for some seconds after a long run, but your program's timeouts go on. That is
-# why only the picture above updates itself.
+# Run the next cell whenever you want to see the run so far. Each finding names a view that shows
+# its details. `sim.records(text=True)` lists the records. **The cluster stands still while a view
+# is drawn,** for some seconds after a long run, but your program's timeouts go on. That is why only
+# the picture above updates itself.
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from minikafka.viz import Overview
@@ -117,9 +117,9 @@ Overview(sim)
 # ## Close the port
 #
 # Press this button when you have finished. You can still draw the run afterwards. The port also
-# closes with the kernel, or when the run is too large to keep: after about four idle hours, and much
-# sooner under load. The manual's page *Real clients in a simulated cluster* has more faults, and
-# all limits.
+# closes with the kernel, or when the run is too large to keep: after about four idle hours, and
+# much sooner under load. The manual's page *Real clients in a simulated cluster* has more faults,
+# and all limits.
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]

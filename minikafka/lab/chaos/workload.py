@@ -217,10 +217,10 @@ class Workload:
         self.sim.call_later(BACKLOG_MS if is_behind else READ_MS, lambda: self.read(consumer))
 
     def _check_rejoining(self, name: str, consumer: Consumer) -> None:
-        """A member may wait for its earlier commits before it rejoins, but not for later ones.
+        """Check that a member that keeps its partitions waits only for its earlier commits.
 
-        Otherwise, a program that commits after each poll could hold up its group for ever. So when
-        a commit from within the rebalance has succeeded, the next poll must rejoin.
+        It goes on reading, so its later commits could hold up its group for ever. When a commit
+        from within the rebalance has succeeded, the member must therefore have rejoined.
         """
         generation = self._must_leave.pop(name, None)
         if generation is not None and generation == _ending_generation(consumer):
@@ -243,8 +243,8 @@ class Workload:
 
 
 def _ending_generation(consumer: Consumer) -> int | None:
-    """The generation of a classic member that is about to rejoin its group, or else None."""
+    """The generation of a classic member that is about to rejoin with all its partitions."""
     group = consumer._node.group
     assert group is not None
     is_ending = group.state is State.REVOKING and consumer.config.group_protocol == "classic"
-    return group.generation if is_ending else None
+    return group.generation if is_ending and not group.is_revoking() else None
