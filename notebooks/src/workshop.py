@@ -185,9 +185,9 @@ reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
 billing = sim.consumer(client_id="billing", **reading)
 billing.subscribe("orders")
 billed = []
-# TODO: Poll here.
+# TODO: Poll here, and add each value to billed.
 print("billing got:", billed)
-check("workshop.read", sim)
+check("workshop.read", (sim, billed))
 
 # %% [markdown]
 # <details><summary>Hint</summary>
@@ -299,13 +299,13 @@ orders = [(b"ann", b"tea"), (b"ann", b"cancel"), (b"kim", b"cake")]
 for customer, order in orders:
     shop.send("orders", order)  # TODO
 shop.flush()
-
 reading = {"group_id": "billing", "auto_offset_reset": "earliest"}
 billing = sim.consumer(client_id="billing", **reading)
 billing.subscribe("orders")
 records = billing.poll(timeout_ms=10_000)
-print("billing got:", [record.value for record in records])
-check("workshop.key", sim)
+billed = [record.value for record in records]
+print("billing got:", billed)
+check("workshop.key", (sim, billed))
 
 # %% [markdown]
 # <details><summary>Hint</summary>
@@ -362,8 +362,9 @@ reading["max_poll_records"] = 1  # one order at a time
 a = sim.consumer(client_id="A", **reading)
 a.subscribe("orders")
 members = [a]  # TODO
-print("billing got:", work(members))  # they poll in turns
-check("workshop.group", sim)
+billed = work(members)  # they poll in turns
+print("billing got:", billed)
+check("workshop.group", (sim, billed))
 
 # %% [markdown]
 # <details><summary>Hint</summary>
@@ -568,9 +569,9 @@ leader = sim.leader_of("orders")
 leader.kill()
 shop.send("orders", b"cake", key=b"ann")
 sim.run(20_000)  # 20 seconds pass
-print("billing got:", bill(sim))
-
-check("workshop.kill", sim)
+billed = bill(sim)
+print("billing got:", billed)
+check("workshop.kill", (sim, billed))
 
 # %% [markdown]
 # <details><summary>Hint</summary>
@@ -676,8 +677,9 @@ shop.send("orders", b"cake", key=b"ann")
 sim.run(50_000)
 leader.kill()
 sim.run(20_000)
-print("billing got:", bill(sim))
-check("workshop.safe", sim)
+billed = bill(sim)
+print("billing got:", billed)
+check("workshop.safe", (sim, billed))
 
 # %% [markdown]
 # <details><summary>Hint</summary>

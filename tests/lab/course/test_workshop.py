@@ -27,6 +27,9 @@ from .workshop import (
 
 NOTES = [" ".join(text.split()) for _, text in CELLS if 'class="notes"' in text]
 MANUAL = (NOTEBOOKS.parent / "docs/teaching.md").read_text(encoding="utf-8")
+POLL = "billing.poll(timeout_ms=10_000)"
+APPEND = "billed.append(record.value)"
+LOOP = f"for record in {POLL}:\n    {APPEND}"
 
 
 def minutes(pattern, notes=NOTES):
@@ -99,6 +102,7 @@ def test_the_extras_of_tasks_4_and_5_end_as_their_notes_say(capsys):
 @pytest.mark.parametrize(
     ("task", "before", "after"),
     [
+        ("read", b"", b"tea cake soup pie"),
         ("key", b"cancel tea cake", b"tea cancel cake"),
         ("group", b"tea soup", b"tea soup cake"),
         ("kill", b"", b"tea cake"),
@@ -121,6 +125,9 @@ def test_the_open_task_counts_the_duplicate_once(capsys):
 @pytest.mark.parametrize(
     ("task", "edits"),
     [
+        ("read", {".value": ".value.decode()"}),
+        ("read", {LOOP: f"billed = [record.value for record in {POLL}]"}),
+        ("read", {LOOP: f"{LOOP}\n{LOOP}", '"earliest"': '"earliest", "max_poll_records": 3'}),
         ("key", {"key=customer": 'key=b"customer-" + customer'}),
         ("key", {'b"cancel"': 'b"soup"', ", batch_size=1": ""}),  # as in earlier copies
         ("group", {"[a, b]": "[b, a]"}),
@@ -145,6 +152,7 @@ MISTAKES = [
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
     ("read", {"10_000": "1_000"}, "Poll for 10_000 ms"),
     ("read", {"earliest": "latest"}, "keep the two settings"),
+    ("read", {'_id": "billing"': '_id": "mine"'}, "not in the group `billing`"),
     ("key", {"    shop.send": "    pass\nshop.send"}, "inside the loop"),
     ("key", {"key=customer": "key=order"}, "is the order itself"),
     ("key", {"key=customer": "partition=0"}, "Pass `key=`"),
@@ -157,7 +165,7 @@ MISTAKES = [
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
     ("kill", {"leader.kill()": "leader.close()"}, "has not been killed"),
     ("kill", {"factor=3": "factor=1", **RESTART}, "The same broker leads again"),
-    ("kill", {"20_000": "0", "bill(sim)": ""}, "come 20 s after the kill"),
+    ("kill", {"20_000": "0", "bill(sim)": "[]"}, "come 20 s after the kill"),
     ("safe", {"50_000": "1_000"}, "Change only the settings"),
     ("safe", {"cut_off(sim, leader)": ""}, "Change only the settings"),
     ("safe", {"50_000": "150_000"}, "Change only the settings"),
@@ -171,9 +179,36 @@ MISTAKES = [
     ("safe", {"factor=3": "factor=2"}, "too few copies are left"),
 ]
 
+WRONG_BILLS = [
+    ("read", {LOOP: POLL}, "`billed` is empty, but billing has read the orders. Loop over"),
+    ("read", {LOOP: f"{POLL}\n{LOOP}"}, "Loop over each `poll`"),
+    ("read", {APPEND: "print(record.value)"}, "`billed` is empty"),
+    ("read", {APPEND: f"pass\n{APPEND}"}, "lacks “tea”"),
+    ("read", {APPEND: f"{APPEND}\n    {APPEND}"}, "has “tea” too often"),
+    ("read", {APPEND: "billed = record.value"}, "not a list"),
+    ("read", {LOOP: f"billed = {POLL}"}, "has whole records"),
+    ("read", {LOOP: f"billed.append({POLL})"}, "has a list inside it"),
+    ("read", {".value": ".offset"}, "has 0, which is not an order"),
+    ("key", {"order, key=customer": "customer, key=order"}, "value is not an order"),
+    ("key", {"order, key=customer": "key=customer"}, "value is not an order"),
+    ("key", {"in orders": "in sorted(orders)"}, "has sent “cancel” before “tea”"),
+    ("key", {"10_000": "1_000"}, "has read 0 of 3 orders"),
+    ("key", {"records =": f"{POLL}\nrecords ="}, "Poll only in the given line"),
+    ("group", {"billed =": "work(members)\nbilled ="}, "`billed` is empty"),
+    ("kill", {"billed =": "bill(sim)\nbilled ="}, "`billed` is empty"),
+    ("safe", {"billed =": "bill(sim)\nbilled ="}, "`billed` is empty"),
+]
+"""Attempts that print a wrong bill, although their run alone passes the check."""
+
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("task", "edits", "said"), MISTAKES)
+@pytest.mark.parametrize(("task", "edits"), [each[:2] for each in WRONG_BILLS])
+def test_an_earlier_copy_that_passes_only_the_simulator_keeps_its_verdict(task, edits):
+    assert verdict_of(edited(solved(task), {**edits, "(sim, billed)": "sim"})).is_accepted
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("task", "edits", "said"), MISTAKES + WRONG_BILLS)
 def test_a_check_names_the_mistake(task, edits, said):
     verdict = verdict_of(edited(solved(task), edits))
     assert not verdict.is_accepted

@@ -31,7 +31,7 @@ OPEN_TASK = CELLS[-3][1].replace(
 
 REPLACED = {
     "send": ["# TODO: Send three more orders here."],
-    "read": ["# TODO: Poll here."],
+    "read": ["# TODO: Poll here, and add each value to billed."],
     "key": ['    shop.send("orders", order)'],
     "group": ["members = [a]"],
     "kill": ['topic = mk.NewTopic("orders", replication_factor=1)'],
@@ -43,7 +43,7 @@ REPLACED = {
 """What each answer tells participants to replace. Two places get one line of it each."""
 
 AUDIT = {"b = sim": 'reading["group_id"] = "audit"\nb = sim'}
-RESTART = {"print(": "leader.restart()\nsim.run(20_000)\nprint("}
+RESTART = {"billed =": "leader.restart()\nsim.run(20_000)\nbilled ="}
 """The extras of tasks 4 and 5."""
 
 

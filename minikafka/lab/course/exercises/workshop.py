@@ -3,15 +3,22 @@
 Each check gets the participant's simulator after their program has run, reads what has happened to
 the orders, and draws that run. A task starts from a run that goes wrong, so that is drawn too.
 
+A task that prints `billed` passes `(sim, billed)`, because the simulator knows what `poll` has
+returned, but not what the program has kept. Copies of the workshop up to 0.5.0 pass only `sim`, and
+only their run is judged.
+
 A slide has room for two lines of a verdict.
 """
 
 from __future__ import annotations
 
+import reprlib
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.lab.course.exercises.rule_check import draw, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
@@ -20,6 +27,7 @@ from minikafka.trace import Event
 from minikafka.viz.views.run import counted
 
 Row = dict[str, Any]
+BillJudge = Callable[[Simulator, Any], Verdict]
 
 FAILOVER_MS = 15_000
 """By then, the controller has chosen a new leader, if there is one to choose."""
@@ -27,6 +35,8 @@ LAG_MS = 30_000
 """A leader waits at least this long (`replica.lag.time.max.ms`) before it drops a follower."""
 CUT_MS = 50_000
 """By then, the leader has dropped its followers, but the producer has not given up."""
+
+POLL_AS_GIVEN = "Poll for 10_000 ms, and keep the two settings in `reading`."
 
 
 def _send(sim: Simulator) -> Verdict:
@@ -50,12 +60,24 @@ def _read(sim: Simulator) -> Verdict:
     orders = _orders(sim)
     read = len(orders) - len(_unread(sim))
     if read < len(orders):
-        hint = "" if read else " Poll for 10_000 ms, and keep the two settings in `reading`."
+        hint = "" if read else f" {POLL_AS_GIVEN}"
         return not_yet(f"Billing has read {read} of {len(orders)} orders.{hint}")
     return accepted(
         f"Billing has read {counted(read, 'order')}. "
         "The check cannot see what you print, so compare that with the picture."
     )
+
+
+def _read_with_bill(sim: Simulator, billed: Any) -> Verdict:
+    if sim.reads() and all(read["group"] != "billing" for read in sim.reads()):
+        return not_yet("The consumer is not in the group `billing`. Keep `group_id` as it was.")
+    if not (verdict := _read(sim)):
+        return verdict
+    advice = "Loop over each `poll`, and append each record's `value` inside that loop."
+    if fault := _fault_in_bill(sim, billed, advice):
+        return not_yet(fault)
+    orders = counted(len(billed), "order")
+    return accepted(f"Billing has read {orders}, and `billed` has each of them once.")
 
 
 def _key(sim: Simulator) -> Verdict:
@@ -85,6 +107,20 @@ def _key(sim: Simulator) -> Verdict:
     if len({(order["key"], order["partition"]) for order in orders}) > len(keys):
         return not_yet("One key is in two partitions, because `partition=` overrules the key.")
     return accepted("Each customer's orders are in one partition, so they keep their sequence.")
+
+
+def _key_with_bill(sim: Simulator, billed: Any) -> Verdict:
+    orders = _orders(sim)
+    if any(order["value"] in (None, b"ann", b"kim") for order in orders):
+        return not_yet("A record's value is not an order. Keep `order` as the second argument.")
+    if not (verdict := _key(sim)):
+        return verdict
+    if (read := len({read["record"] for read in sim.reads()})) < len(orders):
+        return not_yet(f"Billing has read {read} of {len(orders)} orders. {POLL_AS_GIVEN}")
+    sent = [order["value"] for order in orders]
+    if [value for value in sent if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
+        return not_yet("The shop has sent “cancel” before “tea”. Keep the sequence of `orders`.")
+    return _with_bill(_key, sim, billed)
 
 
 def _group(sim: Simulator) -> Verdict:
@@ -152,6 +188,43 @@ def _safe(sim: Simulator) -> Verdict:
     return accepted("Billing got every order. The leader acknowledged nothing while it was alone.")
 
 
+def _with_bill(judge: Judge, sim: Simulator, billed: Any) -> Verdict:
+    """Judge a task whose given code fills `billed`. An extra read takes orders away from it."""
+    verdict = judge(sim)
+    advice = "Poll only in the given line, because the next poll skips those orders."
+    if verdict and (fault := _fault_in_bill(sim, billed, advice)):
+        return not_yet(fault)
+    return verdict
+
+
+def _fault_in_bill(sim: Simulator, billed: Any, advice: str) -> str:
+    """How `billed` differs from the orders, which have all been read. It is empty if they agree."""
+    if not isinstance(billed, list | tuple | set):
+        return "`billed` is not a list any more. Add each value with `billed.append(…)`."
+    orders = _orders(sim)
+    wanted = [order["value"] for order in orders]
+    values = [item.encode() if isinstance(item, str) else item for item in billed]
+    for item, value in zip(billed, values, strict=True):
+        if isinstance(value, ConsumerRecord):
+            return "`billed` has whole records. Add only each record's `value`."
+        if isinstance(value, list):
+            return "`billed` has a list inside it. Add each record's `value` by itself."
+        if value not in wanted:
+            return (
+                f"`billed` has {reprlib.repr(item)}, which is not an order. "
+                "Append each record's `value`, unchanged."
+            )
+    if not values:
+        return f"`billed` is empty, but billing has read the orders. {advice}"
+    for order in orders:
+        surplus = values.count(order["value"]) - wanted.count(order["value"])
+        if surplus < 0:
+            return f"`billed` lacks {_name(order)}, but billing has read it. {advice}"
+        if surplus > 0:
+            return f"`billed` has {_name(order)} too often. Add each record's `value` once."
+    return ""
+
+
 def _harm(sim: Simulator, death: Event) -> str:
     """Why billing lacks an order after the leader's death. It is empty if billing has them all."""
     unread = _unread(sim)
@@ -205,7 +278,9 @@ def _name(order: Row) -> str:
     return f"“{(order['value'] or b'').decode(errors='replace')}”"
 
 
-def _check(judge: Judge, view: str, sim: Any) -> Verdict:
+def _check(judge: Judge, view: str, answer: Any, with_bill: BillJudge | None = None) -> Verdict:
+    has_bill = isinstance(answer, tuple) and len(answer) == 2
+    sim = answer[0] if has_bill else answer
     if not isinstance(sim, Simulator):
         return not_yet("Pass the simulator, `sim`, to the check.")
     for created in _events(sim, "topic_created"):
@@ -213,15 +288,16 @@ def _check(judge: Judge, view: str, sim: Any) -> Verdict:
             return not_yet(f"Your program uses the topic `{topic}`. Our topic is `orders`.")
     if not _orders(sim):
         return not_yet("Nothing was sent to the topic `orders`.")
+    verdict = with_bill(sim, answer[1]) if with_bill and has_bill else judge(sim)
     picture = partial(draw, view, sim, "Your run")
-    return replace(judge(sim), draw=picture, shows_untouched=True)
+    return replace(verdict, draw=picture, shows_untouched=True)
 
 
 EXERCISES: dict[str, Judge] = {
     "workshop.send": partial(_check, _send, "Offsets"),
-    "workshop.read": partial(_check, _read, "Offsets"),
-    "workshop.key": partial(_check, _key, "Offsets"),
-    "workshop.group": partial(_check, _group, "Groups"),
-    "workshop.kill": partial(_check, _kill, "Failover"),
-    "workshop.safe": partial(_check, _safe, "Failover"),
+    "workshop.read": partial(_check, _read, "Offsets", with_bill=_read_with_bill),
+    "workshop.key": partial(_check, _key, "Offsets", with_bill=_key_with_bill),
+    "workshop.group": partial(_check, _group, "Groups", with_bill=partial(_with_bill, _group)),
+    "workshop.kill": partial(_check, _kill, "Failover", with_bill=partial(_with_bill, _kill)),
+    "workshop.safe": partial(_check, _safe, "Failover", with_bill=partial(_with_bill, _safe)),
 }
