@@ -89,7 +89,8 @@ class Visit:
     """A page in its own browser. `wrong` collects its errors and external requests."""
 
     def __init__(self, browser: Any, home: str, name: str, **options: Any) -> None:
-        self.context = browser.new_context(viewport={"width": 1280, "height": 900}, **options)
+        options.setdefault("viewport", {"width": 1280, "height": 900})
+        self.context = browser.new_context(**options)
         self.page = self.context.new_page()
         self.home = home
         self.wrong: list[str] = []
@@ -166,6 +167,8 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
         assert page.evaluate("document.documentElement.scrollWidth") <= width
         for table in page.locator(".mk-widget table").all():
             assert table.evaluate("node => node.offsetWidth <= node.parentNode.offsetWidth")
+        for table in page.locator(".prose table:not(:has(td:nth-child(3)))").all():  # as in a task
+            assert table.evaluate("node => node.scrollWidth <= node.clientWidth")
         if SCREENS:
             page.screenshot(path=Path(SCREENS, f"{Path(name).stem}-{device}.png"), full_page=True)
     visit.leave()

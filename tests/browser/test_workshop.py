@@ -1,4 +1,4 @@
-"""The workshop as a slide deck: on a projector, on paper, and given from its speaker's notes."""
+"""The workshop as a slide deck: on screens, on paper, and given from its speaker's notes."""
 
 import re
 import shutil
@@ -106,6 +106,44 @@ def test_a_laptop_shows_the_solved_code_a_hint_and_the_picture(
             assert code["x"] + code["width"] < slide.locator(".mk-picture").bounding_box()["x"]
         page.keyboard.press("PageDown")
     assert not answers
+    visit.leave()
+
+
+def touch(browser, server, name, width, height):
+    """Only a mobile browser widens its window for a page that is too wide."""
+    screen = {"width": width, "height": height}
+    return Visit(browser, server, name, viewport=screen, is_mobile=True, has_touch=True)
+
+
+@pytest.mark.parametrize(("width", "height"), [(820, 1100), (1180, 820), (844, 390)])
+def test_a_tablet_shows_the_whole_slide_also_after_it_is_turned(browser, server, width, height):
+    visit = touch(browser, server, f"{DECKS[0]}#4", width, height)
+    for across, down in (width, height), (height, width), (width, height):
+        visit.page.set_viewport_size({"width": across, "height": down})
+        visit.page.evaluate(TWO_FRAMES)
+        stage = visit.page.locator("main").bounding_box()
+        assert stage["width"] == pytest.approx(min(across, down * 16 / 9), abs=1)
+        assert stage["x"] == pytest.approx((across - stage["width"]) / 2, abs=1)
+        assert stage["y"] == pytest.approx((down - stage["height"]) / 2, abs=1)
+    visit.leave()
+
+
+@pytest.mark.parametrize(("name", "width"), [(DECKS[0], 390), (DECKS[1], 360)])
+def test_a_phone_shows_each_slide_as_one_readable_column(browser, server, name, width):
+    visit = touch(browser, server, name, width, 800)
+    page = visit.page
+    for slide in page.locator(".slide").all():
+        for button in slide.locator(".mk-skip").all():
+            button.tap()
+        page.evaluate(TWO_FRAMES)
+        assert slide.is_visible()
+        assert slide.evaluate("it => it.scrollWidth") == width, page.url
+        assert page.evaluate(LOOK)["smallest"] * 800 >= 9, page.url  # px
+        page.locator("nav > button", has_text="→").tap()
+    for button in page.locator("nav > button:visible").all():
+        box = button.bounding_box()
+        assert box["height"] >= 32 and box["x"] + box["width"] <= width
+        assert box["y"] + box["height"] <= 800
     visit.leave()
 
 

@@ -4,7 +4,7 @@
 //     workshop.html?notes#3    the speaker's window: the notes of slide 3, slide 4, and a clock
 //
 // A slide is laid out at one fixed size (slides.css), and then scaled to the window, so it looks the same on every
-// projector and on paper. All windows of one browser show the same slide.
+// projector and on paper. Only an upright phone has a layout of its own. All windows of one browser show the same slide.
 
 // A slide has room only for the participant's own line of a traceback, and for the message.
 const LIBRARY_FRAMES = /^(Traceback .*\n|  File "(?!<cell).*\n(    .*\n)*)/gm;
@@ -64,7 +64,9 @@ class Deck {
   fit() {
     const { offsetWidth, offsetHeight } = this.stage;
     const share = this.speaker ? 0.4 : 1;
-    const scale = Math.min(share * innerWidth / offsetWidth, innerHeight / offsetHeight);
+    // On a touch screen, innerWidth grows with a stage that is not scaled yet, so it is not the screen's width.
+    const { clientWidth, clientHeight } = document.documentElement;
+    const scale = Math.min(share * clientWidth / offsetWidth, clientHeight / offsetHeight);
     document.body.style.setProperty("--scale", scale);
   }
 
