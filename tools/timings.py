@@ -10,7 +10,7 @@ include the source code that a chapter shows, but no collapsed cell. A chapter s
 rounded up to five. A cell that begins with "## Break" ends a sitting, which fits into an hour.
 
 It takes a minute for 120 words or 12 lines of code, 1 minute for a diagram, 2 for a view, 5 for an
-exercise, 10 for writing a function, and 4 for each further stage of it.
+exercise, 10 for writing a function, and 3 for each further stage of it.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class Length(NamedTuple):
     def minutes(self) -> int:
         reading = self.words / 120 + self.lines / 12 + self.predictions / 2
         looking = 2 * self.widgets + self.diagrams
-        writing = 5 * self.exercises + 10 * self.rules + 4 * self.stages
+        writing = 5 * self.exercises + 10 * self.rules + 3 * self.stages
         return 5 * ceil((reading + looking + writing) / 5)
 
 

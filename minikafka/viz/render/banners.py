@@ -28,3 +28,9 @@ def banner(kind: tuple[str, str], heading: str, text: str) -> str:
         for line in html.split("\n")
     )
     return f'<div class="mk-verdict" style="{style}"><b>{sign} {heading}</b> {lines}</div>'
+
+
+def fold(summary: str, text: str) -> str:
+    """A long text that a click opens."""
+    code = f'<pre style="max-height: 24em; overflow: auto; margin: 4px 0">{escape(text)}</pre>'
+    return f"<details><summary>{escape(summary)}</summary>{code}</details>"

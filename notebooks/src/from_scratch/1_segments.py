@@ -70,8 +70,9 @@ Segments(power_fails(careless), title="Acknowledged orders are gone")
 # JupyterLab from the start: what you write on the website stays in your browser.
 #
 # **In each task, write the simplest version, read what the check says, and only then read on.**
-# `check` runs your function as a method of its class, in short stories, and `print` works there. An
-# accepted function is stored, and replaces ours in `my_kafka()`.
+# `check` runs your function as a method of its class, in short stories. If you add a `print`, it
+# shows what each call has printed in the story that fails. An accepted function is stored, and
+# replaces ours in `my_kafka()`.
 #
 # Kafka relies on other copies to save the pie, the bun and the jam. The tiny Kafka also waits for
 # its disk, with `file.flush()`, which is the chapter's *fsync*.

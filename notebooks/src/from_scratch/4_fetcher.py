@@ -62,7 +62,7 @@ Fetching(three_orders(hasty), title="Billing asks again and again")
 
 # %% [markdown]
 # **You need:** chapter [05](../05_the_fetcher.ipynb), and `await` from [B2](2_broker.ipynb).
-# **Time:** 80 minutes, in two sittings.
+# **Time:** 75 minutes, in two sittings.
 #
 # Most answers are empty, because this broker has no long polling. You will build the whole path of
 # an order to the billing program, beginning with the last step. `poll` hands out records from the
@@ -262,7 +262,7 @@ check("Consumer.talk_to", talk_to)
 #             self.fetched[index] = [each for each in records if each.offset >= wanted[index]]
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, your line `checked(result)` raises KafkaError:
+# > 2 stages hold. Still to do: in stage 3, your line `checked(result)` raises KafkaError:
 # > OFFSET_OUT_OF_RANGE: The offset is outside the range of the partition's log.
 # >
 # > The story: The log has the offsets 0 to 2. Billing's position is 99, and its setting is
@@ -272,7 +272,7 @@ check("Consumer.talk_to", talk_to)
 # If you raise every error, a consumer whose position is out of range finds the same leader, and
 # asks it the same question again. It needs a new position instead.
 #
-# Stage 3 is about the `await`. While a fetch waits, the consumer can lose the partition to another
+# Stage 4 is about the `await`. While a fetch waits, the consumer can lose the partition to another
 # consumer, or get it back at another position. The result then answers an old question, so neither
 # its records nor its error may count. In the diagram, billing trusts such a result, and two orders
 # get no bill.

@@ -69,7 +69,7 @@ Groups(b_crashes(careless), title="Nobody notices that B is dead")
 
 # %% [markdown]
 # **You need:** chapter [09](../09_groups.ipynb), and `await` from [B2](2_broker.ipynb). **Time:**
-# 90 minutes, in two sittings.
+# 100 minutes, in two sittings.
 #
 # Four orders get no bill, because the dead B keeps its partition for ever. For A to take over, the
 # coordinator has to know how far B had come, notice that B is dead, gather the remaining members,
@@ -86,6 +86,14 @@ Groups(b_crashes(careless), title="Nobody notices that B is dead")
 # | `STABLE` | They read. |
 # | `EMPTY` | There are none. |
 #
+# In a healthy rebalance, each member sends two requests. With *JoinGroup*, it says that it has
+# stopped reading. The response names one member as the *leader*, which then runs the assignor. With
+# *SyncGroup*, the leader sends its *plan*, and each member asks for its *share* of that plan.
+
+# %%
+show_case("B5.healthy")
+
+# %% [markdown]
 # ## Task 1 · `Coordinator.commit_offset`: save the progress
 #
 # A commit arrives, and `asked` has its offset for one partition. That partition's next owner must
@@ -239,9 +247,9 @@ check("Group.watch", watch)
 #         await self.broker.sleep(50)
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, b has sent JoinGroup, but is expelled.
+# > 2 stages hold. Still to do: in stage 3, B has sent JoinGroup, but is expelled.
 # >
-# > The story: b waits for 1.5 s until a has joined too. b sends no heartbeats, neither then nor
+# > The story: B waits for 1.5 s until A has joined too. B sends no heartbeats, neither then nor
 # > later.
 # </details>
 #
@@ -333,10 +341,10 @@ check("Group.begin_generation", begin_generation)
 #     self.state = COMPLETING if self.members else EMPTY
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, generation 3 must begin now, but c's JoinGroup has no
+# > 3 stages hold. Still to do: in stage 4, generation 3 must begin now, but C's JoinGroup has no
 # > response.
 # >
-# > The story: a and c have a rebalance timeout of 2 s, and join. b has 3 s, and only sends
+# > The story: A and C have a rebalance timeout of 2 s, and join. B has 3 s, and only sends
 # > heartbeats.
 # </details>
 #
@@ -351,10 +359,9 @@ show_case("B5.stuck")
 # %% [markdown]
 # ## Task 4 · `Group.sync`: hand out the partitions
 #
-# The assignor runs in one of the consumers, the group's *leader*, whose SyncGroup brings a *plan*
-# with a *share* for each member. The members' requests arrive in any order. Each must get its share
-# of this generation, or an error, so that no partition has two owners. The plan may be empty, and a
-# member that it leaves out gets `b""`.
+# The leader's SyncGroup brings the plan, with a share for each member. The members' requests arrive
+# in any order. Each must get its share of this generation, or an error, so that no partition has
+# two owners. The plan may be empty, and a member that it leaves out gets `b""`.
 #
 # | you may use | what it is |
 # |---|---|
@@ -421,14 +428,14 @@ check("Group.sync", sync)
 #     return sync_group.SyncGroupResponse(assignment=self.assignments.get(name, b""))
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, a's SyncGroup gets the share "1" instead of the share
+# > 2 stages hold. Still to do: in stage 3, A's SyncGroup gets the share "1" instead of the share
 # > "0".
 # >
-# > The story: a, the leader, sends two different plans in one generation.
+# > The story: A, the leader, sends two different plans in one generation.
 # </details>
 #
 # If the leader sends a second plan, some members may already be following the first, so a partition
-# could get two owners. Stage 3 has the opposite trouble: no plan comes at all. The group can change
+# could get two owners. Stage 4 has the opposite trouble: no plan comes at all. The group can change
 # during any `await`, so what you checked before the wait has to be checked again after it.
 
 # %%

@@ -133,7 +133,7 @@ check("Replica.advance", advance)
 #     self.commit(min([self.log.end_offset, *ends]))
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, the next leader may lack a record that you have
+# > 2 stages hold. Still to do: in stage 3, the next leader may lack a record that you have
 # > committed. The high watermark must be 5, but is 8.
 # >
 # > The story: The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR is [1, 2],
@@ -142,7 +142,7 @@ check("Replica.advance", advance)
 #
 # It is not enough to wait for the ISR that the leader knows, because the controller may already
 # have added a joining follower, and can then elect it. In the diagram, that loses the cake. But the
-# controller may also refuse, so in stage 3, a joining follower does not count towards
+# controller may also refuse, so in stage 4, a joining follower does not count towards
 # `min.insync.replicas`. Below that minimum, nothing is committed, because too few disks would have
 # it.
 
@@ -305,7 +305,7 @@ check("Replica.belongs_in_isr", belongs_in_isr)
 #     return is_alive and follower.end_offset >= self.high_watermark
 # ```
 #
-# > 2 stages hold. Still to do: in stage 3, broker 3 is out of the ISR. It has 7 records, and
+# > 3 stages hold. Still to do: in stage 4, broker 3 is out of the ISR. It has 7 records, and
 # > might lose an order as leader, so it must not join.
 # >
 # > The story: The leader took over with 8 records, but its high watermark is still 6.
@@ -500,7 +500,7 @@ show_tiny("Replica.follow", folded=True)
 #             await self.broker.sleep(100)
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, broker 3 leads, but has copied a response to its last
+# > 2 stages hold. Still to do: in stage 3, broker 3 leads, but has copied a response to its last
 # > fetch.
 # >
 # > The story: Broker 2 leads, and its messages to broker 3 take 300 ms. It appends a record, but
@@ -511,7 +511,7 @@ show_tiny("Replica.follow", folded=True)
 # response is on its way. In the diagram, broker 3 would get two records for offset 0. A new ISR
 # must end the old call too, or two calls would copy the same record.
 #
-# Stage 3 has a similar reason: a broker that has lost contact with the controller may have missed a
+# Stage 4 has a similar reason: a broker that has lost contact with the controller may have missed a
 # change. So in the tiny Kafka, it may not serve until the contact is back, as you will see in B8.
 
 # %%

@@ -67,7 +67,7 @@ Election(sim, title=outcome)
 
 # %% [markdown]
 # **You need:** chapter [07](../07_who_leads.ipynb), [B6](6_partitions.ipynb), and `await` from
-# [B2](2_broker.ipynb). **Time:** 110 minutes, in three sittings, without the optional task.
+# [B2](2_broker.ipynb). **Time:** 120 minutes, in three sittings, without the optional task.
 #
 # Two healthy nodes have a copy of the partition, but no controller is there to appoint one of them.
 # To replace the controller, the nodes have to count votes, become candidates, and choose whom to
@@ -150,7 +150,7 @@ check("Raft.ask_for_votes", ask_for_votes)
 #     return has_majority()
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, while it waits, broker 1 votes for 3 in epoch 2. Then it
+# > 2 stages hold. Still to do: in stage 3, while it waits, broker 1 votes for 3 in epoch 2. Then it
 # > stops following 3, and enters "Leader" in epoch 2.
 # >
 # > The story: Broker 1 stands in epoch 1. While 2's vote is on its way, it votes for 3 in epoch 2.
@@ -172,9 +172,10 @@ show_case("B7.late")
 # end as the leader, and the metadata log must say so. No epoch may ever have two leaders. An error
 # that leaves your function stops the broker. Begin with the fewest steps that can win.
 #
-# A role is only a name, which tells the pictures and the check what a voter is doing. They expect
-# `"Leader"`, `"Candidate"`, or `"Prospective"` for one that has given up on its leader, but is not
-# yet a candidate.
+# The tiny Kafka has two conventions here. A voter enters the role `"Prospective"` before it asks
+# for pre-votes, `"Candidate"` before it asks for real votes, and `"Leader"` when it has won. But a
+# role is only a name for the pictures and the check, so a voter leads only if it also passes its
+# own id as `leader=`.
 #
 # | you may use | what it is |
 # |---|---|
@@ -230,7 +231,7 @@ show_tiny("Raft.campaign", folded=True)
 #         await self.store(("leader", own_id))
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, nobody hears the follower, but its epoch goes from 1 to
+# > 2 stages hold. Still to do: in stage 3, nobody hears the follower, but its epoch goes from 1 to
 # > 3.
 # >
 # > The story: A follower is cut off for 4 s.
@@ -240,7 +241,7 @@ show_tiny("Raft.campaign", folded=True)
 # shows. A pre-vote prevents that, because it changes neither your epoch nor your vote. After a lost
 # round, leave your role as it is, because you may already follow the winner.
 #
-# In stage 3, a winner loses its followers before its record is committed. That is no reason to stop
+# In stage 4, a winner loses its followers before its record is committed. That is no reason to stop
 # the broker, because the next election may need its vote. Task 4 shows what the record is for.
 
 # %%
@@ -255,14 +256,15 @@ show_case("B7.cut_off")
 # %% [markdown]
 # ## Task 3 · `Raft.handle_vote`: grant or refuse a vote
 #
-# Now you are the voter that is asked. A node with a wrong configuration may ask too, although it is
-# not a voter. An epoch is over as soon as any request tells you of a later one. Your answers must
-# keep the chapter's promises: no epoch has two leaders, no committed record is lost, a healthy
-# leader stays, and a dead one is replaced.
+# Now you are the voter that is asked. An epoch is over as soon as any request tells you of a later
+# one. Your answers must keep the chapter's promises: no epoch has two leaders, no committed record
+# is lost, a healthy leader stays, and a dead one is replaced.
 #
-# In the tiny Kafka, a winner does not announce itself, so a voter is the `"Follower"` of its
-# candidate from the moment of its vote. Begin with real votes, and add to your function each time
-# the check finds a problem. In its pictures, `client` sends the requests of all candidates.
+# In the tiny Kafka, a winner does not announce itself. So when you grant a real vote, enter
+# `"Follower"`, with the candidate's id as both `leader=` and `vote=`. Begin with real votes, and
+# add to your function each time the check finds a problem. In its pictures, `client` sends the
+# requests of all candidates. The last one comes from a node that is not a voter, because its
+# configuration is wrong.
 #
 # | you may use | what it is |
 # |---|---|
@@ -364,7 +366,7 @@ check("Raft.handle_vote", handle_vote)
 show_case("B7.twice")
 
 # %% [markdown]
-# In stage 3, the longer log is not always the better one. Below, `e2` is a record that the leader
+# In stage 4, the longer log is not always the better one. Below, `e2` is a record that the leader
 # of epoch 2 wrote. A and B are both behind the voter, because they lack an `e2` that may be
 # committed. C lacks those too, but is not behind. The leader of epoch 3 won without them, and if
 # the leader of epoch 2 had committed them, a majority would have prevented that. So the last epoch
@@ -375,7 +377,7 @@ logs = {"voter": [1, 2, 2], "A": [1, 2], "B": [1, 1, 1, 1], "C": [1, 3]}
 show_logs("A voter, and three possible candidates", logs)
 
 # %% [markdown]
-# Stages 4 and 5 ask different questions. A real vote asks who leads this epoch, and once you *know*
+# Stages 5 and 6 ask different questions. A real vote asks who leads this epoch, and once you *know*
 # its leader, that is decided, even if the leader has died. A pre-vote asks whether a new epoch is
 # needed, so your old vote does not matter, but it matters whether you still *hear* the leader.
 # Neither a pre-vote nor a refusal may restart your timer, or a voter that cannot win could keep you
@@ -452,7 +454,7 @@ check("Raft.advance", advance)
 #     self.commit(ends[len(ends) // 2])
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, the leader's log ends at 3, and those of its followers
+# > 2 stages hold. Still to do: in stage 3, the leader's log ends at 3, and those of its followers
 # > at 2, 2, 0, 0. The high watermark must be 0, but is 2. The older records have the epochs 1
 # > and 2. If broker 5 has one of epoch 3 instead, it can still win an election, and replace them.
 # >

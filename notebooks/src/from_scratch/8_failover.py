@@ -55,7 +55,7 @@ viz.Failover(sim, title="Nobody replaces the leader")
 
 # %% [markdown]
 # **You need:** chapter [08](../08_failover.ipynb), and [B6](6_partitions.ipynb). [B7](7_raft.ipynb)
-# helps. **Time:** 70 minutes, in two sittings, without the optional tasks.
+# helps. **Time:** 65 minutes, in two sittings, without the optional tasks.
 #
 # Two complete copies are alive, but the shop can sell nothing. The controller has to choose the
 # next leader (task 1), and before that, it has to notice that the old one is dead (task 3). Then
@@ -130,7 +130,7 @@ check("Failover.without_dead", without_dead)
 #     return replace(new, leader=leader, leader_epoch=old.leader_epoch + 1)
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, the acknowledged record is lost.
+# > 2 stages hold. Still to do: in stage 3, the acknowledged record is lost.
 # >
 # > The story: A follower cannot reach its leader, which acknowledges a record without it, and dies.
 # </details>
@@ -227,14 +227,14 @@ check("Failover.decide", decide)
 #             await self.broker.metadata.store(("partition", asdict(new)))
 # ```
 #
-# > Stage 1 holds. Still to do: in stage 2, the decision has 4 entries, but the first `store` gets
+# > 2 stages hold. Still to do: in stage 3, the decision has 4 entries, but the first `store` gets
 # > 1.
 # >
 # > The promise: All of a decision takes effect, or its caller gets an error.
 # </details>
 #
 # If the controller dies between two calls of `store`, a broker counts as dead, but still leads. So
-# a decision is one write. Stage 3 shows that you can also store too little: a broker that returns
+# a decision is one write. Stage 4 shows that you can also store too little: a broker that returns
 # needs its states again, although they have not changed.
 
 # %%

@@ -8,6 +8,7 @@ storable.py     turns a function of a notebook into code that needs nothing from
 kafka.py        puts a learner's functions into the source of `tiny/`, and loads it
 judging.py      plays the stories
 diagnosis.py    says what went wrong, and where
+printed.py      shows what a function has printed, call by call
 stories/        the stories, in a file for each notebook
 lessons.py      checks a learner's functions, keeps them, and shows ours
 record_path.py  draws a record's way, and says which of their functions have run

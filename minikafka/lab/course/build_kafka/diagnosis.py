@@ -13,6 +13,7 @@ from itertools import islice
 from linecache import getline
 
 from minikafka.lab.course.build_kafka.kafka import OURS, NoReturn, find, our_code
+from minikafka.lab.course.build_kafka.printed import log_path
 from minikafka.simulator.event_limit import OverBudget
 from minikafka.tiny.broker import METADATA
 from minikafka.wire.errors import KafkaError
@@ -67,8 +68,7 @@ def values_at(error: BaseException, name: str) -> list[str]:
         return []
     frame, number = places[-1]
     values = {}
-    log = getattr(owner := frame.f_locals.get("self"), "log", owner)
-    if METADATA in str(getattr(log, "path", "")) and not name.startswith("Raft."):
+    if METADATA in log_path(frame) and not name.startswith("Raft."):
         values["self"] = "the metadata log"
     line = re.sub(r"\".*?\"|'.*?'|#.*", "", getline(frame.f_code.co_filename, number))
     for path in re.findall(r"(?<![\w.])[^\W\d][\w.]*(?![\w(=])", line):

@@ -12,7 +12,8 @@ An exported Kafka is tested with the installed stories, so a story may call only
 existed when its task was added.
 
 A hard function is built in *stages*, each of which adds one promise. `stages` sorts its stories
-into them. A function that keeps the first two promises must pass the stories of those two stages.
+into them. Stage 1 is the ordinary case, which the simplest version of the function passes. A
+function that keeps the first two promises must pass the stories of those two stages.
 
 The stories have no transaction marker, and no fetch of 0 bytes.
 `make soak ARGS=tests/lab/course/build_kafka` counts the small changes of our answers that they
@@ -27,12 +28,12 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from io import StringIO
 from typing import Any
 
 from minikafka import viz
 from minikafka.lab.course.build_kafka.diagnosis import in_words, slip, values_at
-from minikafka.lab.course.build_kafka.kafka import MAX_PRINTED_LINES, Kafka, definitions, find
+from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, find
+from minikafka.lab.course.build_kafka.printed import Printed
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Verdict
 from minikafka.node import MS
 from minikafka.record.builder import BatchBuilder
@@ -117,6 +118,9 @@ class Run:
     can fail, or sets it to None if no picture shows that place. A story sets `broken_promise`
     if it fails on another promise than its own. While it prepares, or tries one of several cases,
     `situation` says so, and a verdict tells that instead of the story's docstring.
+
+    Different mistakes can fail the same assertion, so its message must not guess at a cause.
+    Instead, `describe` returns a sentence with the values that tell those mistakes apart.
     """
 
     def __init__(self, kafka: Kafka) -> None:
@@ -129,6 +133,7 @@ class Run:
         self.picture: Callable[[], object] | None = self.draw
         self.broken_promise = ""
         self.situation = ""
+        self.describe: Callable[[], str] = lambda: ""
 
     @contextmanager
     def during(self, situation: str) -> Iterator[None]:
@@ -158,7 +163,8 @@ class Run:
             for host in self.hosts.values():
                 assert host.node.is_ready, f"after 8 s, no decision says that {host.name} is alive"
                 assert host.node.may_serve(), (
-                    f"the `serves_until` of {host.name} is not in the future"
+                    f"the `serves_until` of {host.name} is {host.node.serves_until}, which is not "
+                    f"in the future: `now` is {host.node.now}"
                 )
         return self.hosts[1].node
 
@@ -168,8 +174,10 @@ class Run:
             self.begin(self.hosts[1].node.create_topic("orders", partitions, copies), 1)
             self.sim.run_until(lambda: all(it.node.topics for it in self.hosts.values()), 3_000)
             for host in self.hosts.values():
+                metadata = host.node.metadata
                 assert host.node.topics, (
-                    f"{host.name} never learns of the topic. Is its record committed there?"
+                    f"{host.name} never learns of the topic. Its metadata log ends at offset "
+                    f"{metadata.log.end_offset}, with the high watermark {metadata.high_watermark}"
                 )
         self.since_ms = self.sim.now / MS
 
@@ -269,21 +277,21 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
     outputs, picture, drawn = [], None, ""
     for each in only or STORIES[name]:
         run = Run(kafka)
-        outputs.append(StringIO())
+        outputs.append(printed := Printed(name, run.sim))
         try:
             with warnings.catch_warnings(), closing(run), budget(MAX_EVENTS):
                 warnings.filterwarnings("ignore", "coroutine .* was never awaited")
-                with redirect_stdout(outputs[-1]):
+                with redirect_stdout(printed), kafka.noting_calls(file, printed.note_call):
                     each.play(run)
         except (Exception, OverBudget) as error:  # a learner's code may raise anything
-            _show(outputs[-1])
+            whole = printed.show("the story that fails")
             hint = slip(definitions(kafka.texts[file]).get(name))
             words = in_words(error, name).rstrip(".")
-            lines = [
-                f"{words}{'' if words.endswith('?') else '.'}{hint}",
-                *values_at(error, name),
-                f"The story: {run.situation or each.told}",
-            ]
+            lines = [f"{words}{'' if words.endswith('?') else '.'}{hint}", *values_at(error, name)]
+            lines.append(f"The story: {run.situation or each.told}")
+            with suppress(Exception):  # the function may have stored anything
+                if facts := run.describe():
+                    lines.append(f"At the end: {facts}.")
             # A crash has its line, and breaks no promise.
             is_told = isinstance(error, AssertionError)
             promise = run.broken_promise or each.promise
@@ -294,10 +302,11 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
                 held = stages_of(name).index(each.stage)
                 lines = _with_stages(lines, stages_of(name), held + 1)
             picture = run.picture if is_told else None
-            return Verdict(False, "\n".join(lines), picture, failed_story=each, stages_held=held)
+            why = "\n".join(lines)
+            return Verdict(False, why, picture, failed_story=each, stages_held=held, printed=whole)
         if run.picture:
             picture, drawn = run.picture, run.situation or each.told
-    _show(outputs[0])
+    whole = outputs[0].show("the first story")
     if titles := stages_of(name):
         lines = [f"`{name}` has survived {len(STORIES[name])} runs, so all stages hold:"]
         lines += [f"✓ Stage {number}: {title}" for number, title in enumerate(titles, 1)]
@@ -305,7 +314,9 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
         lines = [f"`{name}` has survived these runs:", *(f"✓ {it.told}" for it in STORIES[name])]
     if picture:
         lines.append(f"(The picture shows this story: {drawn})")
-    return Verdict(True, "\n".join(lines), picture)
+    if any(each.lines for each in outputs):
+        lines.append("Your function still prints. To store it without that, remove the `print`.")
+    return Verdict(True, "\n".join(lines), picture, printed=whole)
 
 
 def _with_stages(lines: list[str], titles: list[str], place: int) -> list[str]:
@@ -321,11 +332,3 @@ def _with_stages(lines: list[str], titles: list[str], place: int) -> list[str]:
         else:
             lines.append(f"○ Stage {number} is not tried yet: {title}")
     return lines
-
-
-def _show(output: StringIO) -> None:
-    lines = output.getvalue().splitlines()
-    if len(lines) > MAX_PRINTED_LINES:
-        lines[MAX_PRINTED_LINES:] = [f"… and {len(lines) - MAX_PRINTED_LINES} more lines"]
-    for line in lines:
-        print(line)

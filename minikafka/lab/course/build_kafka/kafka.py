@@ -11,7 +11,8 @@ import ast
 import linecache
 import sys
 import traceback
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import lru_cache, partial
 from hashlib import sha256
 from itertools import count
@@ -37,7 +38,6 @@ OURS = {
 }
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
-MAX_PRINTED_LINES = 20
 LONG_RUNS = (
     "minikafka.viz.",
     "minikafka.lab.experiments.",
@@ -58,15 +58,15 @@ def _may_go_on() -> bool:
 
 
 def _print(calls: Iterator[int], quiet: bool, /, *values: object, **options: Any) -> None:
-    """The `print` of a Kafka. In pictures and searches, it prints only the first few times."""
+    """The `print` of a Kafka. In pictures and searches, it only says once who wants to print."""
     callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(None))
-    is_limited = quiet or any(name.startswith(LONG_RUNS) for name in callers)
-    earlier = next(calls) if is_limited else 0
-    if earlier < MAX_PRINTED_LINES:
+    is_hidden = quiet or any(name.startswith(LONG_RUNS) for name in callers)
+    if not is_hidden or options.get("file") not in (None, sys.stdout, sys.stderr):
         print(*values, **options)
-    elif earlier == MAX_PRINTED_LINES:
-        who = "`quiet=True` leaves" if quiet else "pictures and searches leave"
-        print(f"… Your functions print more, which {who} out.")
+    elif next(calls) == 0:
+        function = sys._getframe(1).f_code.co_qualname.partition(".<")[0]
+        who = "`quiet=True` hides" if quiet else "Pictures and searches hide"
+        print(f"{who} what your functions print, such as {function}. `check` shows it.")
 
 
 _GUARDS = {"__may_go_on__": _may_go_on, "__NoReturn__": NoReturn}
@@ -79,7 +79,7 @@ class Kafka:
     `own` names the learner's functions in it, whose events it corrects
     (compat/stored_function_events.py). `called` has the name of each exercise's function that has
     run in it. `warning` is the part of `about` that names stored functions which need the learner's
-    attention. If it is `quiet`, its `print` is limited in every run.
+    attention. If it is `quiet`, its `print` is hidden in every run.
     """
 
     def __init__(
@@ -113,6 +113,16 @@ class Kafka:
         for name in REPORTS.keys() & self.own:
             module = vars(package)[find(name)[0]]
             correct_event(getattr(module, name.partition(".")[0]), name)
+
+    @contextmanager
+    def noting_calls(self, file: str, note: Callable[[str], None]) -> Iterator[None]:
+        """In this block, each task's function in `file` first calls `note` with its name."""
+        names = vars(getattr(self.package, file))
+        before, names["__note_call__"] = names["__note_call__"], note
+        try:
+            yield
+        finally:
+            names["__note_call__"] = before
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.package, name)

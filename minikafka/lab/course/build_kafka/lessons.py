@@ -48,8 +48,8 @@ def my_kafka(*, quiet: bool = False) -> Kafka:
     A stored function is never deleted. If it fails a story of a later version, you get a warning,
     and it is still used. If it needs something that a later `tiny/` lacks, ours is used. If your
     `Log.append`, `Producer.seal` or `Raft.enter` emits a wrong event, that event is corrected, so
-    the pictures stay true. Pictures and searches show only the first 20 calls of `print` in your
-    functions. With `quiet`, that holds for all runs of this Kafka.
+    the pictures stay true. Pictures and searches hide what your functions `print`, but a run of
+    your own shows it. With `quiet`, all runs of this Kafka hide it.
     """
     own, stored = own_functions(), progress.done().functions
     others = len([name for name in REQUIRED.values() if name not in own])
@@ -136,7 +136,7 @@ def check_function(name: str, function: Any) -> Verdict:
         why = re.sub(r"\n\(The picture shows .*", "", why)  # it now shows the story that fails
         problem = together.why.partition("\n\n")[0]  # without a second list of the stages
         why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {problem}"
-        return replace(together, is_accepted=True, why=why)
+        return replace(together, is_accepted=True, why=why, printed=verdict.printed)
     return replace(verdict, why=why)
 
 

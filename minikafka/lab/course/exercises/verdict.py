@@ -32,6 +32,8 @@ class Verdict:
     stages_held: int = field(default=0, compare=False)  # before the stage of that story
     shows_untouched: bool = field(default=False, compare=False)
     """Whether the reader gets `why` and the widget even before they have changed the cell."""
+    printed: str = field(default="", compare=False)
+    """What the learner's code has printed, if that is too long to show. A notebook folds it."""
 
     def __bool__(self) -> bool:
         return bool(self.is_accepted)
@@ -47,7 +49,8 @@ class Verdict:
         return banners.FAILED, "not yet:", self.why
 
     def _repr_html_(self) -> str:
-        return banners.banner(*self._parts())
+        fold = banners.fold("The earlier printed lines too", self.printed) if self.printed else ""
+        return fold + banners.banner(*self._parts())
 
     def _repr_mimebundle_(self, **_: Any) -> tuple[dict[str, str], dict[str, str]]:
         return {}, {} if self.is_accepted else {"fingerprint": self.fingerprint}

@@ -22,7 +22,8 @@ def advance_to(offset):
 
 @pytest.mark.slow
 def test_a_failure_at_the_start_is_not_blamed_on_the_story():
-    why = advance_to("min(each.end_offset for each in self.followers.values())").why
+    ends = "each.end_offset for id, each in self.followers.items() if id in self.state.isr"
+    why = advance_to(f"min([{ends}] or [self.log.end_offset] * len(self.followers))").why
     assert "`self` is the metadata log, and `self.followers` is `{}`" in why
     assert "The story: A single broker starts" in why and "broker 2" not in why
 
@@ -38,11 +39,11 @@ def test_a_pass_agrees_with_its_picture():
 
 
 @pytest.mark.slow
-def test_a_correct_first_stage_is_progress():
+def test_correct_stages_are_progress():
     ends = "each.end_offset for id, each in self.followers.items() if id in self.state.isr"
     verdict = advance_to(f"min([self.log.end_offset, *({ends})])")
     html = verdict._repr_html_()
-    assert not verdict and "Stage 1 holds." in html and "Stage 2 is next" in html
+    assert not verdict and "2 stages hold." in html and "Stage 3 is next" in html
     assert not any(part in html for part in banners.FAILED)
     assert all(part in advance_to("self.log.end_offset")._repr_html_() for part in banners.FAILED)
 

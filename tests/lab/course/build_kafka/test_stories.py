@@ -21,6 +21,7 @@ from minikafka.lab.course.helpers.show_rule import PASTABLE
 from tests.lab.course.build_kafka.attempts.raft import REPORTED
 
 from .attempts import ANSWERS, MISTAKES, STEPS_BACK
+from .attempts.simplest import SIMPLEST
 from .mutants import mutants
 
 pytestmark = pytest.mark.slow
@@ -155,6 +156,14 @@ def test_each_stage_can_hold_without_the_later_ones(name):
         assert why.count("✓ Stage") == missing - 1 and f"→ Stage {missing} is next" in why, why
 
 
+@pytest.mark.parametrize("name", [name for name in TASKS.values() if stages_of(name)])
+def test_the_simplest_version_passes_stage_1_and_an_idle_one_does_not(name):
+    verdict = verdict_of(name, SIMPLEST[name].strip())
+    assert verdict.stages_held, verdict.why
+    idle = verdict_of(name, SIMPLEST[name].strip().partition("\n")[0] + " pass")
+    assert not idle and not idle.stages_held
+
+
 def test_a_follower_that_compares_only_epochs_is_refused():
     code = our_code("Replica.follow")
     code = code.replace(" is not state", ".leader_epoch != state.leader_epoch")
@@ -164,7 +173,7 @@ def test_a_follower_that_compares_only_epochs_is_refused():
 
 def test_a_picture_shows_who_has_sent_what():
     deaf = verdict_of("Group.watch", "async def watch(self, name): pass")
-    assert all(f">{name}<" in deaf.outputs()[1].svg() for name in "ab")
+    assert all(f">{name}<" in deaf.outputs()[1].svg() for name in "AB")
     eager = our_code("Raft.handle_vote").replace("asked.replica_epoch < self.epoch or ", "")
     assert "granted" in verdict_of("Raft.handle_vote", eager).outputs()[1].svg()
 

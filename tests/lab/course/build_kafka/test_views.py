@@ -203,7 +203,7 @@ def test_a_leftover_print_floods_no_long_run(run, capsys):
     progress.keep("Tasks.poll", beginning_with("print('here', end='!\\n')", "Tasks.poll"))
     run(kafka := my_kafka())
     printed = capsys.readouterr().out
-    assert printed.count("here!") == 20 and printed.count("Your functions print more") == 1
+    assert "here!" not in printed and printed.count("print, such as Tasks.poll.") == 1
     for _ in range(30):
         kafka.tasks.Tasks("mine").poll(0)
     assert capsys.readouterr().out == "here!\n" * 30, "the learner's own calls print everything"
@@ -212,4 +212,14 @@ def test_a_leftover_print_floods_no_long_run(run, capsys):
 def test_a_leftover_print_floods_no_run_of_a_quiet_kafka(capsys):
     progress.keep("Tasks.poll", beginning_with("print('here!')", "Tasks.poll"))
     my_kafka(quiet=True).cluster(mk.Simulator(seed=7))
-    assert capsys.readouterr().out.count("here!") == 20
+    (line,) = capsys.readouterr().out.splitlines()
+    assert line.startswith("`quiet=True` hides what your functions print, such as Tasks.poll.")
+
+
+def test_a_quiet_kafka_still_prints_to_a_file(tmp_path):
+    line = f"with open({str(tmp_path / 'notes')!r}, 'w') as file: print('here!', file=file)"
+    progress.keep("Tasks.poll", beginning_with(line, "Tasks.poll"))
+    kafka = my_kafka(quiet=True)
+    (tmp_path / "notes").unlink()  # the check of the stored function has written it
+    kafka.tasks.Tasks("mine").poll(0)
+    assert (tmp_path / "notes").read_text() == "here!\n"

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from itertools import zip_longest
 from typing import Any
 
 from minikafka.lab.course.build_kafka.judging import Run, batch, story
 from minikafka.lab.course.build_kafka.stories.segments import listed
 from minikafka.node import MS
-from minikafka.record.batch import read_header
+from minikafka.record.batch import BatchHeader, read_header
 
 KEYS = b"bob", b"kim"
 """They belong to the partitions 0 and 1 of two."""
@@ -23,12 +24,39 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
     with run.during("The shop starts, and sends its very first record."):
         shop = run.kafka.Producer(run.sim, "broker-1:9092", "orders", "shop", **configs)
         shop.send(b"tea", KEYS[0])
+        run.describe = lambda: describe_queues(shop)
         arrived = run.sim.run_until(lambda: bool(run.records()), 300)
-        assert arrived, "the first record has not reached the broker after 300 ms"
+        assert shop.error is None, f"the broker refuses the first batch: {shop.error}"
+        assert arrived, "the first record is not in the broker's log after 300 ms"
         run.sim.run(200)
     run.since_ms = run.sim.now / MS
     run.picture = run.draw
     return shop
+
+
+def describe_queues(shop: Any) -> str:
+    count = sum(map(len, shop.queues.values()))
+    return f"the shop's queues have {count} batch{'es' * (count != 1)}"
+
+
+def numbers_in(headers: Iterable[BatchHeader]) -> str:
+    """Words for the batches of a log, such as "the numbers 0 to 1 in epoch 0 at offset 4"."""
+    return "; ".join(
+        f"the numbers {it.base_sequence} to {it.last_sequence} in epoch {it.producer_epoch} at "
+        f"offset {it.base_offset}"
+        for it in headers
+    )
+
+
+def show_numbers(run: Run) -> None:
+    """Let a refusal say how the last batches of partition 0 are numbered."""
+
+    def describe() -> str:
+        last = [header for _, header in run.partition().log.segments[0].headers(0)][-3:]
+        pairs = listed((it.producer_id, it.base_sequence) for it in last)
+        return f"the `producer_id` and `base_sequence` of the log's last batches are {pairs}"
+
+    run.describe = describe
 
 
 def expect(run: Run, wanted: dict[int, int]) -> None:
@@ -37,9 +65,12 @@ def expect(run: Run, wanted: dict[int, int]) -> None:
     appends = [it for it in run.trace.of("append") if it.time > run.since_ms * MS]
     times = [round(it.time / MS - run.since_ms) for it in appends]
     counts = [it.what["last_offset"] + 1 - it.what["base_offset"] for it in appends]
+    assert counts, "no batch reaches the broker"
+    run.describe = lambda: f"these batches have arrived after {listed(times)} ms"
     assert counts == [*wanted.values()], (
         f"the batches have {listed(counts)} records, not {listed(wanted.values())}"
     )
+    run.describe = lambda: ""
     assert all(0 <= got - at <= 5 for got, at in zip(times, wanted, strict=True)), (
         f"the batches arrive after {listed(times)} ms, but should leave after {listed(wanted)} ms"
     )
@@ -72,6 +103,10 @@ def lingers(run: Run) -> None:
     shop = start_shop(run, linger_ms=50)
     for ms in (20, 20, 11.5, 20):
         shop.send(b"tea")
+        for each in shop.queues[0]:
+            assert abs(each.opened_at - run.sim.now) <= 55 * MS, (
+                f"`now` is {run.sim.now}, but a batch has the `opened_at` {each.opened_at}"
+            )
         run.sim.run(ms)
     expect(run, {50: 3, 101: 1})
     run.picture = None
@@ -149,9 +184,12 @@ def keeps_order(run: Run) -> None:
     """Two partitions get 20 records each. Some are sent while a request is in flight."""
     shop, values = start_shop(run, 2, linger_ms=1), [b"%d" % number for number in range(20)]
     run.picture = None
+    show_numbers(run)
     for value in values:
-        for key in KEYS:
+        for index, key in enumerate(KEYS):
             shop.send(value, key)
+            for each in shop.queues[index]:
+                assert each.index == index, f"a batch in queue {index} has the `index` {each.index}"
         run.sim.run(0.7)
     run.sim.run(200)
     assert shop.error is None, f"the broker refuses a batch: {shop.error}"
@@ -257,6 +295,7 @@ def has_two_brokers(run: Run) -> None:
 def retries(run: Run) -> None:
     """The response for a batch is lost, so the shop sends it again. Then it sends another."""
     shop = start_shop(run, linger_ms=0, request_timeout_ms=100)
+    show_numbers(run)
     run.sim.cut("broker-1", "shop", both_ways=False)
     shop.send(b"cake")
     run.sim.run(50)
@@ -286,12 +325,14 @@ def offer(
     """Send a numbered batch. `wanted` is the offset or the error that the producer must get."""
     numbers = {"producer_id": producer, "producer_epoch": epoch, "base_sequence": sequence}
     run.since_ms = run.sim.now / MS  # the picture shows only this request
+    earlier = numbers_in(run.partition().log.producers.get(producer, [])) or "nothing"
     job = run.produce(batch(count, **numbers), acks=1)
     got = job.part.base_offset if job.outcome == "success" else job.outcome
     answers = [f"offset {each}" if isinstance(each, int) else each for each in (got, wanted)]
     assert got == wanted, (
         f"producer {producer}, in epoch {epoch}, sends the numbers {sequence} to "
-        f"{sequence + count - 1}. It gets {answers[0]} instead of {answers[1]}"
+        f"{sequence + count - 1}. It gets {answers[0]} instead of {answers[1]}. Before that, the "
+        f"log had {earlier} from this producer"
     )
 
 

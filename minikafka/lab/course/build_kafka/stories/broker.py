@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import product
+from typing import Any
 
 from minikafka.lab.course.build_kafka.judging import Job, Run, batch, stages, story
 from minikafka.lab.course.build_kafka.stories.segments import SIZE, show_files, start_log
@@ -24,7 +25,8 @@ def polls(run: Run) -> None:
     node.spawn(node.sleep(10))
     wake = node.poll(5_000)
     assert node.now == 5_000, f"`self.now` is {node.now}"
-    assert wake == 15_000, f"the first call returns {wake}, but the task's wait ends at 15000"
+    run.describe = lambda: f"the waits end at {[each.end for each in node.waiting.values()]}"
+    assert wake == 15_000, f"the first call returns {wake}, but the task's sleep ends at 15000"
     node.poll(15_000)
     assert not node.waiting, "a task whose `end` is now must run, and then leave `waiting`"
 
@@ -83,6 +85,11 @@ def serves(run: Run) -> None:
     assert outcome == "success", f"the client gets {outcome}. Does a new task run in this turn?"
 
 
+def describe(partition: Any) -> str:
+    end, mark = partition.log.end_offset, partition.high_watermark
+    return f"the log ends at offset {end}, and the high watermark is {mark}"
+
+
 def show_partition(run: Run) -> None:
     run.picture = lambda: show_logs(
         "The log at the end of the story", {"broker 1": run.partition()}
@@ -93,20 +100,21 @@ def show_partition(run: Run) -> None:
 def writes(run: Run) -> None:
     """In leader epoch 2, a producer sends batches of 2, 3 and 1 records. The second has acks=1."""
     run.picture = None
-    run.start()
-    run.create()
-    run.appoint(1, leader_epoch=2)
+    # Creating a topic would try the function on the metadata log first.
+    state = run.kafka.broker.State("orders", 0, 1, replicas=[1], isr=[1], leader_epoch=2)
+    partition = run.kafka.broker.Partition(run.start(), state)
+    run.describe = lambda: describe(partition)
     for count, wanted, acks in (2, 0, -1), (3, 2, 1), (1, 5, -1):
-        job = run.produce(batch(count), acks=acks)
+        job = run.wait(run.begin(partition.write(bytearray(batch(count)), acks, 2_000), 1), 10)
         case = f"after a write with acks={acks},"
         offsets = [each.offset for each in run.records()]
         assert offsets == [*range(wanted + count)], (
             f"{case} the log has the offsets {offsets}, not 0 to {wanted + count - 1}"
         )
-        epoch = run.partition().log.last_epoch
+        epoch = partition.log.last_epoch
         assert epoch == 2, f"{case} the batch has the leader epoch {epoch} instead of 2"
-        assert run.partition().high_watermark == len(offsets), f"{case} the batch is not committed"
-        got = job.part.base_offset if job.outcome == "success" else job.outcome
+        assert partition.high_watermark == len(offsets), f"{case} the batch is not committed"
+        got = job.value if job.outcome == "success" else job.outcome
         assert got == wanted, f"{case} the producer gets {got} instead of the offset {wanted}"
 
 
@@ -156,8 +164,8 @@ def waits(run: Run) -> None:
     jobs = [run.produce(batch(2, producer_id=9, producer_epoch=0, base_sequence=0)) for _ in "12"]
     commit(run, 3)
     for name, job in zip(("a write", "a retry"), jobs, strict=True):
-        assert job.took_ms is None, (
-            f"{name} with acks=-1 is answered while offset 3 is not committed"
+        assert run.wait(job, 0).took_ms is None, (
+            f"{name} with acks=-1 gets {job.outcome} while offset 3 is not committed. It must wait"
         )
     commit(run, 4)
     outcome = run.wait(jobs[0], 0).outcome

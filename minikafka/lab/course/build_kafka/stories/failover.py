@@ -7,6 +7,7 @@ from itertools import pairwise
 from typing import Any
 
 from minikafka.lab.course.build_kafka.judging import Run, batch, stages, story
+from minikafka.lab.course.build_kafka.stories.segments import listed
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS
 from minikafka.lab.course.helpers.diagrams import show_logs
 from minikafka.node import MS
@@ -18,6 +19,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 
 SURVIVES = "A record that was acknowledged survives its leader."
+NEXT_LEADER = "A live member of the ISR leads, in the next leader epoch."
 QUIET = "While nothing fails, nothing changes."
 REPLACED = "A broker is fenced when it has been silent for the session timeout, and not before."
 RETURNS = "A broker that returns takes its roles again."
@@ -49,7 +51,14 @@ def start(run: Run, copies: int = 3, **configs: int) -> tuple[Any, Any]:
     start_brokers(run, 3, **configs)
     run.create(3, copies)
     controller = next(it for it in run.hosts.values() if it.node.metadata.is_leader)
+    run.describe = lambda: describe(run)
     return controller, run.hosts[controller.node_id % 3 + 1]
+
+
+def describe(run: Run) -> str:
+    (host,) = (it for it in run.hosts.values() if it.alive and it.node.metadata.is_leader)
+    alive = sorted(failover_of(host).alive)
+    return f"the controller is {host.name}, and its `self.alive` has {alive}"
 
 
 def leader_of(host: Any, first: Any) -> int:
@@ -100,6 +109,12 @@ def expect_state(run: Run, isr: list[int], alive: list[int], leaders: list[int])
     assert new.eligible == wanted.eligible, f"{case} `eligible` is wrong. Use `with_isr` to set it"
 
 
+@story("Failover.without_dead", promise=NEXT_LEADER)
+def loses_only_the_leader(run: Run) -> None:
+    """All replicas are in sync, and the leader dies."""
+    expect_state(run, isr=[3, 2, 1, 4], alive=[2, 3, 4], leaders=[2, 3, 4])
+
+
 @story(
     "Failover.without_dead", promise="A live leader keeps its epoch, and the ISR keeps its order."
 )
@@ -131,7 +146,7 @@ def has_a_follower_that_lags(run: Run) -> None:
     )
 
 
-@story("Failover.without_dead", promise="A live member of the ISR leads, in the next leader epoch.")
+@story("Failover.without_dead", promise=NEXT_LEADER)
 def loses_the_leader(run: Run) -> None:
     """The leader dies alone, and then with one follower."""
     expect_state(run, isr=[2, 1, 4], alive=[2, 3, 4], leaders=[2, 4])
@@ -164,7 +179,9 @@ def lone_controller(run: Run, store: Any) -> Any:
     return failover
 
 
-def expect_decision(run: Run, alive: dict[int, int], returned: int = NOBODY) -> None:
+def expect_decision(
+    run: Run, alive: dict[int, int], returned: int = NOBODY, may_store_all: bool = False
+) -> None:
     entries: list[Any] = []
 
     async def store(*more: Any) -> None:
@@ -183,7 +200,7 @@ def expect_decision(run: Run, alive: dict[int, int], returned: int = NOBODY) -> 
         got = stored.get((old.topic, old.index))
         name = f"{old.topic}-{old.index} (leader {old.leader}, ISR {old.isr})"
         if new == old and returned not in old.replicas:
-            assert not got, f"nothing changes for {name}, but its state is stored"
+            assert may_store_all or not got, f"nothing changes for {name}, but its state is stored"
             continue
         why = f"has a role that broker {returned} does not know"
         if new != old:
@@ -197,6 +214,12 @@ def expect_decision(run: Run, alive: dict[int, int], returned: int = NOBODY) -> 
 def stores_changes(run: Run) -> None:
     """Broker 3 dies. It leads two partitions, follows one, and has no replica of two others. Each
     has the leader epoch 7, and the partition epoch 9."""
+    expect_decision(run, {1: 11, 2: 22}, may_store_all=True)
+
+
+@story("Failover.decide", promise="A state that has not changed is not stored.")
+def stores_only_changes(run: Run) -> None:
+    """Broker 3 dies. It has no replica of two partitions."""
     expect_decision(run, {1: 11, 2: 22})
 
 
@@ -245,8 +268,9 @@ def asks_elect(run: Run) -> None:
 @story("Failover.decide", "Failover.watch", "Failover.send_heartbeats", promise=QUIET)
 def is_quiet(run: Run) -> None:
     """Three brokers start, and nothing fails for 5 s."""
-    _, other = start(run)
-    appends, timers = len(run.trace.of("append")), run.sim.fired
+    controller, other = start(run)
+    log = controller.node.metadata.log
+    first, appends, timers = log.end_offset, len(run.trace.of("append")), run.sim.fired
     run.sim.run(100)
     assert run.sim.fired - timers < 130 * len(run.hosts), (
         "your loop wakes up more than once in a millisecond. `sleep` counts milliseconds"
@@ -254,9 +278,14 @@ def is_quiet(run: Run) -> None:
     run.sim.run_until(lambda: not other.node.may_serve(), 3_000)
     assert other.node.may_serve(), f"{other.name} is healthy, but stops serving"
     count = run.count("BrokerHeartbeat", 2_000, other.name)
+    entries = [*log.entries(first, log.end_offset)]
+    for alive in (dict(value) for kind, value in entries if kind == "brokers"):
+        fenced = [host.name for host in run.hosts.values() if host.node_id not in alive]
+        assert not fenced, f"all are healthy, but a decision fences {listed(fenced)}"
     assert 3 <= count <= 5, f"{other.name} sends {count} heartbeats in 2 s, not one every 500 ms"
     assert len(run.trace.of("append")) == appends, (
-        "nothing fails, but the metadata log gets new entries"
+        "nothing fails, but the metadata log gets new entries: "
+        + (listed(sorted({f'"{kind}"' for kind, _ in entries})) if entries else "an empty batch")
     )
 
 
@@ -526,13 +555,15 @@ def is_patient(run: Run) -> None:
 
 stages(
     "Failover.without_dead",
-    ("remove dead followers", keeps_the_leader),
-    ("replace a dead leader", has_a_follower_that_lags, loses_the_leader),
+    ("replace a dead leader", loses_only_the_leader),
+    ("keep a live leader, and remove dead followers", keeps_the_leader),
+    ("lose no committed order", has_a_follower_that_lags, loses_the_leader),
     ("survive the death of the whole ISR", loses_the_isr),
 )
 stages(
     "Failover.decide",
-    ("store what has changed", is_quiet, stores_changes, has_a_new_topic),
+    ("store what has changed", stores_changes),
+    ("store nothing else", stores_only_changes, is_quiet, has_a_new_topic),
     ("store all or nothing", cannot_store),
     ("let a broker return", repeats_states, asks_elect, dies, restarts, has_the_only_copy),
 )

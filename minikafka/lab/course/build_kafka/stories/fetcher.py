@@ -169,11 +169,18 @@ def is_fenced(run: Run) -> None:
     expect_error(job, 0, "FENCED_LEADER_EPOCH")
 
 
+def describe(consumer: Any) -> str:
+    count = sum(map(len, consumer.fetched.values()))
+    records = f"{count} record{'s' * (count != 1)}"
+    return f"`positions` is {consumer.positions}, and `fetched` has {records}"
+
+
 def reader(run: Run, **configs: Any) -> Any:
     configs = {"auto_offset_reset": "earliest"} | configs
     start = configs["auto_offset_reset"]
     with run.during(f"Billing starts with auto.offset.reset={start}, and has not polled yet."):
         consumer = run.kafka.Consumer(run.sim, "broker-1:9092", "orders", "billing", **configs)
+        run.describe = lambda: describe(consumer)
         run.sim.run(50)
     return consumer
 
@@ -372,7 +379,8 @@ stages(
 )
 stages(
     "Consumer.talk_to",
-    ("fetch from the position", keeps_order, is_idle, continues, starts_inside_a_batch),
+    ("fetch from the position", keeps_order),
+    ("fetch only what the program needs", is_idle, continues, starts_inside_a_batch),
     ("handle errors", starts_again, starts_at_the_end, loses_its_leader),
     (
         "survive a move during the fetch",

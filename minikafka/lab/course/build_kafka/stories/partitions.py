@@ -27,6 +27,17 @@ def create(run: Run) -> None:
     run.picture = None  # there is no partition to draw yet
     run.create(1, 3)
     run.picture = partial(draw_logs, run)
+    run.describe = lambda: describe(run)
+
+
+def describe(run: Run) -> str:
+    replicas = [run.partition(broker) for broker, host in run.hosts.items() if host.alive]
+    leader = next(each for each in replicas if each.is_leader)
+    ends = {broker: each.end_offset for broker, each in leader.followers.items()}
+    return (
+        f"the leader's log ends at {leader.log.end_offset}, and its high watermark is "
+        f"{leader.high_watermark}. Its notes give the followers the `end_offset` {ends}"
+    )
 
 
 def draw_logs(run: Run) -> object:
@@ -37,7 +48,7 @@ def draw_logs(run: Run) -> object:
 
 def lone_replica(run: Run, leader: int, count: int = 0) -> Any:
     """Broker 1's replica, with `count` records. It has no tasks, so only its caller changes it."""
-    broker = run.start(1, [run.kafka.Replication], replica_lag_time_max_ms=500)
+    broker = run.start(1, replica_lag_time_max_ms=500)  # its metadata log is no `Replica`
     state = run.kafka.broker.State("orders", 0, leader, replicas=[1, 2, 3], isr=[1, 2, 3])
     replica = run.kafka.partitions.Replica(broker, state)
     for offset in range(count):
@@ -108,12 +119,24 @@ def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, 
 
 
 @story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
+def is_healthy(run: Run) -> None:
+    """The leader has 10 records, broker 2 has 8, and broker 3 has 5. All three are in sync."""
+    expect_commits(run, (2, [1, 2, 3], [], 2, 5, "all three are in sync"))
+
+
+@story("Replica.advance", promise="A leader without followers commits all of its records.")
+def is_alone(run: Run) -> None:
+    """A single broker starts, so it has no followers."""
+    run.picture = None
+    run.start(1, [run.kafka.Replication])
+
+
+@story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
 def commits(run: Run) -> None:
     """The leader has 10 records, broker 2 has 8, and broker 3 has 5. The ISR varies. At the end,
     the leader no longer knows how many broker 2 has."""
     replica = expect_commits(
         run,
-        (2, [1, 2, 3], [], 2, 5, "all three are in sync"),
         (2, [1, 2], [], 2, 8, "broker 3 is out of the ISR"),
         (2, [1], [], 1, 10, "the leader is alone in the ISR, and `min_isr` is 1"),
         (6, [1, 2, 3], [], 2, 6, "6 records were committed before"),
@@ -154,8 +177,14 @@ def stays(run: Run) -> None:
         (True, 6, 400, 0, 0, True, "caught up 400 ms ago"),
         (True, -1, 400, 400, 10, True, "has not yet fetched from a leader that began 400 ms ago"),
         (True, 9, 600, 0, 0, False, "still fetches, but last caught up 600 ms ago"),
-        (True, 10, 5_000, 5_000, 0, True, "has been silent for 5 s, but has the whole log"),
     )
+
+
+@story("Replica.belongs_in_isr", promise="A follower that keeps no order waiting stays in the ISR.")
+def is_idle(run: Run) -> None:
+    """The leader has 10 records, and gets no new ones. A follower may lag for 500 ms."""
+    case = "has been silent for 5 s, but has the whole log"
+    expect_members(run, (True, 10, 5_000, 5_000, 0, True, case))
 
 
 @story("Replica.belongs_in_isr", promise="The ISR is as large as is safe.")
@@ -214,8 +243,7 @@ def copies(run: Run) -> None:
             if len(run.records(follower)) < len(run.records(1)):
                 run.broken_promise = WHOLE_ISR
                 raise AssertionError(
-                    f"the leader acknowledges a write that broker {follower} does not have yet. A "
-                    "follower has only the records below the offset that it fetches"
+                    f"the leader acknowledges a write that broker {follower} does not have yet"
                 )
         expect_copies(run, 1, 2, 3)
     run.sim.run(100)
@@ -471,7 +499,8 @@ def has_less(run: Run) -> None:
 
 stages(
     "Replica.advance",
-    ("commit what the whole ISR has", commits, copies, waits_for_the_leader),
+    ("commit what all replicas have", is_healthy),
+    ("wait only for the ISR, whatever its size", commits, is_alone, copies, waits_for_the_leader),
     ("stay safe while the ISR grows", waits_for_a_joiner),
     ("commit nothing with too few copies", needs_copies),
 )
@@ -483,7 +512,8 @@ stages(
 )
 stages(
     "Replica.belongs_in_isr",
-    ("decide who stays", stays, waits_for_the_leader),
+    ("remove a follower that lags", stays, waits_for_the_leader),
+    ("keep a follower that has everything", is_idle),
     ("decide who joins", joins, falls_behind),
     ("be careful as a new leader", joins_a_new_leader),
 )
@@ -495,7 +525,8 @@ stages(
 )
 stages(
     "Replica.follow",
-    ("keep fetching", copies, outage),
+    ("keep fetching", copies),
+    ("go on after an error", outage),
     ("stop when the state changes", changes_leader, leads_again, changes_isr, diverges),
     ("wait until the broker may serve", may_not_serve),
 )

@@ -47,7 +47,17 @@ def start(run: Run, brokers: int = 3, of: int = 3) -> Any:
             host.restart()
             run.sim.run(10)
         run.since_ms = 10  # the picture leaves out this restart
+        run.describe = lambda: describe(run)
     return host.node.metadata
+
+
+def describe(run: Run) -> str:
+    raft = run.hosts[1].node.metadata
+    leader = "NOBODY" if raft.state.leader == NOBODY else raft.state.leader
+    values = f"broker 1 has epoch {raft.epoch}, leader {leader} and vote {raft.voted_for}"
+    events = run.trace.of("quorum_role")[-3:]
+    roles = [f'"{it.what["role"]}" in epoch {it.what["epoch"]}' for it in events]
+    return f"{values}. It last entered {', then '.join(roles)}" if roles else values
 
 
 def lose_power(run: Run) -> None:
@@ -171,13 +181,37 @@ def stores(run: Run) -> None:
         assert got == wanted, f"{when}, a restart has the epoch and the vote {got}, not {wanted}"
 
 
-@story("Raft.handle_vote", promise=f"{LATEST} Only a voter can be a candidate.")
-def refuses_the_past(run: Run) -> None:
-    """Broker 9, which is no voter, asks in epoch 5. Then 2 asks in epoch 4, and in epoch 5."""
+@story("Raft.handle_vote", promise=ENDS)
+def grants(run: Run) -> None:
+    """Broker 1 is in epoch 0, and has not voted. Broker 2 asks for its vote in epoch 5."""
     start(run, 1)
-    assert not vote(run, 9, 5).vote_granted, "broker 1 votes for broker 9, which is no voter"
+    assert vote(run, 2, 5).vote_granted, "broker 1 refuses the first candidate"
+
+
+@story("Raft.handle_vote", promise=LATEST)
+def refuses_the_past(run: Run) -> None:
+    """Broker 1 has heard of epoch 5. Then 2 asks in epoch 4, and in epoch 5."""
+    start(run, 1)
+    tell(run, 5, leader=NOBODY)
     assert not vote(run, 2, 4).vote_granted, "broker 1 votes in epoch 4, but has heard of 5"
     assert vote(run, 2, 5).vote_granted, "broker 1 refuses 2 in epoch 5, which is the latest"
+
+
+@story("Raft.handle_vote", promise=f"Only a voter can be a candidate. {LATEST}")
+def meets_a_stranger(run: Run) -> None:
+    """Broker 9, which is no voter, asks in epoch 5. When 2 has won that epoch, and has been silent
+    for 2 s, 9 asks for a pre-vote."""
+    raft = start(run, 1)
+    try:
+        assert not vote(run, 9, 5).vote_granted, "broker 1 votes for broker 9, which is no voter"
+    finally:  # fetching from it raises a KeyError, which says less
+        assert raft.state.leader != 9, "broker 1 follows broker 9, which is no voter"
+    assert vote(run, 2, 5).vote_granted, "broker 1 refuses 2, although it has not voted in epoch 5"
+    run.sim.run(2_000)
+    assert not vote(run, 9, 5, pre_vote=True).vote_granted, (
+        "broker 1 grants a pre-vote to broker 9, which is no voter. So 9 can begin an epoch that "
+        "it cannot win, and interrupt the voters' own election"
+    )
 
 
 @story("Raft.enter", "Raft.handle_vote", promise=ONE_VOTE)
@@ -319,16 +353,12 @@ def keeps_its_timer(run: Run) -> None:
 
 @story("Raft.handle_vote", promise=ENDS)
 def outlives_its_leader(run: Run) -> None:
-    """Broker 1 has voted for 2, which has been silent for 2 s. Then 3 and 9 ask for pre-votes."""
+    """Broker 1 has voted for 2, which has been silent for 2 s. Then 3 asks for a pre-vote."""
     start(run, 1)
     vote(run, 2, 5)
     run.sim.run(2_000)
     assert vote(run, 3, 5, pre_vote=True).vote_granted, (
         "broker 1 refuses the pre-vote, although it no longer hears its leader"
-    )
-    assert not vote(run, 9, 5, pre_vote=True).vote_granted, (
-        "broker 1 grants a pre-vote to broker 9, which is no voter. So 9 can begin an epoch that "
-        "it cannot win, and interrupt the voters' own election"
     )
 
 
@@ -392,11 +422,20 @@ def leads(run: Run, timeout_ms: int) -> bool:
 def wins(run: Run) -> None:
     """Of three voters, one is dead. The other votes for broker 1 at once."""
     epochs = stand(run, None, Voter())
-    assert leads(run, 600), "two of three voters are for broker 1, but it does not lead in 600 ms"
+    if not leads(run, 600):
+        assert not becomes(run, "Leader", 0), 'broker 1 enters "Leader", but `leader=` is not 1'
+        raise AssertionError("two of three voters are for broker 1, but it does not lead in 600 ms")
     assert epochs, "broker 1 leads before any other voter has been asked for a real vote"
     assert epochs[0] == 1, f"its first request for real votes has the epoch {epochs[0]}, not 1"
     epoch = run.hosts[1].node.metadata.epoch
     assert epoch == 1, f"broker 1 has won epoch 1, but leads epoch {epoch}"
+
+
+@story("Raft.ask_for_votes", promise=MAJORITY)
+def has_no_support(run: Run) -> None:
+    """Of three voters, one is dead. The other grants its pre-vote, but refuses its vote."""
+    stand(run, None, Voter(epochs=()))
+    assert not leads(run, 600), "broker 1 leads, but only 1 of 3 voters is for it"
 
 
 @story("Raft.campaign", "Raft.ask_for_votes", promise=MAJORITY)
@@ -535,6 +574,7 @@ def lead(run: Run, voters: int, epochs: list[int]) -> Any:
     """Broker 1 writes a record in each of these epochs, and leads the last. Returns its `Raft`."""
     raft = start(run, 1, of=voters)
     run.picture = None
+    run.describe = lambda: ""
     for epoch in epochs:
         with run.during(f"Broker 1 begins to lead epoch {epoch}. No follower has fetched yet."):
             with run.hosts[1].entered():
@@ -560,6 +600,15 @@ def expect_commit(run: Run, ends: list[int], wanted: int, why: str) -> None:
         f"{raft.high_watermark}. {why}"
     )
     assert not wanted or run.trace.of("high_watermark"), "only `self.commit` applies the records"
+
+
+@story("Raft.advance", promise="The leader commits its own records when a majority has them.")
+def has_three_voters(run: Run) -> None:
+    """The leader of three voters has three records. Its followers copy them one by one."""
+    lead(run, voters=3, epochs=[1, 1, 1])
+    expect_commit(run, [0, 0], 0, "Only the leader has these records")
+    expect_commit(run, [0, 1], 1, "With the leader, two of three voters have one record")
+    expect_commit(run, [3, 1], 3, "With the leader, two of three voters have all records")
 
 
 @story("Raft.advance", promise="The leader commits its own records when a majority has them.")
@@ -622,31 +671,36 @@ def elects(run: Run) -> None:
     run.picture = lambda: viz.Election(run.sim)
 
 
-COUNTING = (wins, has_half, wins_late, hears_too_few, gets_stale_votes, is_alone)
+COUNTING = (has_half, wins_late, hears_too_few, gets_stale_votes, is_alone)
 PRE_VOTES = (keeps_the_epoch, previews_logs, knows_a_leader, keeps_its_timer, outlives_its_leader)
 CRASHES = (stores, votes_once, crashes_while_voting, keeps_the_epoch, crashes_while_standing)
 stages(
     "Raft.ask_for_votes",
-    ("wait for a majority", *COUNTING),
+    ("wait for a majority", wins, has_no_support),
+    ("count any number of voters, within the timeout", *COUNTING),
     ("survive a rival", is_overtaken, finds_the_leader, hears_a_later_epoch, elects),
 )
 stages(
     "Raft.campaign",
-    ("win an epoch", wins, has_half, crashes_while_standing, is_overtaken),
-    ("fail without harm", is_cut_off, loses, finds_the_leader, keeps_its_vote),
+    ("win an epoch", wins, has_half),
+    ("vote for nobody else in it", crashes_while_standing),
+    ("fail without harm", is_overtaken, is_cut_off, loses, finds_the_leader, keeps_its_vote),
     ("write a first record", cannot_commit, elects),
 )
 stages(
     "Raft.handle_vote",
-    ("keep the latest epoch", refuses_the_past),
+    ("grant a vote", grants),
     ("vote for one candidate in an epoch", votes_once, crashes_while_voting, cannot_commit),
+    ("keep the latest epoch", refuses_the_past),
     ("refuse a log that is behind", compares_logs),
     ("respect a known leader", comes_too_late),
     ("answer pre-votes", *PRE_VOTES, is_left_behind, meets_a_rival, elects),
+    ("refuse a node that is no voter", meets_a_stranger),
 )
 stages(
     "Raft.advance",
-    ("commit what a majority has", commits, is_alone),
+    ("commit what a majority has", has_three_voters),
+    ("count any number of voters", commits, is_alone),
     ("survive the next election", figure_8, elects),
 )
 stages(

@@ -59,7 +59,10 @@ def show_files(run: Run, log: Any, **question: Any) -> None:
 @story("Log.append", promise="The log stores each batch as it is, and reports it.")
 def appends(run: Run) -> None:
     """Three batches of two records are appended."""
-    stored, given = start_log(run, 3).files.read(FIRST), [batch(2, at) for at in (0, 2, 4)]
+    files = start_log(run, 3).files
+    stored, given = files.read(FIRST), [batch(2, at) for at in (0, 2, 4)]
+    count = len(files.list("orders-0"))
+    assert count == 1, f"all three batches fit into one segment, but the log has {count}"
     assert stored == b"".join(given), f"the file has {len(stored)} bytes, not those {3 * SIZE}"
     events = run.trace.of("append")
     assert len(events) == 3, f"three batches need three `append` events, not {len(events)}"
@@ -90,6 +93,7 @@ def rolls(run: Run) -> None:
         f"the files begin at offset {listed(got)}, and have {listed(got.values())} batches. "
         "They must begin at 0, 6 and 12, and have 3, 3 and 1"
     )
+    assert run.trace.of("roll"), "there is no `roll` event"
     events = listed(each.what.get("base_offset") for each in run.trace.of("roll"))
     assert events == "6 and 12", f"the `roll` events have {events} as base_offset, not 6 and 12"
     host.crash()

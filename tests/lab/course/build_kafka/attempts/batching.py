@@ -21,7 +21,7 @@ MISTAKES = {
         ("min(times,", "min(times[:1],", "the full batch of partition 1 still waits"),
         ("next_batches(broker)", "next_batches(1)", "broker 2's batch still waits"),
         ("while first_ready_at", "if first_ready_at", "Do you look again after each wait?"),
-        (" / MS", "", "the first record has not reached the broker"),
+        (" / MS", "", "the first record is not in the broker's log"),
         (" / MS", "", "The promise: `linger` returns when a batch is ready, and not before."),
         ("min(times", "max(times", "after 55 ms, the older batch is still"),
     ],

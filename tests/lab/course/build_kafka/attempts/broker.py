@@ -47,12 +47,12 @@ MISTAKES = {
         (
             "offset + header.record_count",
             "header.last_offset + 1",
-            "answered while offset 3 is not committed",
+            "while offset 3 is not committed",
         ),
         (
             "offset, epoch)",
             "offset, self.state.partition_epoch)",
-            "the leader epoch 1 instead of 2",
+            "the leader epoch 0 instead of 2",
         ),
         (
             "is_deposed():\n        return ",

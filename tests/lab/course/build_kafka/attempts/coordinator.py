@@ -6,15 +6,18 @@ MISTAKES = {
             "        return all(it in self.members and self.members[it].has_joined for it in old)",
             "still waits for it",
         ),
+        ("member.has_joined = False", "pass", "A's `has_joined` was still true"),
+        ("await self.broker.wait", "", "before A has joined again.\n"),
+        ("COMPLETING if", "STABLE if", "the state must be `COMPLETING`"),
         (", default=0", "", "raises ValueError"),
-        ("max(timeouts", "min(timeouts", "the group waits for b only for 2002"),
-        ("member.heard_at = self.broker.now", "pass", "c has sent JoinGroup, but is expelled"),
-        (" if each.has_joined}", "}", "b is still a member: it gets ILLEGAL_GENERATION."),
+        ("max(timeouts", "min(timeouts", "the group waits for B only for 2002"),
+        ("member.heard_at = self.broker.now", "pass", "C has sent JoinGroup, but is expelled"),
+        (" if each.has_joined}", "}", "B is still a member: it gets ILLEGAL_GENERATION."),
     ],
     "Group.sync": [
         ("name == self.leader", "request.assignments", "the plan is empty, and"),
         ("lambda: self", "lambda: name in self.assignments or self", 'instead of the share "all"'),
-        (" and name == self.leader", "", "b gets success before the leader has sent its plan."),
+        (" and name == self.leader", "", "B gets success before the leader has sent its plan."),
         ("await self.broker", "self.broker", "Without `await`"),
         ('.get(name, b"")', "[name]", "raises KeyError"),
         ("self.hear(name, request.generation_id)  #", "#", "instead of REBALANCE_IN_PROGRESS"),
@@ -32,16 +35,16 @@ MISTAKES = {
         (
             "member.request.session_timeout_ms",
             "min(member.request.session_timeout_ms, 1_000)",
-            "again after each sleep",
+            "is in a new object",
         ),
-        ("while name", "if name", "b has been silent for 1.2 s, so"),
-        ("member.has_joined", "False", "b has sent JoinGroup, but is expelled"),
+        ("while name", "if name", "B has been silent for 2.2 s, so"),
+        ("member.has_joined", "False", "B has sent JoinGroup, but is expelled"),
         (
             "while name in self.members:\n        member = self.members[name]",
             "member = self.members[name]\n    while name in self.members:",
-            "Each join replaces its object",
+            "A's latest JoinGroup",
         ),
-        (" / MS", "", "and in microseconds?"),
+        (" / MS", "", "in microseconds"),
     ],
     "Coordinator.commit_offset": [
         ("state == EMPTY", "state in (EMPTY, COMPLETING)", "soon be overwritten, gets success"),
@@ -65,17 +68,20 @@ MISTAKES = {
 }
 
 STEPS_BACK = {
-    "Group.watch": [{"member.has_joined": "False"}],
+    "Group.watch": [{"member.has_joined": "False"}, {"max(left_ms, 1)": "700"}],
     "Group.begin_generation": [
         {
             ", max(timeouts, default=0)": "",
             " if each.has_joined}": "}",
             "member.heard_at = self.broker.now": "pass",
         },
+        {" if self.members else EMPTY": ""},
+        {"member.has_joined = False": "pass"},
     ],
     "Group.sync": [
         {"self.hear(": "(", "!= COMPLETING": "== STABLE"},
         {"self.state == COMPLETING and ": "", "self.assignments =": "self.assignments |="},
+        {"await self.broker.wait(": "("},
     ],
     "Coordinator.commit_offset": [
         {"not is_allowed_tool": "True"},

@@ -139,7 +139,7 @@ MISTAKES = {
             "False",
             "is fenced before the new controller has",
         ),
-        (" * MS", "", "nothing fails, but the metadata log gets"),
+        (" * MS", "", "all are healthy, but a decision"),
         (
             "await wait_until_settled(broker)",
             "pass",
@@ -178,11 +178,13 @@ MISTAKES = {
 STEPS_BACK = {
     "Failover.without_dead": [
         {" if isr else old": "", " if isr else NOBODY": ""},
-        {"old.leader in alive": "True"},
+        {"isr[0]": "next(it for it in old.replicas if it in alive)"},
+        {"old.leader in alive": "False"},
     ],
     "Failover.decide": [
         {" or must_repeat": ""},
         {"if entries:": "for entry in entries:", "*entries": "entry"},
+        {"new != old": "True"},
     ],
     "Failover.watch": [
         {"await wait_until_settled(broker)": ""},

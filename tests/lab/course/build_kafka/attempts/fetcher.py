@@ -107,6 +107,7 @@ STEPS_BACK = {
     "Consumer.talk_to": [
         {"self.positions.get(index) != position": "False"},
         {"checked(result)": "pass", "result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE": "False"},
+        {"record.offset >= position": "True"},
     ],
     "Broker.handle_fetch": [{" or has_error": ""}, {"self.now >= deadline": "True"}],
 }

@@ -51,16 +51,25 @@ MISTAKES = {
 }
 
 STEPS_BACK = {
-    "Replica.advance": [{"return": "pass"}, {" or replica in self.joining": ""}],
+    "Replica.advance": [
+        {"return": "pass"},
+        {" or replica in self.joining": ""},
+        {"if replica in self.state.isr:": "if True:"},
+    ],
     "Replica.on_fetch": [
         {"follower.end_at_last_fetch = self.log.end_offset": "pass"},
         {"follower.caught_up_at = now": "pass", "follower.fetched_at = now": "pass"},
     ],
-    "Replica.belongs_in_isr": [{"self.epoch_start": "0"}, {"is_alive and": "False and"}],
+    "Replica.belongs_in_isr": [
+        {"self.epoch_start": "0"},
+        {"is_alive and": "False and"},
+        {" or follower.end_offset == self.log.end_offset": ""},
+    ],
     "Replica.copy": [{"theirs.end_offset >= 0": "False"}, {"self.commit(": "("}],
     "Replica.follow": [
         {"await broker.wait(": "("},
         {"self.state is not state": "False", "self.state is state": "True"},
+        {"await broker.sleep(100)": "raise"},
     ],
 }
 

@@ -112,14 +112,14 @@ MISTAKES = {
         ("len(self.broker.addresses)", "len(votes)", "leads before any other voter"),
         (", ELECTION_TIMEOUT_MS", "", "not begun a second attempt"),
         ("wait(has_majority,", "wait(lambda: False,", "does not lead in 600 ms"),
-        ("sum(votes.values())", "len(votes)", "only 2 of 4 voters"),
+        ("sum(votes.values())", "len(votes)", "only 1 of 3 voters"),
     ],
     "Raft.advance": [
         ("offset > self.epoch_start", "True", "can still win"),
         ("offset > self.epoch_start", "offset >= self.epoch_start", "can still win"),
         ("offset > self.epoch_start", "self.log.last_epoch == self.epoch", "can still win"),
         ("reverse=True", "", "Two of four voters are no majority"),
-        ("[self.log.end_offset]", "[]", "IndexError"),
+        ("[self.log.end_offset]", "[]", "must be 1, but is 0"),
         ("self.commit(offset)", "self.high_watermark = offset", "only `self.commit` applies"),
     ],
 }
@@ -174,21 +174,24 @@ REPORTED = {
 }
 
 STEPS_BACK = {
-    "Raft.ask_for_votes": [{" and self.state is state": ""}],
+    "Raft.ask_for_votes": [{" and self.state is state": ""}, {"> len(": ">= len("}],
     "Raft.campaign": [
         {'await self.store(("leader", own_id))': "pass"},
         {
             'self.enter("Prospective", self.epoch)': "pass",
             "await self.ask_for_votes(is_pre_vote=True)": "True",
         },
+        {", vote=own_id": ""},
     ],
     "Raft.handle_vote": [
+        {" or candidate not in self.followers": ""},
         {"asked.pre_vote": "False"},
         {" and self.state.leader == NOBODY": ""},
         {"candidate_log >= own_log": "True"},
+        {"asked.replica_epoch < self.epoch": "False"},
         {"self.voted_for is not None": "False", "if grants and": "if False and"},
     ],
-    "Raft.advance": [{"offset > self.epoch_start": "True"}],
+    "Raft.advance": [{"offset > self.epoch_start": "True"}, {"reverse=True": ""}],
     "Raft.enter": [{STORE: "pass"}, {"self.voted_for = vote": "pass"}],
 }
 

@@ -1,0 +1,101 @@
+"""What a learner's function prints in a story, and which call has printed it.
+
+    Your function was called 28 times in the story that fails. It printed:
+    … 8 earlier lines
+    call 27 at 240 ms │ offset 50
+    call 28 at 240 ms │ offset 23
+                      │ before the first entry
+
+A story stops at its failure, so the last lines are the nearest to it. The same function also runs
+on other brokers and for the metadata log, so a line says where its call has run.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from io import TextIOBase
+from traceback import walk_stack
+from types import FrameType
+
+from minikafka.node import MS
+from minikafka.simulator.simulator import Simulator
+from minikafka.tiny.broker import METADATA
+
+SHOWN_LINES = 20
+KEPT_LINES = 1_000
+MAX_LINE_LENGTH = 500
+
+
+def log_path(frame: FrameType) -> str:
+    """The folder of the log that a method works on, such as "orders-0", or ""."""
+    owner = frame.f_locals.get("self")
+    return str(getattr(getattr(owner, "log", owner), "path", ""))
+
+
+def _node_name(frame: FrameType) -> str:
+    owner = frame.f_locals.get("self")
+    return getattr(getattr(owner, "broker", None) or getattr(owner, "node", owner), "name", "")
+
+
+class Printed(TextIOBase):
+    """Takes the place of `sys.stdout` while a story tries the function `name`."""
+
+    def __init__(self, name: str, sim: Simulator) -> None:
+        self.name = name
+        self.sim = sim
+        self.call_count = 0
+        self.numbers: dict[int, int] = {}  # of the calls, by the id of their frames
+        self.line_count = 0
+        self.lines: deque[tuple[str, str]] = deque(maxlen=KEPT_LINES)  # each with its origin
+        self.is_line_open = False
+
+    def note_call(self, name: str) -> None:
+        """The function of each task calls this at its start."""
+        if name == self.name:
+            self.call_count += 1
+            self.numbers[id(sys._getframe(1))] = self.call_count
+
+    def write(self, text: str) -> int:
+        for part in text.splitlines(keepends=True):
+            if self.is_line_open:
+                origin, start = self.lines.pop()
+            else:
+                origin, start = self._origin(), ""
+                self.line_count += 1
+            line = start + part.rstrip("\r\n")
+            if len(line) > MAX_LINE_LENGTH:
+                line = f"{line[:MAX_LINE_LENGTH]}…"
+            self.lines.append((origin, line))
+            self.is_line_open = not part.endswith("\n")
+        return len(text)
+
+    def _origin(self) -> str:
+        """Words such as "call 3 at 2.5 ms, broker-1, orders-0"."""
+        time = f"at {round(self.sim.now / MS, 1):g} ms"
+        for frame, _ in walk_stack(None):
+            if frame.f_code.co_qualname == self.name and id(frame) in self.numbers:
+                log = "metadata log" if METADATA in log_path(frame) else log_path(frame)
+                parts = f"call {self.numbers[id(frame)]} {time}", _node_name(frame), log
+                return ", ".join(filter(None, parts))
+        return time  # a condition of `wait` runs outside of the call that has made it
+
+    def text(self, limit: int) -> str:
+        """The last lines. An origin is left out if the line above has the same."""
+        lines = [*self.lines][-limit:]
+        width = max((len(origin) for origin, _ in lines), default=0)
+        left_out = self.line_count - len(lines)
+        rows = [f"… {left_out:,} earlier line{'s' * (left_out > 1)}"] if left_out else []
+        above = ""
+        for origin, line in lines:
+            rows.append(f"{origin * (origin != above):{width}} │ {line}")
+            above = origin
+        return "\n".join(rows)
+
+    def show(self, story: str) -> str:
+        """Print the last lines. If there are more, returns all that are kept."""
+        if self.lines:
+            times = "once" if self.call_count == 1 else f"{self.call_count:,} times"
+            print(f"Your function was called {times} in {story}. It printed:")
+            print(self.text(SHOWN_LINES))
+        return self.text(KEPT_LINES) if self.line_count > SHOWN_LINES else ""
