@@ -83,7 +83,7 @@ MISTAKES = {
         ("offset + header.record_count", "self.log.end_offset", "the end of its own batch"),
         ("if is_deposed():", "if is_deposed() and not is_acknowledged():", "its record is gone"),
         ("if offset is None", "if not offset", "the batch at offset 0 is in the"),
-        ("offset + header.record_count", "offset + 1", "answered while offset 3 is not"),
+        ("offset + header.record_count", "offset + 1", "gets success while offset 3 is not"),
         (">= end_offset", ">= self.log.end_offset", "Does it wait for the log's end"),
         ("await self.broker.wait", "self.broker.wait", "Without `await`"),
     ],
