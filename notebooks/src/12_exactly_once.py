@@ -390,14 +390,22 @@ check("12.3", collect)
 # ## At work
 #
 # Only minikafka's `transaction` block takes a consumer. With confluent-kafka, you write the steps
-# of this *consume-transform-produce* loop yourself:
-
+# of this *consume-transform-produce* loop yourself. After SIGTERM, it finishes its transaction and
+# returns. Then close the consumer, as in chapter 09, so that it leaves the group.
 
 # %%
+import signal
+from threading import Event
+
+reading = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+
+
 def serve(consumer, producer, write_invoice):
+    stop = Event()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())  # works only in the main thread
     producer.init_transactions()
     consumer.subscribe(["orders"])
-    while True:
+    while not stop.is_set():
         if (order := consumer.poll(timeout=1)) is None:
             continue
         if order.error():
@@ -413,16 +421,18 @@ def serve(consumer, producer, write_invoice):
             raise  # the next start continues at the committed offset
 
 
+# %% [markdown]
+# Automatic commits must be off, because they are not part of the transaction. Our `write_invoice`
+# fails on the soup, after it has written that invoice.
+
+
+# %%
 def write_invoice(producer, order):
     producer.produce("invoices", order)
     if order == b"soup":
         producer.flush()  # so that you see it in the log
         raise ConnectionError("the price list is down")
 
-
-# %% [markdown]
-# Our `write_invoice` fails on the soup, after it has written that invoice. Automatic commits must
-# be off, because they are not part of the transaction.
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 from contextlib import closing, suppress
@@ -439,7 +449,6 @@ with sim.producer(client_id="shop") as shop:
     for order in b"tea", b"cake", b"soup":
         shop.send("orders", order)
 
-reading = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
 if has_package("confluent-kafka"):
     from confluent_kafka import Consumer, Producer
 
@@ -449,14 +458,19 @@ if has_package("confluent-kafka"):
         producer = Producer(kafka | {"transactional.id": "billing", "client.id": "writer"})
         with suppress(ConnectionError), consumer, closing(producer):
             serve(consumer, producer, write_invoice)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)  # SIGTERM may end this notebook's kernel again
     display(Offsets(sim, title="A real client commits twice, and aborts"))
 
 # %% [markdown]
 # The soup's invoice is aborted, and the group's flag stands before the soup, so the next start
 # bills it again. An abort does not move the consumer back. If you want to go on without a restart,
-# `seek` to the committed offsets first. At work, create the topics first, give each instance its
-# own `transactional.id`, and add chapter 09's handler for SIGTERM. A busy service puts many orders
-# into each transaction.
+# `seek` to the committed offsets first. With the assignor `cooperative-sticky`, even an ordinary
+# rebalance can end this loop, with the error `ILLEGAL_GENERATION`. So let a supervisor, such as
+# Kubernetes or systemd, restart the program.
+#
+# At work, create the topics first. Give each instance its own `transactional.id`, and keep it
+# across restarts. With a new id, the transaction of a killed instance stays open until
+# `transaction.timeout.ms` is over. A busy service puts many orders into each transaction.
 #
 # aiokafka has a `transaction` block too, which does *not* send the offsets. And it can send only
 # the group's name with them, so the group cannot stop a zombie. There, you need one

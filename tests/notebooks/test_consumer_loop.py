@@ -1,20 +1,28 @@
-"""Chapter 09's loop survives a deployment: its very cell, in two processes, on both brokers."""
+"""Chapters 09 and 12 have loops that survive a deployment: their cells, in two real processes.
+
+tests/interop/test_deployment.py does this for the service of chapter 15.
+"""
 
 import os
 import signal
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import pytest
 
 import minikafka as mk
 from minikafka.lab import real_brokers, real_process
-from tests.notebooks.at_work import apache_kafka, cells_at_work
+from tests.notebooks.at_work import apache_kafka, cells_at_work, log_of
 from tests.waiting import wait_until
 
 client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
-pytestmark = [pytest.mark.slow, pytest.mark.sample(where=lambda address: address == "minikafka")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.sample(where=lambda address, billing="09": address == SAMPLED[billing]),
+]
 
+SAMPLED = {"09": "minikafka", "12": "Apache Kafka"}
+SHARED = {"A": 1, "B": 1}
 IMPATIENT = {"session.timeout.ms": 6_000, "max.poll.interval.ms": 6_000}
 
 
@@ -29,7 +37,9 @@ def address(request, tmp_path):
 
 
 class Billing:
-    """Instances of the loop. Each appends its name and the order to one file."""
+    """Instances of chapter 09's loop. Each appends its name and the order to one file."""
+
+    chapter = "09"
 
     def __init__(self, address, file, stack):
         self.address = address
@@ -38,11 +48,20 @@ class Billing:
         self.admin = stack.enter_context(mk.Admin(address))
         file.touch()
 
+    def program(self):
+        """What calls the cell. It is a local function, because a child cannot import this file."""
+
+        def serve(cell, settings, write_bill):
+            with client.Consumer(cell["SAFE"] | settings) as consumer:
+                cell["serve"](consumer, write_bill)
+
+        return serve
+
     def start(self, name, **settings):
-        (code,) = (cell.code for cell in cells_at_work("09") if "def serve(" in cell.code)
+        (code,) = (cell.code for cell in cells_at_work(self.chapter) if "def serve(" in cell.code)
         settings |= {"bootstrap.servers": self.address, "client.id": name}
         settings |= {"heartbeat.interval.ms": 200, "topic.metadata.refresh.interval.ms": 200}
-        file = self.file
+        file, serve = self.file, self.program()
 
         def write_bill(order):
             if (name, order) == ("A", b"soup"):
@@ -50,11 +69,12 @@ class Billing:
             with file.open("a", encoding="utf-8") as bills:
                 bills.write(f"{name} {order.decode().strip()}\n")
             time.sleep(8 if order == b"slow" else 0.02)
+            while order.startswith(b"held") and not file.with_name(order.decode()).exists():
+                time.sleep(0.02)
 
         def main():
             exec(code, cell := {})
-            with client.Consumer(cell["SAFE"] | settings) as consumer:
-                cell["serve"](consumer, write_bill)
+            serve(cell, settings, write_bill)
 
         return self.stack.enter_context(real_process(main))
 
@@ -63,7 +83,7 @@ class Billing:
         instances = [self.start(name, **settings) for name in "AB"]
         time.sleep(1)
         self.admin.create_topics([mk.NewTopic("orders", 2)])
-        wait_until(lambda: self.shares() == {"A": 1, "B": 1}, within_s=90)
+        wait_until(lambda: self.shares() == SHARED, within_s=90)
         return instances
 
     def shares(self):
@@ -80,27 +100,87 @@ class Billing:
     def bills(self):
         return self.file.read_text(encoding="utf-8").splitlines()
 
+    def results(self):
+        """The order of each bill."""
+        return [it.split()[1] for it in self.bills()]
+
+
+class Invoicing(Billing):
+    """Instances of chapter 12's loop. A line of the file is an attempt, which may be aborted."""
+
+    chapter = "12"
+
+    def program(self):
+        def serve(cell, settings, write_bill):
+            def write_invoice(producer, order):
+                producer.produce("invoices", order)
+                producer.flush()
+                write_bill(order)
+
+            kafka = {"bootstrap.servers": settings["bootstrap.servers"]}
+            producer = client.Producer(kafka | {"transactional.id": settings["client.id"]})
+            with client.Consumer(cell["reading"] | settings) as consumer, closing(producer):
+                cell["serve"](consumer, producer, write_invoice)
+
+        return serve
+
+    def start_two(self, **settings):
+        """The chapter says that the topics must exist first."""
+        self.admin.create_topics([mk.NewTopic("orders", 2), mk.NewTopic("invoices")])
+        wait_until(lambda: {"orders", "invoices"} <= set(self.admin.list_topics()), within_s=90)
+        instances = [self.start(name, **settings) for name in "AB"]
+        wait_until(lambda: self.shares() == SHARED, within_s=90)
+        return instances
+
+    def results(self):
+        """The order of each committed invoice."""
+        invoices = log_of(self.address, "invoices", isolation_level="read_committed")
+        return [order.strip() for _, order in invoices]
+
 
 @pytest.fixture
-def billing(address, tmp_path):
+def billing(request, address, tmp_path):
+    kind = {"09": Billing, "12": Invoicing}[getattr(request, "param", "09")]
     with ExitStack() as stack:
-        yield Billing(address, tmp_path / "bills", stack)
+        yield kind(address, tmp_path / "bills", stack)
 
 
-def test_a_busy_member_is_replaced_without_a_pause_or_a_duplicate(billing):
-    a, b = billing.start_two()
+@pytest.mark.parametrize("billing", ["09", "12"], indirect=True)
+def test_both_busy_members_are_replaced_without_a_pause_or_a_duplicate(billing, tmp_path):
+    """No timeout has to pass, because each member finishes its order, and leaves the group."""
+    members = dict(zip("AB", billing.start_two(), strict=True))
     orders = []
-    for number, codec in enumerate(["gzip", "snappy", "lz4", "zstd"]):
-        orders += [f"{codec}-{it}" for it in range(100)]
-        billing.sell([it.ljust(200) for it in orders[-100:]], number % 2, compression_type=codec)
-    wait_until(lambda: "B snappy-9" in billing.bills(), within_s=90)
-    os.kill(b.pid, signal.SIGTERM)
-    assert b.wait(30) == 0
-    assert "B" not in billing.shares(), "the group waits for its session timeout"
-    billing.start("C")
-    wait_until(lambda: billing.shares() == {"A": 1, "C": 1}, within_s=90)
-    wait_until(lambda: {it[2:] for it in billing.bills()} == set(orders), within_s=90)
-    assert len(billing.bills()) == len(orders) and a.poll() is None
+
+    def sell(count=1, codec="gzip"):
+        for partition in 0, 1:
+            new = [f"{codec}-{len(orders) + it}" for it in range(count)]
+            billing.sell([it.ljust(200) for it in new], partition, compression_type=codec)
+            orders.extend(new)
+
+    def sell_until(shares):
+        wait_until(lambda: sell() or billing.shares() == shares, within_s=90, pause_s=0.2)
+
+    for partition, name, other, codec in (0, "A", "B", "lz4"), (1, "B", "A", "zstd"):
+        held = f"held-{name}"  # its work lasts until a file has this name
+        orders.append(held)
+        billing.sell([held], partition)
+        sell(3, codec)
+        wait_until(lambda bill=f"{name} {held}": bill in billing.bills(), within_s=90)
+        os.kill(members[name].pid, signal.SIGTERM)
+        (tmp_path / held).touch()
+        assert members[name].wait(60) == 0
+        assert name not in billing.shares(), "the group waits for its session timeout"
+        sell_until({other: 2})
+        members[name] = billing.start(name)
+        sell_until(SHARED)
+
+    sell(3, "snappy")
+    wait_until(lambda: set(billing.results()) == set(orders), within_s=90, pause_s=0.2)
+    for member in members.values():
+        member.terminate()
+    assert [member.wait(60) for member in members.values()] == [0, 0]
+    assert sorted(billing.results()) == sorted(orders)
+    assert len(billing.bills()) == len(orders), "some work was done twice"
 
 
 def test_the_next_owner_begins_at_the_order_that_has_failed(billing):

@@ -4,6 +4,7 @@ The pictures differ from run to run, so these tests read the tables. A case is a
 change that its text proposes.
 """
 
+import signal
 import time
 from contextlib import ExitStack, nullcontext
 from itertools import count
@@ -84,6 +85,7 @@ def assert_its_point(case, capfd):
         assert len({row["left_ms"] for row in rows[:5]}) == 1, "the teas share a batch"
     if case == "12":
         assert_the_soup_comes_next(sim)
+        assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL, "the kernel ignores SIGTERM"
 
 
 @pytest.mark.parametrize("case", [*DRAWING, *ADDED])
@@ -106,9 +108,10 @@ def test_an_interrupt_mends_the_link_so_that_the_producer_can_close(capsys):
     assert capsys.readouterr().out == PRINTED["04"]
 
 
-def test_a_fenced_loop_ends_with_its_own_error():
+def test_a_fenced_loop_ends_with_its_own_error(request):
     from confluent_kafka import KafkaException
 
+    request.addfinalizer(lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
     code = "\n".join(cell.code for cell in cells_at_work("12"))
     successor = 'Producer(kafka | {"transactional.id": "billing"}).init_transactions()'
     with pytest.raises(KafkaException):
