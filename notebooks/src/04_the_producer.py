@@ -401,7 +401,8 @@ if has_package("confluent-kafka"):
 #
 # The teas share a batch. The callback gets no error (`None`), but the cake is **written twice**,
 # because this client's idempotence is off by default. Its retry can even arrive after a later order
-# with the same key. Add `"enable.idempotence": True` to `settings`, and there is one cake.
+# with the same key, because `max.in.flight.requests.per.connection` is above 1. Add
+# `"enable.idempotence": True` to `settings`, and there is one cake.
 #
 # To survive a broker's death, use **3, 2 and `all`** ([chapter 06](06_replication.ipynb)). Create
 # the topic with three copies (`replication.factor`), of which two must be up to date

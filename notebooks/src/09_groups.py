@@ -472,8 +472,8 @@ with real_brokers() as address:
 # ### A consumer loop with a graceful shutdown
 #
 # Docker and Kubernetes stop a program with the signal SIGTERM. By default, Python then ends without
-# closing the consumer, so each deployment would be a kill. This loop finishes its order, and
-# returns:
+# closing the consumer (or, as a container's first process, runs until it is killed), so each
+# deployment would be a kill. This loop finishes its order, and returns:
 
 # %%
 import signal

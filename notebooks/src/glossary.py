@@ -46,8 +46,8 @@
 #
 # ### back pressure
 #
-# A full buffer makes a producer's program wait, so that it slows down to the broker's pace (chapter
-# [04](04_the_producer.ipynb)).
+# A producer's full buffer slows the program down to the broker's pace. Java's `send` waits, but
+# confluent-kafka's `produce` raises `BufferError` (chapter [04](04_the_producer.ipynb)).
 # *배압 (back pressure)*
 #
 # ### batch
@@ -141,8 +141,9 @@
 #
 # ### data loss
 #
-# An acknowledged record is no longer in the log. Protection against that is *durability* (chapter
-# [08](08_failover.ipynb)).
+# A failure removes an acknowledged record from the log. Protection against that is *durability*
+# (chapter [08](08_failover.ipynb)). A consumer that commits before its work can also lose a record,
+# although it is still in the log (chapter [09](09_groups.ipynb)).
 # *데이터 유실*
 #
 # ### dead letter
@@ -352,8 +353,9 @@
 #
 # ### offset reset
 #
-# Moving a group's committed offsets, usually back, so that it *replays* records (chapter
-# [16](16_on_call.ipynb)).
+# The setting `auto.offset.reset` decides where a consumer starts if it has no valid offset (chapter
+# [05](05_the_fetcher.ipynb)). The term also means moving a group's committed offsets, usually back,
+# so that it *replays* records (chapter [16](16_on_call.ipynb)).
 # *오프셋 리셋*
 #
 # ### ordering
@@ -514,8 +516,8 @@
 #
 # ### static membership
 #
-# A member keeps its `group.instance.id` across a restart, so that no rebalance is needed (chapter
-# [15](15_a_service_that_survives.ipynb)).
+# A member keeps its `group.instance.id` across a restart, so that no rebalance is needed if it
+# returns within the session timeout (chapter [15](15_a_service_that_survives.ipynb)).
 # *정적 멤버십*
 #
 # ### story
