@@ -2,9 +2,9 @@
 
     Your function was called 28 times in the story that fails. It printed:
     … 8 earlier lines
-    call 27 at 240 ms │ offset 50
-    call 28 at 240 ms │ offset 23
-                      │ before the first entry
+    call 27 at 240 ms | offset 50
+    call 28 at 240 ms | offset 23
+                      | before the first entry
 
 A story stops at its failure, so the last lines are the nearest to it. The same function also runs
 on other brokers and for the metadata log, so a line says where its call has run.
@@ -88,7 +88,7 @@ class Printed(TextIOBase):
         rows = [f"… {left_out:,} earlier line{'s' * (left_out > 1)}"] if left_out else []
         above = ""
         for origin, line in lines:
-            rows.append(f"{origin * (origin != above):{width}} │ {line}")
+            rows.append(f"{origin * (origin != above):{width}} | {line}")
             above = origin
         return "\n".join(rows)
 

@@ -49,7 +49,7 @@ class Verdict:
         return banners.FAILED, "not yet:", self.why
 
     def _repr_html_(self) -> str:
-        fold = banners.fold("The earlier printed lines too", self.printed) if self.printed else ""
+        fold = banners.fold("Show the earlier lines too", self.printed) if self.printed else ""
         return fold + banners.banner(*self._parts())
 
     def _repr_mimebundle_(self, **_: Any) -> tuple[dict[str, str], dict[str, str]]:

@@ -188,7 +188,7 @@ def test_only_the_checked_function_prints_and_not_without_end(capsys):
     verdict = run_cell(cell("Log.append", "for _ in range(9): print('old')"))
     assert verdict and "still prints" in verdict.why
     printed = capsys.readouterr().out
-    assert printed.count("│ old") == 20 and "… 7 earlier lines" in printed
+    assert printed.count("| old") == 20 and "… 7 earlier lines" in printed
     assert run_cell(cell("Segment.position_of", "print('new')")).is_accepted
     assert "old" not in capsys.readouterr().out
     assert "still prints" not in run_cell(cell("Log.append")).why
@@ -202,8 +202,8 @@ def test_a_refusal_shows_what_the_failing_call_has_printed(capsys):
         "Your function was called 28 times in the story that fails. It printed:",
         "… 36 earlier lines",
     ]
-    assert lines[-2].startswith("call 28 at 240 ms") and lines[-2].endswith("│ <offset> 23 a")
-    assert lines[-1].strip() == "│ b"
+    assert lines[-2].startswith("call 28 at 240 ms") and lines[-2].endswith("| <offset> 23 a")
+    assert lines[-1].strip() == "| b"
     html = verdict._repr_html_()
     assert "&lt;offset&gt; 24 a" in html and "<offset>" not in html, "a fold has all, as text"
 
@@ -217,7 +217,7 @@ def test_a_line_of_an_earlier_call_is_not_taken_for_the_failing_one(capsys):
 def test_calls_that_take_turns_keep_their_numbers_and_places(capsys):
     code = our_code("Replica.follow").replace("self.copy(data)", "self.copy(data); print('tea')")
     run_cell(cell("Replica.follow", code=code))
-    origins = re.findall(r"call (\d+) at .*? ms, (.*?) *│ tea", capsys.readouterr().out)
+    origins = re.findall(r"call (\d+) at .*? ms, (.*?) *\| tea", capsys.readouterr().out)
     assert {"broker-2, orders-0", "broker-3, metadata log"} <= {place for _, place in origins}
     assert len(set(origins)) == len(dict(origins)) < len(origins)
 
