@@ -263,8 +263,8 @@ show_case("B7.cut_off")
 # In the tiny Kafka, a winner does not announce itself. So when you grant a real vote, enter
 # `"Follower"`, with the candidate's id as both `leader=` and `vote=`. Begin with real votes, and
 # add to your function each time the check finds a problem. In its pictures, `client` sends the
-# requests of all candidates. The last one comes from a node that is not a voter, because its
-# configuration is wrong.
+# requests of all candidates. In the last stage, a node with a wrong configuration asks too,
+# although it is not a voter.
 #
 # | you may use | what it is |
 # |---|---|

@@ -32,7 +32,7 @@ from typing import Any
 
 from minikafka import viz
 from minikafka.lab.course.build_kafka.diagnosis import in_words, slip, values_at
-from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, find
+from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, find, prints_in
 from minikafka.lab.course.build_kafka.printed import Printed
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Verdict
 from minikafka.node import MS
@@ -273,19 +273,26 @@ def judge(kafka: Kafka, name: str, only: Sequence[LessonStory] = ()) -> Verdict:
     """
     if not __debug__:
         raise RuntimeError("the stories use `assert`, so they cannot run with `python -O`")
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "coroutine .* was never awaited")  # `slip` says it better
+        return _judge(kafka, name, only)
+
+
+def _judge(kafka: Kafka, name: str, only: Sequence[LessonStory]) -> Verdict:
     file, _ = find(name)
     outputs, picture, drawn = [], None, ""
     for each in only or STORIES[name]:
         run = Run(kafka)
         outputs.append(printed := Printed(name, run.sim))
+        noting = kafka.noting_calls(file, printed.note_call)
         try:
-            with warnings.catch_warnings(), closing(run), budget(MAX_EVENTS):
-                warnings.filterwarnings("ignore", "coroutine .* was never awaited")
-                with redirect_stdout(printed), kafka.noting_calls(file, printed.note_call):
-                    each.play(run)
+            with closing(run), budget(MAX_EVENTS), redirect_stdout(printed), noting:
+                each.play(run)
         except (Exception, OverBudget) as error:  # a learner's code may raise anything
-            whole = printed.show("the story that fails")
-            hint = slip(definitions(kafka.texts[file]).get(name))
+            function = definitions(kafka.texts[file]).get(name)
+            has_print = bool(function and prints_in(function))
+            whole = printed.show("the story that fails", has_print)
+            hint = slip(function)
             words = in_words(error, name).rstrip(".")
             lines = [f"{words}{'' if words.endswith('?') else '.'}{hint}", *values_at(error, name)]
             lines.append(f"The story: {run.situation or each.told}")

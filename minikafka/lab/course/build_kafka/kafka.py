@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ast
 import linecache
+import re
 import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -45,6 +46,9 @@ LONG_RUNS = (
 )
 """These modules call a learner's function up to thousands of times."""
 
+PRINTS = re.compile(r"p?print|pprint\.(pprint|pp)|(sys\.)?std(out|err)\.write")
+"""The names by which a learner's function prints."""
+
 _packages = count()
 
 
@@ -57,12 +61,18 @@ def _may_go_on() -> bool:
     return True
 
 
-def _print(calls: Iterator[int], quiet: bool, /, *values: object, **options: Any) -> None:
-    """The `print` of a Kafka. In pictures and searches, it only says once who wants to print."""
+def prints_in(tree: ast.AST) -> list[ast.Call]:
+    calls = (node for node in ast.walk(tree) if isinstance(node, ast.Call))
+    return [call for call in calls if PRINTS.fullmatch(ast.unparse(call.func))]
+
+
+def _print(calls: Iterator[int], quiet: bool, how: Any, /, *values: object, **options: Any) -> None:
+    """Print with the function `how`. In pictures and searches, only say once who wants to."""
     callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(None))
     is_hidden = quiet or any(name.startswith(LONG_RUNS) for name in callers)
-    if not is_hidden or options.get("file") not in (None, sys.stdout, sys.stderr):
-        print(*values, **options)
+    file = options.get("file") or options.get("stream")
+    if not is_hidden or file not in (None, sys.stdout, sys.stderr):
+        how(*values, **options)
     elif next(calls) == 0:
         function = sys._getframe(1).f_code.co_qualname.partition(".<")[0]
         who = "`quiet=True` hides" if quiet else "Pictures and searches hide"
@@ -100,13 +110,13 @@ class Kafka:
         try:
             for name in FILES:
                 module = package if name == "__init__" else ModuleType(f"{package.__name__}.{name}")
-                vars(module).update(__package__=package.__name__, **_GUARDS)
+                vars(module).update(__package__=package.__name__, __print__=own_print, **_GUARDS)
                 vars(module)["__note_call__"] = self.called.add
                 sys.modules[module.__name__] = vars(package)[name] = module
                 exec(_compiled(name, texts[name]), vars(module))
                 if module is not package:  # a dataclass in a function needs a name in sys.modules
                     module.__name__ = __name__
-                    vars(module)["print"] = own_print
+                    vars(module)["print"] = partial(own_print, print)  # for `say = print`
         finally:
             for name in [it for it in sys.modules if it.partition(".")[0] == package.__name__]:
                 del sys.modules[name]
@@ -198,6 +208,7 @@ def _compiled(name: str, text: str) -> CodeType:
 
     Each turn of a loop counts against the budget of a check, so an endless loop ends. And the
     function of an exercise notes that it runs, and raises NoReturn if it forgets its result.
+    Whatever prints does so through `_print`.
     """
     path = f"<my_kafka {sha256(text.encode()).hexdigest()[:6]}>/{name}.py"
     linecache.cache[path] = len(text), None, text.splitlines(keepends=True), path
@@ -208,6 +219,9 @@ def _compiled(name: str, text: str) -> CodeType:
             node.body.insert(0, ast.copy_location(ast.Expr(counting), node))
         elif isinstance(node, ast.comprehension):
             node.ifs.insert(0, ast.copy_location(counting, node.iter))
+    for call in prints_in(tree):
+        call.args.insert(0, call.func)
+        call.func = ast.copy_location(ast.Name("__print__", ast.Load()), call.func)
     for function, node in _definitions_in(tree).items():
         if function not in TASKS.values():
             continue

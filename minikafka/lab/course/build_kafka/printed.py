@@ -33,9 +33,13 @@ def log_path(frame: FrameType) -> str:
     return str(getattr(getattr(owner, "log", owner), "path", ""))
 
 
-def _node_name(frame: FrameType) -> str:
+def _node_of(frame: FrameType) -> object:
     owner = frame.f_locals.get("self")
-    return getattr(getattr(owner, "broker", None) or getattr(owner, "node", owner), "name", "")
+    return getattr(owner, "broker", None) or getattr(owner, "node", owner)
+
+
+def _in_ms(time: int) -> str:
+    return f"{round(time / MS, 1):g} ms"
 
 
 class Printed(TextIOBase):
@@ -57,11 +61,12 @@ class Printed(TextIOBase):
             self.numbers[id(sys._getframe(1))] = self.call_count
 
     def write(self, text: str) -> int:
+        origin = self._origin()
         for part in text.splitlines(keepends=True):
-            if self.is_line_open:
-                origin, start = self.lines.pop()
+            if self.is_line_open and self.lines[-1][0] == origin:
+                _, start = self.lines.pop()
             else:
-                origin, start = self._origin(), ""
+                start = ""
                 self.line_count += 1
             line = start + part.rstrip("\r\n")
             if len(line) > MAX_LINE_LENGTH:
@@ -72,13 +77,14 @@ class Printed(TextIOBase):
 
     def _origin(self) -> str:
         """Words such as "call 3 at 2.5 ms, broker-1, orders-0"."""
-        time = f"at {round(self.sim.now / MS, 1):g} ms"
         for frame, _ in walk_stack(None):
             if frame.f_code.co_qualname == self.name and id(frame) in self.numbers:
                 log = "metadata log" if METADATA in log_path(frame) else log_path(frame)
-                parts = f"call {self.numbers[id(frame)]} {time}", _node_name(frame), log
-                return ", ".join(filter(None, parts))
-        return time  # a condition of `wait` runs outside of the call that has made it
+                node = _node_of(frame)
+                now = max(self.sim.now, getattr(node, "now", 0))  # a story may set a node's clock
+                call = f"call {self.numbers[id(frame)]}" + f" at {_in_ms(now)}" * bool(self.sim.now)
+                return ", ".join(filter(None, (call, getattr(node, "name", ""), log)))
+        return f"at {_in_ms(self.sim.now)}"  # a condition of `wait` runs outside of its call
 
     def text(self, limit: int) -> str:
         """The last lines. An origin is left out if the line above has the same."""
@@ -92,10 +98,12 @@ class Printed(TextIOBase):
             above = origin
         return "\n".join(rows)
 
-    def show(self, story: str) -> str:
+    def show(self, story: str, has_print: bool = False) -> str:
         """Print the last lines. If there are more, returns all that are kept."""
+        times = "once" if self.call_count == 1 else f"{self.call_count:,} times"
         if self.lines:
-            times = "once" if self.call_count == 1 else f"{self.call_count:,} times"
             print(f"Your function was called {times} in {story}. It printed:")
             print(self.text(SHOWN_LINES))
+        elif has_print:
+            print(f"Your function was called {times} in {story}, and reached no `print`.")
         return self.text(KEPT_LINES) if self.line_count > SHOWN_LINES else ""

@@ -214,6 +214,18 @@ def test_a_line_of_an_earlier_call_is_not_taken_for_the_failing_one(capsys):
     assert "called 28 times" in head and line.startswith("call 7 at")
 
 
+def test_a_print_that_is_not_reached_is_named(capsys):
+    run_cell(cell("Log.read", "return b''; print('tea')"))
+    assert "called once in the story that fails, and reached no" in capsys.readouterr().out
+    run_cell(cell("Log.read", "return b''"))
+    assert not capsys.readouterr().out
+
+
+def test_each_call_begins_a_line_of_its_own(capsys):
+    run_cell(cell("Segment.position_of", "print(offset, end=' '); assert offset != 23"))
+    assert capsys.readouterr().out.splitlines()[-1] == "call 28 at 240 ms | 23 "
+
+
 def test_calls_that_take_turns_keep_their_numbers_and_places(capsys):
     code = our_code("Replica.follow").replace("self.copy(data)", "self.copy(data); print('tea')")
     run_cell(cell("Replica.follow", code=code))

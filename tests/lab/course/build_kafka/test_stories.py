@@ -164,6 +164,21 @@ def test_the_simplest_version_passes_stage_1_and_an_idle_one_does_not(name):
     assert not idle and not idle.stages_held
 
 
+@pytest.mark.parametrize(
+    ("name", "line"),
+    [
+        ("Partition.write", "self.broker.led(self.state.topic, self.state.index)"),
+        ("Replica.advance", "self.broker.metadata.followers"),
+    ],
+)
+def test_an_early_stage_has_a_whole_broker(name, line):
+    """Stored functions may use more than the table of their task offers."""
+    head, _, body = answer_of(name).partition(":\n")
+    guard = "if self.state.topic == 'orders':"
+    verdict = verdict_of(name, f"{head}:\n    {guard} {line}\n{body}")
+    assert verdict, verdict.why
+
+
 def test_a_follower_that_compares_only_epochs_is_refused():
     code = our_code("Replica.follow")
     code = code.replace(" is not state", ".leader_epoch != state.leader_epoch")

@@ -8,7 +8,7 @@ import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.lab import my_kafka, search
 from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
+from minikafka.lab.course.build_kafka.kafka import Kafka, Kafka, our_code, texts_with
 from minikafka.lab.course.build_kafka.record_path import follow_record, whose_functions
 from minikafka.lab.course.build_kafka.stories.failover import shop
 from tests.viz.views.helpers import steps_of
@@ -209,11 +209,27 @@ def test_a_leftover_print_floods_no_long_run(run, capsys):
     assert capsys.readouterr().out == "here!\n" * 30, "the learner's own calls print everything"
 
 
-def test_a_leftover_print_floods_no_run_of_a_quiet_kafka(capsys):
-    progress.keep("Tasks.poll", beginning_with("print('here!')", "Tasks.poll"))
+@pytest.mark.parametrize(
+    "line",
+    [
+        "print('here!')",
+        "say = print; say('here!')",
+        "from pprint import pprint; pprint('here!')",
+        "import pprint; pprint.pp('here!')",
+        "import sys; sys.stdout.write('here!')",
+    ],
+)
+def test_a_leftover_print_floods_no_run_of_a_quiet_kafka(line, capsys):
+    progress.keep("Tasks.poll", beginning_with(line, "Tasks.poll"))
     my_kafka(quiet=True).cluster(mk.Simulator(seed=7))
     (line,) = capsys.readouterr().out.splitlines()
     assert line.startswith("`quiet=True` hides what your functions print, such as Tasks.poll.")
+
+
+def test_an_edited_file_may_print_while_it_loads(capsys):
+    texts = my_kafka().texts
+    Kafka(texts | {"raft": f"{texts['raft']}print('loaded')"})
+    assert capsys.readouterr().out == "loaded\n"
 
 
 def test_a_quiet_kafka_still_prints_to_a_file(tmp_path):

@@ -28,6 +28,8 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
         arrived = run.sim.run_until(lambda: bool(run.records()), 300)
         assert shop.error is None, f"the broker refuses the first batch: {shop.error}"
         assert arrived, "the first record is not in the broker's log after 300 ms"
+        got = run.records()[0].key, run.records()[0].value
+        assert got == (KEYS[0], b"tea"), f"the key and value {KEYS[0], b'tea'} become {got}"
         run.sim.run(200)
     run.since_ms = run.sim.now / MS
     run.picture = run.draw

@@ -102,11 +102,14 @@ def writes(run: Run) -> None:
     run.picture = None
     # Creating a topic would try the function on the metadata log first.
     state = run.kafka.broker.State("orders", 0, 1, replicas=[1], isr=[1], leader_epoch=2)
-    partition = run.kafka.broker.Partition(run.start(), state)
+    broker = run.start()
+    broker.topics["orders"] = {0: state}
+    partition = broker.partitions["orders", 0] = run.kafka.broker.Partition(broker, state)
     run.describe = lambda: describe(partition)
     for count, wanted, acks in (2, 0, -1), (3, 2, 1), (1, 5, -1):
         job = run.wait(run.begin(partition.write(bytearray(batch(count)), acks, 2_000), 1), 10)
         case = f"after a write with acks={acks},"
+        assert job.outcome in ("success", "no response"), f"{case} the producer gets {job.outcome}"
         offsets = [each.offset for each in run.records()]
         assert offsets == [*range(wanted + count)], (
             f"{case} the log has the offsets {offsets}, not 0 to {wanted + count - 1}"

@@ -19,6 +19,7 @@ from minikafka.wire.topics import with_partitions
 ONE_PLAN = "Each member gets its share of the leader's one plan for this generation."
 ALL_JOIN = "A generation begins when all members have joined."
 ON_TIME = "A member is expelled when its session ends, and not before."
+NO_SILENCE = "The wait in JoinGroup does not count as silence, although `heard_at` gets old in it."
 CONSTANTS = {EMPTY: "EMPTY", PREPARING: "PREPARING", COMPLETING: "COMPLETING", STABLE: "STABLE"}
 
 
@@ -48,10 +49,13 @@ class Member:
 
     def expect_generation(self, wanted: int) -> None:
         job = self.run.wait(self.joining, 10)
-        assert job.outcome != "UNKNOWN_MEMBER_ID", (
-            f"{self.name} has sent JoinGroup, but is expelled. It has waited {job.took_ms} ms for "
-            f"the response, and its session timeout is {self.session_timeout_ms} ms"
-        )
+        if job.outcome == "UNKNOWN_MEMBER_ID":
+            if (job.took_ms or 0) > self.session_timeout_ms:
+                self.run.broken_promise = NO_SILENCE
+            raise AssertionError(
+                f"{self.name} has sent JoinGroup, but is expelled. It has waited {job.took_ms} ms "
+                f"for the response, and its session timeout is {self.session_timeout_ms} ms"
+            )
         assert job.outcome == "success", (
             f"generation {wanted} must begin now, but {self.name}'s JoinGroup has {job.outcome}"
         )
@@ -98,9 +102,11 @@ def group_of(run: Run) -> Any:
 
 def describe(group: Any) -> str:
     state = CONSTANTS.get(group.state, repr(group.state))
-    flags = {it.subscriptions["range"].decode(): it.has_joined for it in group.members.values()}
-    told = listed(f"{flag} for {name}" for name, flag in flags.items())
-    members = f"`has_joined` is {told}" if flags else "`members` is empty"
+    flags = [
+        f"{member.has_joined} for {member.subscriptions['range'].decode()} ({name[:11]}…)"
+        for name, member in group.members.items()
+    ]
+    members = f"`has_joined` is {listed(flags)}" if flags else "`members` is empty"
     return f"`generation` is {group.generation}, `state` is `{state}`, and {members}"
 
 
@@ -124,6 +130,7 @@ def add_second(run: Run, a: Member) -> Member:
         b.join()
         run.sim.run(100)
         if b.joining.outcome == "success":
+            run.broken_promise = ALL_JOIN
             stale = ". A's `has_joined` was still true from generation 1. Only you clear it"
             raise AssertionError(
                 f"B's JoinGroup is answered before A has joined again{stale if is_stale else ''}"
@@ -239,7 +246,7 @@ def loses_a_member(run: Run) -> None:
     a.expect_generation(3)
 
 
-@story("Group.begin_generation", promise="The wait in JoinGroup does not count as silence.")
+@story("Group.begin_generation", promise=NO_SILENCE)
 def starts_sessions(run: Run) -> None:
     """B waits for 1.9 s until A has joined too. From then on, B may be silent for 1 s."""
     a, b = start_pair(run)

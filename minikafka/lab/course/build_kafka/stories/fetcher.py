@@ -233,9 +233,7 @@ def keeps_order(run: Run) -> None:
     expect_offsets(run, 0, got, [*range(9)])
 
 
-@story(
-    "Consumer.talk_to", "Consumer.poll", promise="Each record reaches `poll` once, without delay."
-)
+@story("Consumer.talk_to", "Consumer.poll", promise=f"{IN_ORDER} `poll` waits only if it has none.")
 def continues(run: Run) -> None:
     """Two partitions have three records each. Billing reads them, and then three new ones."""
     start_with(run, 1, 1)

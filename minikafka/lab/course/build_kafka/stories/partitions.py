@@ -48,7 +48,9 @@ def draw_logs(run: Run) -> object:
 
 def lone_replica(run: Run, leader: int, count: int = 0) -> Any:
     """Broker 1's replica, with `count` records. It has no tasks, so only its caller changes it."""
-    broker = run.start(1, replica_lag_time_max_ms=500)  # its metadata log is no `Replica`
+    if not run.hosts:
+        run.start(1, [run.kafka.Replication], replica_lag_time_max_ms=500)
+    broker = run.hosts[1].node
     state = run.kafka.broker.State("orders", 0, leader, replicas=[1, 2, 3], isr=[1, 2, 3])
     replica = run.kafka.partitions.Replica(broker, state)
     for offset in range(count):
@@ -121,14 +123,8 @@ def expect_commits(run: Run, *cases: tuple[int, list[int], list[int], int, int, 
 @story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
 def is_healthy(run: Run) -> None:
     """The leader has 10 records, broker 2 has 8, and broker 3 has 5. All three are in sync."""
+    run.start(3, [run.kafka.Replication])  # so the metadata log has followers too
     expect_commits(run, (2, [1, 2, 3], [], 2, 5, "all three are in sync"))
-
-
-@story("Replica.advance", promise="A leader without followers commits all of its records.")
-def is_alone(run: Run) -> None:
-    """A single broker starts, so it has no followers."""
-    run.picture = None
-    run.start(1, [run.kafka.Replication])
 
 
 @story("Replica.advance", promise="The leader commits the records that the whole ISR has.")
@@ -169,7 +165,7 @@ def needs_copies(run: Run) -> None:
     )
 
 
-@story("Replica.belongs_in_isr", promise="A follower that keeps up stays in the ISR.")
+@story("Replica.belongs_in_isr", promise="A follower stays in the ISR only while it keeps up.")
 def stays(run: Run) -> None:
     """The leader has 10 records, and 6 are committed. A follower may lag for 500 ms."""
     expect_members(
@@ -500,7 +496,7 @@ def has_less(run: Run) -> None:
 stages(
     "Replica.advance",
     ("commit what all replicas have", is_healthy),
-    ("wait only for the ISR, whatever its size", commits, is_alone, copies, waits_for_the_leader),
+    ("wait only for the ISR, whatever its size", commits, copies, waits_for_the_leader),
     ("stay safe while the ISR grows", waits_for_a_joiner),
     ("commit nothing with too few copies", needs_copies),
 )

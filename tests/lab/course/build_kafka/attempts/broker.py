@@ -10,6 +10,11 @@ MISTAKES = {
         ("min(", "max(", "a sleep of 10 ms ends after"),
     ],
     "Partition.write": [
+        (
+            "header = read_header(batch)",
+            "raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER)",
+            "the producer gets NOT_LEADER_OR_FOLLOWER",
+        ),
         (">= end_offset", "== end_offset", "the high watermark jumps to 6"),
         (
             "self.advance()",
@@ -67,7 +72,7 @@ MISTAKES = {
         (
             "self.state.leader_epoch != epoch",
             "self.state.partition_epoch != epoch",
-            "gets NOT_LEADER_OR_FOLLOWER instead of the offset 0",
+            "the producer gets NOT_LEADER_OR_FOLLOWER",
         ),
         ("(), timeout_ms)", "(), 2_000)", "timeout of 700 ms takes 2000 ms"),
         (
