@@ -401,9 +401,9 @@ reading = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.
 
 
 def serve(consumer, producer, write_invoice):
+    producer.init_transactions()
     stop = Event()
     signal.signal(signal.SIGTERM, lambda *_: stop.set())  # works only in the main thread
-    producer.init_transactions()
     consumer.subscribe(["orders"])
     while not stop.is_set():
         if (order := consumer.poll(timeout=1)) is None:

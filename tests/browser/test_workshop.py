@@ -139,6 +139,10 @@ def test_a_phone_shows_each_slide_as_one_readable_column(browser, server, name, 
         assert slide.is_visible()
         assert slide.evaluate("it => it.scrollWidth") == width, page.url
         assert page.evaluate(LOOK)["smallest"] * 800 >= 9, page.url  # px
+        for code in slide.locator("pre:visible, textarea").all():
+            assert code.evaluate("it => it.scrollWidth <= it.clientWidth"), page.url
+        for editor in slide.locator("textarea").all():  # it wraps like the coloured text below it
+            assert editor.evaluate("it => it.scrollHeight <= it.clientHeight + 2"), page.url
         page.locator("nav > button", has_text="→").tap()
     for button in page.locator("nav > button:visible").all():
         box = button.bounding_box()
@@ -330,6 +334,12 @@ def test_a_participant_gets_help_with_mistakes_and_can_stop_a_loop(browser, serv
     page.reload()
     assert participant.slide.locator("textarea").input_value() == solved("send")
     assert "Your turn" not in participant.look()
+
+    page.set_viewport_size({"width": 390, "height": 500})
+    participant.slide.get_by_role("button", name="Run", exact=True).click()
+    verdict = participant.slide.locator(".mk-verdict", has_text="accepted").bounding_box()
+    room = participant.slide.bounding_box()
+    assert 0 <= verdict["y"] < verdict["y"] + verdict["height"] <= room["y"] + room["height"] + 1
     visit.leave()
 
 

@@ -165,6 +165,7 @@ function showResult(slide, outputs) {
   const verdict = outputs.querySelector(".mk-verdict");
   verdict?.classList.toggle("passed", verdict.textContent.startsWith("✓"));
   showPicture(slide, Boolean(outputs.querySelector(".widget")));
+  if (getComputedStyle(slide).overflowY === "auto") (error ?? verdict ?? outputs).scrollIntoView({ block: "nearest" }); // on a phone
 }
 
 // Large enough for the back row, a task's code and its picture do not fit side by side, so on the projector

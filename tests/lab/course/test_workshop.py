@@ -147,6 +147,7 @@ def test_an_order_that_is_sent_after_the_takeover_has_not_waited_for_it():
 
 
 MISTAKES = [
+    ("send", {'b"tea"': 'key=b"tea"'}, "has no value"),
     ("send", {'"shop")': '"shop", acks=0)'}, "`flush` waits for no answer"),
     ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
@@ -165,7 +166,8 @@ MISTAKES = [
     ("kill", {"leader.kill()": "", "bill(sim)": "leader.kill()"}, "No order was sent after"),
     ("kill", {"leader.kill()": "leader.close()"}, "has not been killed"),
     ("kill", {"factor=3": "factor=1", **RESTART}, "The same broker leads again"),
-    ("kill", {"20_000": "0", "bill(sim)": "[]"}, "come 20 s after the kill"),
+    ("kill", {"20_000": "0", "bill(sim)": "[]"}, "20 s after the kill"),
+    ("kill", {"replication_factor=3": "3"}, "the orders' partition has not been killed"),
     ("safe", {"50_000": "1_000"}, "Change only the settings"),
     ("safe", {"cut_off(sim, leader)": ""}, "Change only the settings"),
     ("safe", {"50_000": "150_000"}, "Change only the settings"),

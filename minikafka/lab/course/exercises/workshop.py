@@ -51,6 +51,8 @@ def _send(sim: Simulator) -> Verdict:
             f"{_name(waiting[0])} has not reached the log. `send` only puts an order into the "
             "producer's buffer, and `flush` waits until the broker has answered."
         )
+    if any(order["value"] is None for order in orders):
+        return not_yet("A record has no value. Pass the order as the second argument of `send`.")
     if len(orders) < 4:
         return not_yet(f"The topic `orders` has {counted(len(orders), 'order')}. The goal is 4.")
     return accepted(f"The log has {len(orders)} orders, and each has its own offset.")
@@ -153,7 +155,7 @@ def _group(sim: Simulator) -> Verdict:
 def _kill(sim: Simulator) -> Verdict:
     death = _death_of_leader(sim)
     if death is None:
-        return not_yet("The leader has not been killed.")
+        return not_yet("The leader of the orders' partition has not been killed.")
     later = [order for order in _orders(sim) if order["sent_ms"] >= death.time / MS]
     if not later:
         return not_yet("No order was sent after the leader's death. Kill it between the orders.")
@@ -245,11 +247,13 @@ def _harm(sim: Simulator, death: Event) -> str:
             f"After {seconds(order['latency_ms'] * MS)}, the leader stopped waiting for its "
             f"followers, and acknowledged {name} alone. How many copies must be in sync?"
         )
-    return f"Billing has not read {name}. Does `bill(sim)` come 20 s after the kill?"
+    return f"Billing has not read {name}. Call `bill(sim)` only once, 20 s after the kill."
 
 
 def _leaders(sim: Simulator) -> list[Event]:
-    return [event for event in _events(sim, "leads") if event.what["topic"] == "orders"]
+    """Each new leader of a partition to which an order was sent."""
+    used = {("orders", order["partition"]) for order in _orders(sim)}
+    return [it for it in _events(sim, "leads") if (it.what["topic"], it.what["partition"]) in used]
 
 
 def _death_of_leader(sim: Simulator) -> Event | None:

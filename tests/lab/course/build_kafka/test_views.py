@@ -8,7 +8,7 @@ import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.lab import my_kafka, search
 from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka.kafka import Kafka, Kafka, our_code, texts_with
+from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
 from minikafka.lab.course.build_kafka.record_path import follow_record, whose_functions
 from minikafka.lab.course.build_kafka.stories.failover import shop
 from tests.viz.views.helpers import steps_of
