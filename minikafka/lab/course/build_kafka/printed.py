@@ -21,6 +21,7 @@ from types import FrameType
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.broker import METADATA
+from minikafka.viz.views.run import counted
 
 SHOWN_LINES = 20
 KEPT_LINES = 1_000
@@ -82,7 +83,9 @@ class Printed(TextIOBase):
                 log = "metadata log" if METADATA in log_path(frame) else log_path(frame)
                 node = _node_of(frame)
                 now = max(self.sim.now, getattr(node, "now", 0))  # a story may set a node's clock
-                call = f"call {self.numbers[id(frame)]}" + f" at {_in_ms(now)}" * bool(self.sim.now)
+                call = f"call {self.numbers[id(frame)]}"
+                if self.sim.now > 0:  # otherwise the story does not use the simulator's clock
+                    call += f" at {_in_ms(now)}"
                 return ", ".join(filter(None, (call, getattr(node, "name", ""), log)))
         return f"at {_in_ms(self.sim.now)}"  # a condition of `wait` runs outside of its call
 
@@ -91,10 +94,11 @@ class Printed(TextIOBase):
         lines = [*self.lines][-limit:]
         width = max((len(origin) for origin, _ in lines), default=0)
         left_out = self.line_count - len(lines)
-        rows = [f"… {left_out:,} earlier line{'s' * (left_out > 1)}"] if left_out else []
+        rows = [f"… {counted(left_out, 'earlier line')}"] if left_out else []
         above = ""
         for origin, line in lines:
-            rows.append(f"{origin * (origin != above):{width}} | {line}")
+            label = "" if origin == above else origin
+            rows.append(f"{label:{width}} | {line}")
             above = origin
         return "\n".join(rows)
 

@@ -179,6 +179,20 @@ def test_an_early_stage_has_a_whole_broker(name, line):
     assert verdict, verdict.why
 
 
+@pytest.mark.parametrize(
+    ("name", "right", "wrong", "words"),
+    [
+        ("Producer.send", "key, value)", "value, key)", "promise: A record keeps its own key"),
+        ("Consumer.poll", "self.block(", "(", "until its time is over"),
+        ("Raft.campaign", ", leader=own_id", "", "without `leader=1`"),
+        ("Raft.campaign", "leader=own_id)", "leader=own_id); self.enter('Resigned', 1)", "600 ms"),
+    ],
+)
+def test_a_refusal_is_true_of_its_own_mistake(name, right, wrong, words):
+    assert right in answer_of(name)
+    assert words in verdict_of(name, answer_of(name).replace(right, wrong)).why
+
+
 def test_a_follower_that_compares_only_epochs_is_refused():
     code = our_code("Replica.follow")
     code = code.replace(" is not state", ".leader_epoch != state.leader_epoch")

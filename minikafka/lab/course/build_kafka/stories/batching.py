@@ -10,9 +10,11 @@ from minikafka.lab.course.build_kafka.judging import Run, batch, story
 from minikafka.lab.course.build_kafka.stories.segments import listed
 from minikafka.node import MS
 from minikafka.record.batch import BatchHeader, read_header
+from minikafka.viz.views.run import counted
 
 KEYS = b"bob", b"kim"
 """They belong to the partitions 0 and 1 of two."""
+UNCHANGED = "A record keeps its own key, value and time."
 REFUSED = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 
 
@@ -29,7 +31,9 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
         assert shop.error is None, f"the broker refuses the first batch: {shop.error}"
         assert arrived, "the first record is not in the broker's log after 300 ms"
         got = run.records()[0].key, run.records()[0].value
-        assert got == (KEYS[0], b"tea"), f"the key and value {KEYS[0], b'tea'} become {got}"
+        if got != (KEYS[0], b"tea"):
+            run.broken_promise = UNCHANGED
+            raise AssertionError(f"the key and value {KEYS[0], b'tea'} become {got}")
         run.sim.run(200)
     run.since_ms = run.sim.now / MS
     run.picture = run.draw
@@ -38,7 +42,7 @@ def start_shop(run: Run, partitions: int = 1, **configs: int) -> Any:
 
 def describe_queues(shop: Any) -> str:
     count = sum(map(len, shop.queues.values()))
-    return f"the shop's queues have {count} batch{'es' * (count != 1)}"
+    return f"the shop's queues have {counted(count, 'batch')}"
 
 
 def numbers_in(headers: Iterable[BatchHeader]) -> str:
@@ -67,7 +71,7 @@ def expect(run: Run, wanted: dict[int, int]) -> None:
     appends = [it for it in run.trace.of("append") if it.time > run.since_ms * MS]
     times = [round(it.time / MS - run.since_ms) for it in appends]
     counts = [it.what["last_offset"] + 1 - it.what["base_offset"] for it in appends]
-    assert counts, "no batch reaches the broker"
+    assert counts, "none of these records is in the broker's log"
     run.describe = lambda: f"these batches have arrived after {listed(times)} ms"
     assert counts == [*wanted.values()], (
         f"the batches have {listed(counts)} records, not {listed(wanted.values())}"
@@ -238,7 +242,7 @@ def has_no_keys(run: Run) -> None:
         run.sim.run(10)
 
 
-@story("Producer.send", promise="A record keeps its own key, value and time.")
+@story("Producer.send", promise=UNCHANGED)
 def keeps_each_record(run: Run) -> None:
     """Three records are sent 10 ms apart. Some keys and values are None, and some are empty."""
     shop = start_shop(run, linger_ms=50)

@@ -562,8 +562,8 @@ stages(
 )
 stages(
     "Failover.decide",
-    ("store what has changed", stores_changes),
-    ("store nothing else", stores_only_changes, is_quiet, has_a_new_topic),
+    ("store the decision", stores_changes),
+    ("store exactly what has changed", stores_only_changes, is_quiet, has_a_new_topic),
     ("store all or nothing", cannot_store),
     ("let a broker return", repeats_states, asks_elect, dies, restarts, has_the_only_copy),
 )

@@ -8,6 +8,7 @@ from minikafka import viz
 from minikafka.lab.course.build_kafka.judging import Job, Run, batch, stages, story
 from minikafka.lab.course.build_kafka.stories.broker import commit, start_slow
 from minikafka.node import MS
+from minikafka.viz.views.run import counted
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.topics import partitions_of
 
@@ -15,6 +16,7 @@ SIZE = len(batch(3))
 ON_TIME = "A fetch is answered as soon as it has `min_bytes`, or when `max_wait_ms` is over."
 AT_ONCE = "An error is answered at once, and only for its own partition."
 OLD_RESULT = "The program reads on from the position that it has now."
+WAITS = "`poll` waits until it has records, or until its time is over."
 IN_ORDER = "The program gets each record from its position on, once, and in order."
 
 
@@ -170,8 +172,7 @@ def is_fenced(run: Run) -> None:
 
 
 def describe(consumer: Any) -> str:
-    count = sum(map(len, consumer.fetched.values()))
-    records = f"{count} record{'s' * (count != 1)}"
+    records = counted(sum(map(len, consumer.fetched.values())), "record")
     return f"`positions` is {consumer.positions}, and `fetched` has {records}"
 
 
@@ -233,7 +234,7 @@ def keeps_order(run: Run) -> None:
     expect_offsets(run, 0, got, [*range(9)])
 
 
-@story("Consumer.talk_to", "Consumer.poll", promise=f"{IN_ORDER} `poll` waits only if it has none.")
+@story("Consumer.talk_to", "Consumer.poll", promise=f"{IN_ORDER} {WAITS}")
 def continues(run: Run) -> None:
     """Two partitions have three records each. Billing reads them, and then three new ones."""
     start_with(run, 1, 1)

@@ -165,7 +165,7 @@ def needs_copies(run: Run) -> None:
     )
 
 
-@story("Replica.belongs_in_isr", promise="A follower stays in the ISR only while it keeps up.")
+@story("Replica.belongs_in_isr", promise="A follower that keeps up stays, but no other does.")
 def stays(run: Run) -> None:
     """The leader has 10 records, and 6 are committed. A follower may lag for 500 ms."""
     expect_members(

@@ -199,8 +199,8 @@ def refuses_the_past(run: Run) -> None:
 
 @story("Raft.handle_vote", promise=f"Only a voter can be a candidate. {LATEST}")
 def meets_a_stranger(run: Run) -> None:
-    """Broker 9, which is no voter, asks in epoch 5. When 2 has won that epoch, and has been silent
-    for 2 s, 9 asks for a pre-vote."""
+    """Broker 9, which is no voter, asks in epoch 5. Then 2 asks, and is silent for 2 s. Then 9
+    asks for a pre-vote."""
     raft = start(run, 1)
     try:
         assert not vote(run, 9, 5).vote_granted, "broker 1 votes for broker 9, which is no voter"
@@ -423,7 +423,9 @@ def wins(run: Run) -> None:
     """Of three voters, one is dead. The other votes for broker 1 at once."""
     epochs = stand(run, None, Voter())
     if not leads(run, 600):
-        assert not becomes(run, "Leader", 0), 'broker 1 enters "Leader", but `leader=` is not 1'
+        for event in run.trace.of("quorum_role"):
+            role, leader = event.what["role"], event.what["leader"]
+            assert role != "Leader" or leader == 1, 'broker 1 enters "Leader" without `leader=1`'
         raise AssertionError("two of three voters are for broker 1, but it does not lead in 600 ms")
     assert epochs, "broker 1 leads before any other voter has been asked for a real vote"
     assert epochs[0] == 1, f"its first request for real votes has the epoch {epochs[0]}, not 1"
