@@ -10,6 +10,7 @@
 #
 # An environment that has the tests' packages keeps its mode, if MODE is `lab` or is missing. The
 # mode is stored in VENV/.ready. Setup is skipped while that file is newer than its inputs.
+# Nothing that the user has installed is deleted: an environment that cannot work is renamed.
 set -euo pipefail
 venv=$1
 ready=$venv/.ready
@@ -19,63 +20,116 @@ if [[ ${2:-lab} == lab && ${is:-lab} != lab ]]; then
     mode=$is
 fi
 
-# The installed metadata holds a copy of the version, which `minikafka --version` prints.
-if [[ $is == "$mode" && $ready -nt pyproject.toml && $ready -nt requirements.lock \
-    && $ready -nt requirements-lab.lock && $ready -nt tools/setup.sh \
-    && $ready -nt minikafka/version.py ]]; then
-    exit
-fi
-
-new_enough='import sys; sys.exit(sys.version_info < (3, 11))'
-
-find_python() {
-    local name
-    for name in ${PYTHON:-python3.11 python3.12 python3.13 python3.14 python3.15 python3 python}; do
-        # Run the interpreter to check it, because a version manager's shim may be broken.
-        if "$name" -c "$new_enough" 2>/dev/null; then
-            echo "$name"
-            return
-        fi
-    done
-    if [[ -n ${PYTHON:-} ]]; then
-        echo "PYTHON=$PYTHON does not run, or is older than Python 3.11" >&2
-    else
-        echo "minikafka needs Python 3.11 or newer; none was found." \
-             "Install one, or give its path: make setup PYTHON=/path/to/python3.11" >&2
-    fi
-    return 1
+# The folder of the packages. It changes when the clone moves, or the system gets a newer Python.
+place() {
+    "$venv/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))' 2>/dev/null
 }
 
-if ! "$venv/bin/python" -c "$new_enough" 2>/dev/null; then
-    python=$(find_python)
-    echo "creating $venv with $("$python" --version)"
-    if ! "$python" -c 'import sys; sys.exit(sys.version_info.minor > 15)'; then
-        echo "minikafka is tested up to 3.15. With this newer Python, some packages may need a" \
-             "compiler. To choose another, remove $venv and run: make setup PYTHON=python3.15" >&2
-    fi
-    rm -rf "$venv"
-    # After an error or Ctrl-C, the next run must not take a half-made environment for a whole one.
-    trap 'rm -rf "$venv"' EXIT
-    "$python" -m venv "$venv" || {
-        echo "$python cannot create virtual environments;" \
-             "on Debian and Ubuntu, install python3-venv" >&2
-        exit 1
-    }
-    trap - EXIT
+# The installed metadata holds a copy of the version, which `minikafka --version` prints.
+# JupyterLab is gone after `uv sync`.
+if [[ $is == "$mode" && $ready -nt pyproject.toml && $ready -nt requirements.lock \
+    && $ready -nt requirements-lab.lock && $ready -nt tools/setup.sh \
+    && $ready -nt minikafka/version.py && -e $venv/bin/jupyter-lab \
+    && $(place) == "$(cat "$venv/.place" 2>/dev/null || echo unknown)" ]]; then
+    exit
 fi
 
 pip() {
     "$venv/bin/python" -m pip --disable-pip-version-check "$@"
 }
 
+succeeds() {
+    "$@" >/dev/null 2>&1
+}
+
+# This runs the interpreter, because a version manager's shim may be broken.
+is_new_enough() {
+    succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))'
+}
+
+# uv makes environments without pip, and so does Debian's Python without python3-venv.
+can_install() {
+    succeeds pip --version || succeeds "$venv/bin/python" -m ensurepip --default-pip \
+        || succeeds uv --version
+}
+
+create_with_any_python() {
+    local pythons=(python3.11 python3.12 python3.13 python3.14 python3.15 python3 python)
+    local python failure=
+    [[ -z ${PYTHON:-} ]] || pythons=("$PYTHON")
+    for python in "${pythons[@]}"; do
+        is_new_enough "$python" || continue
+        if failure=$("$python" -m venv "$venv" 2>&1); then
+            echo "created $venv with $("$python" --version)"
+            return
+        fi
+        failure+=$'\n'"$python cannot create $venv. On Debian and Ubuntu, install python3-venv."
+        rm -rf "$venv"
+    done
+    echo "${failure:-minikafka needs Python 3.11 or newer, and has tried: ${pythons[*]}}" >&2
+    echo "To name another Python, add PYTHON=/path/to/python3 to the make command." >&2
+    return 1
+}
+
+create() {
+    earlier=
+    if [[ -n $(ls -A "$venv" 2>/dev/null) || -L $venv ]]; then
+        earlier=$venv-$(date +%Y-%m-%d-%H%M%S)
+        mv "$venv" "$earlier"
+    fi
+    # After an error or Ctrl-C, the next run must not take a half-made environment for a whole one.
+    trap 'rm -rf "$venv"; [[ -z $earlier ]] || mv "$earlier" "$venv"' EXIT
+    create_with_any_python
+    trap - EXIT
+    if [[ -n $earlier ]]; then
+        echo "The earlier $venv has no working Python 3.11 or newer, or cannot install packages." \
+             "It is kept as $earlier, which you can delete."
+    fi
+    if ! "$venv/bin/python" -c 'import sys; sys.exit(sys.version_info.minor > 15)'; then
+        echo "minikafka is tested up to 3.15. With this newer Python, some packages may need a" \
+             "compiler. To choose another, remove $venv and run: make setup PYTHON=python3.15" >&2
+    fi
+}
+
+# Each command in an environment names its Python by an absolute path. After a move that path is
+# gone, and after a copy it would run the original's code.
+correct_paths() {
+    "$venv/bin/python" - <<'END'
+import re, shlex, sys
+from pathlib import Path
+
+venv = Path(sys.prefix)
+name = re.escape(venv.name)
+header = re.compile(rf"\A#!(/bin/sh\n'+exec' )?['\"]?/.*/{name}/bin/python.*\n(?(1).*\n)")
+variable = re.compile(rf"(VIRTUAL_ENV[= ])['\"]?/.*/{name}['\"]?$", re.MULTILINE)
+new_header = f"#!{sys.executable}\n"
+if " " in new_header or len(new_header.encode()) > 127:  # a "#!" line cannot hold such a path
+    new_header = f"#!/bin/sh\n'''exec' {shlex.quote(sys.executable)} \"$0\" \"$@\"\n' '''\n"
+for file in (venv / "bin").iterdir():
+    if file.is_symlink() or not file.is_file() or file.stat().st_size > 1_000_000:
+        continue
+    old = file.read_bytes().decode(errors="surrogateescape")
+    new = header.sub(lambda _: new_header, old)
+    new = variable.sub(lambda found: found[1] + shlex.quote(str(venv)), new)
+    if new != old:
+        file.write_bytes(new.encode(errors="surrogateescape"))
+END
+}
+
+if is_new_enough "$venv/bin/python" && can_install; then
+    correct_paths
+else
+    create
+fi
+
 uv_pip() {
-    "$venv/bin/uv" pip "$@" --python "$venv/bin/python"
+    "$uv" pip "$@" --python "$venv/bin/python"
 }
 
 # uv does not read pip's settings, so it would ignore a company's index or proxy.
 is_configured_for_pip_alone() {
     local settings
-    settings=$(pip config list)
+    settings=$(pip config list 2>/dev/null)
     if [[ $settings == *.proxy=* \
         && -z ${HTTPS_PROXY:-}${https_proxy:-}${ALL_PROXY:-}${all_proxy:-} ]]; then
         return 0
@@ -90,6 +144,7 @@ uv_has_an_index() {
 }
 
 get_uv() {
+    succeeds pip --version || return
     echo "getting uv, a fast installer"
     sed -n '/^uv==/,/[^\\]$/p' requirements.lock > "$venv/uv.txt"
     pip install --quiet --only-binary :all: --require-hashes --requirement "$venv/uv.txt"
@@ -103,6 +158,7 @@ use_pip() {
 install() {
     if [[ $installer == uv ]]; then
         uv_pip install "$@" && return
+        succeeds pip --version || return
         use_pip "uv has failed"
     fi
     pip install "$@"
@@ -124,7 +180,11 @@ rm -f "$ready"
 installer=uv
 if is_configured_for_pip_alone; then
     use_pip "An index or a proxy is configured only for pip"
-elif ! get_uv; then
+elif get_uv; then
+    uv=$venv/bin/uv
+elif succeeds uv --version; then
+    uv=uv
+else
     use_pip "uv cannot be installed"
 fi
 
@@ -153,4 +213,5 @@ case $mode in
         exit 2
         ;;
 esac
+place > "$venv/.place"
 echo "$mode" > "$ready"
