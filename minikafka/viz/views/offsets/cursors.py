@@ -1,4 +1,4 @@
-"""Where each program stands in each log.
+"""How far each consumer's program has read in each log, at every moment of a run.
 
 A *cursor* is the next offset that a program gets. Its consumer's position can be ahead of it,
 because a loop over a consumer takes many records at once, and may end after the first.
@@ -28,25 +28,31 @@ ENDINGS = {
     "disconnected": "disconnected",
     "unplugged": "was connected until the listener closed",
 }
-"""How a member loses partitions. If it reads on in spite of that, its cursor goes on too."""
+"""The words for each way in which a group member loses partitions. It may still read on."""
 OUTSIDE_ENDINGS = ENDINGS | {"revoke": "gave up the partition", "left": "left its group"}
-"""The wire does not show whether a real client's program has stopped."""
+"""The words for how a real client loses partitions. The wire does not show if it has stopped."""
 
 
 class Deed(NamedTuple):
-    """Something that has happened to a partition, from the offset `first` up to `end`."""
+    """Something that has happened to a partition, such as a write, a read, a commit or a loss.
+
+    It usually concerns the offsets from `first` up to `end`. A reader that jumps goes from `first`
+    to `end`, and a commit has its offset in `end`.
+    """
 
     moment: int
-    kind: str
-    who: str
+    kind: str  # `Sentences.step` has the words for each
+    who: str  # usually a client or a group
     partition: Partition
     first: int = 0
     end: int = 0
-    records: int = 0
-    batch: Batch | None = None  # with its first record
+    records: int = 0  # how many
+    batch: Batch | None = None  # the one with its first record
 
 
 class Cursor(NamedTuple):
+    """The next offset that a consumer's program gets from a partition."""
+
     next: int = ABSENT
     ended: str = ""  # why its program no longer reads this partition
 
@@ -56,7 +62,7 @@ class Cursor(NamedTuple):
 
 
 class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
-    """The cursors of a run, by partition and consumer."""
+    """How far each consumer's program has read over time, by partition and then by consumer."""
 
     def __init__(self, run: Run, unrecorded: set[str]) -> None:
         for partition in run.partitions:
@@ -73,6 +79,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                 self._follow(deed)
 
     def _reads(self) -> Iterator[Deed]:
+        """A "read" `Deed` for each poll or fetch. A fetch that only repeats records is a "seek"."""
         fetched: set[object] = set()
         for reads in self._account.reads.polls:
             read = reads[0]
@@ -87,7 +94,11 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                 yield deed._replace(kind="seek")
 
     def _positions(self, reads: list[Deed]) -> Iterator[Deed]:
-        """Our consumer reports which ones it has reached by reading. A tiny one's poll shows it."""
+        """A `Deed` for each new position of a consumer: "reached" by reading, or else a "seek".
+
+        The engine's consumer reports which positions it has reached by reading. For a tiny
+        consumer, a poll at the same time shows it.
+        """
         history = self._run.history
         reports = self._account.reports
         reached = {report.after for report in reports if report.kind == "position_reached"}
@@ -104,6 +115,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             yield Deed(moment, kind, who, partition, end=offset)
 
     def _endings(self) -> Iterator[Deed]:
+        """A `Deed` whenever a consumer ends or loses a partition, or a topic is deleted."""
         strikes = strikes_in(self._account)
         for moment, (_, who, kind, _, what) in enumerate(self._account.events):
             if kind in ("killed", "crashed", "stopped"):
@@ -128,7 +140,11 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                     yield Deed(moment, "drop", "", partition)
 
     def _rebalances(self) -> Iterator[Deed]:
-        """Another library shows no position if it resumes where it has stopped."""
+        """A `Deed` for each partition that a member loses in its group, or resumes reading.
+
+        "resume" is only for another library, which shows no new position if it continues where it
+        has stopped.
+        """
         for group in self._account.groups.by_name.values():
             for change in group.changes:
                 endings = OUTSIDE_ENDINGS if change.who in self._account.outside else ENDINGS
@@ -141,6 +157,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
                         yield deed._replace(kind="resume", end=committed)
 
     def _follow(self, deed: Deed) -> None:
+        """Update a consumer's next offset after a `Deed`. Deleting a topic resets all consumers."""
         cursors = self[deed.partition]
         if deed.kind == "drop":
             for timeline in cursors.values():
@@ -152,6 +169,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             cursors[deed.who].set(deed.moment, new)
 
     def _after(self, deed: Deed, old: Cursor) -> Cursor:
+        """A consumer's `Cursor` after a `Deed`. Adds reads and jumps to `self.deeds` on the way."""
         if deed.kind == "read":
             self.deeds.append(deed)
             position = deed.partition.positions[deed.who].at(deed.moment)
@@ -175,6 +193,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
 
 
 def _kind_of_jump(deed: Deed, old: Cursor) -> str:
+    """Why a position has jumped: "begin", "seek", or "reset" if the old one is outside the log."""
     if not old.is_reading:
         return "begin"
     log = deed.partition.log_at(deed.moment)
@@ -184,7 +203,10 @@ def _kind_of_jump(deed: Deed, old: Cursor) -> str:
 
 
 def _is_gap(deed: Deed, first: int, end: int) -> bool:
-    """Whether a consumer may pass these offsets without returning a record."""
+    """Whether a range of offsets has only markers, aborted records and compacted ones.
+
+    A consumer passes such offsets without returning a record. An empty range is no gap.
+    """
     moment = deed.moment
     log = deed.partition.log_at(moment)
     for offset in range(first, end):

@@ -30,7 +30,7 @@ from minikafka.wire.topics import partitions_of
 
 
 class Sent(NamedTuple):
-    """A record that its log has kept."""
+    """A record that a producer has sent, and that its log has kept."""
 
     time_us: int
     topic: str
@@ -41,7 +41,7 @@ class Sent(NamedTuple):
 
 
 def equals_in(account: Account) -> dict[Sent, Sent]:
-    """Each such record, with the earlier one."""
+    """Maps each record that may be a duplicate to the earlier record that it is equal to."""
     records = list(_records(account))
     doubts = dict(_before_second_reads(account, records))  # from when an equal record counts
     doubts.update(_failures(account, records))
@@ -57,6 +57,7 @@ def equals_in(account: Account) -> dict[Sent, Sent]:
 
 
 def _records(account: Account) -> Iterator[Sent]:
+    """The records to search for duplicates: those that have a value, and that a log has kept."""
     exactly_once = set()
     for event in account.events:
         if event.kind == "sent" and isinstance(event.what.body, TxnOffsetCommitRequest):
@@ -81,7 +82,7 @@ def _records(account: Account) -> Iterator[Sent]:
 
 
 def _failures(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
-    """The records whose producer was left without an acknowledgement, and since when."""
+    """The records that a log has although their send was not acknowledged, and since when in µs."""
     for record in records:
         write = record.write
         if write.outcome not in ("acknowledged", "waiting"):
@@ -91,7 +92,10 @@ def _failures(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int
 
 
 def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
-    """What a reader's program has sent to other topics between two reads, and the second's time."""
+    """The records that a program has sent before it read its input again, and may send again.
+
+    Each comes with the time of that second read, in µs.
+    """
     outputs: dict[object, dict[str, list[Sent]]] = defaultdict(lambda: defaultdict(list))
     for record in sorted(records, key=itemgetter(0)):
         program = account.programs.get(record.write.producer)
@@ -102,9 +106,10 @@ def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tupl
         since_us = first.time_us
         committed = second.partition.commits[second.group or ""].at(second.moment)
         if second.offset >= committed:  # otherwise, the program has gone back on purpose
-            own = commits[first.consumer]
-            count = bisect_left(own, second.time_us)
-            since_us = max([since_us, *own[count - 1 : count]])
+            commit_times = commits[first.consumer]
+            count = bisect_left(commit_times, second.time_us)
+            if count:
+                since_us = max(since_us, commit_times[count - 1])
         for topic, sent in outputs[account.programs.get(first.consumer)].items():
             if (first.group or first.consumer, topic) not in inputs:
                 begin = bisect_left(sent, since_us, key=itemgetter(0))
@@ -114,7 +119,7 @@ def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tupl
 
 
 def _commit_times(account: Account) -> dict[str, list[int]]:
-    """When each consumer has asked for a commit that has succeeded."""
+    """The times in µs at which each consumer has asked for a commit that has succeeded."""
     asked = {}
     times = defaultdict(list)
     for time, _, kind, _, what in account.events:
@@ -129,7 +134,10 @@ def _commit_times(account: Account) -> dict[str, list[int]]:
 
 
 def _second_reads(account: Account) -> Iterator[tuple[Read, Read]]:
-    """A healthy library may fetch a record twice, so a second fetch counts only after a death."""
+    """Each pair of consecutive reads of one record by one group, or by a consumer without one.
+
+    A healthy library may fetch a record twice, so a second fetch counts only after a death.
+    """
     latest: dict[object, Read] = {}
     for read in account.reads.all:
         key = read.group or read.consumer, read.batch, read.offset
@@ -141,7 +149,10 @@ def _second_reads(account: Account) -> Iterator[tuple[Read, Read]]:
 
 
 def _after_deaths(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, Sent]]:
-    """A producer's *life* lasts until its next death. Only its latest dead life is compared."""
+    """Pairs of a new producer's first records and the equal last records of a dead producer.
+
+    A producer's *life* lasts until its next death. Only its latest dead life is compared.
+    """
     lives = defaultdict(list)
     for record in records:
         producer = record.write.producer
@@ -157,7 +168,10 @@ def _after_deaths(account: Account, records: list[Sent]) -> Iterator[tuple[Sent,
 
 
 def _overlap(old: list[Sent], new: list[Sent]) -> Iterator[tuple[Sent, Sent]]:
-    """The shortest one, because a producer may send the same value all the time."""
+    """Pairs the first records of `new` with the last ones of `old`, if their contents are equal.
+
+    It takes the shortest overlap, because a producer may send the same value all the time.
+    """
     for start in reversed(range(len(old))):
         places = range(min(len(new), len(old) - start))
         if all(new[at].content == old[start + at].content for at in places):

@@ -15,6 +15,7 @@ from minikafka.viz.views.run import Run, first_moment, moment_of
 
 
 def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> Iterator[Deed]:
+    """All changes to the logs, unsorted: writes, duplicates, commits, losses and deletions."""
     writes = [*_writes(run), *_writes_of_brokers(run)]
     writes.sort(key=moment_of)
     yield from writes
@@ -31,13 +32,17 @@ def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> I
 
 
 def _append(kind: str, who: str, partition: Partition, batch: Batch, write: Write | None) -> Deed:
+    """The `Deed` for a batch that a log has got. With `write`, only that write's records count."""
     offsets = write.offsets_in(batch) if write else range(batch.base, batch.end)
     count = 0 if batch.marker else len(offsets)
     return Deed(batch.written, kind, who, partition, offsets.start, offsets.stop, count, batch)
 
 
 def _writes(run: Run) -> Iterator[Deed]:
-    """A record counts as written if the log keeps it, or if its producer was told so."""
+    """A "write" `Deed` for each batch that the log keeps, or that its producer takes for written.
+
+    A batch that never reaches the log also gets a "miss", and one that is there twice a "repeat".
+    """
     for write in run.account.writes.all:
         who = write.producer
         partition = write.partition
@@ -54,7 +59,7 @@ def _writes(run: Run) -> Iterator[Deed]:
 
 
 def _writes_of_brokers(run: Run) -> Iterator[Deed]:
-    """Brokers write the markers of transactions, and the records of internal topics."""
+    """A `Deed` for each batch that a broker writes: a transaction marker, or an internal record."""
     for moment, event in run.events("append"):
         batch = run.history.appended[moment]
         if batch in run.account.writes.by_batch:
@@ -77,7 +82,10 @@ def _losses(run: Run, partition: Partition) -> Iterator[Deed]:
 
 
 def _moved_keys(run: Run, writes: list[Deed]) -> Iterator[Deed]:
-    """Keys that go to another partition after their topic has grown. `end` is the old one."""
+    """A "rekey" `Deed` for each key that goes to another partition after its topic has grown.
+
+    Its `who` is the key, and its `end` is the number of the old partition.
+    """
     grown: dict[str, int] = {}
     for moment, event in run.events("partitions_created"):
         grown.setdefault(event.what["topic"], moment)
@@ -103,7 +111,10 @@ def _moved_keys(run: Run, writes: list[Deed]) -> Iterator[Deed]:
 
 
 def _growth(run: Run) -> Iterator[Deed]:
-    """Each broker reports new partitions, so only the first report counts."""
+    """A "grow" `Deed` for each partition that is added to a topic. `end` is the new count.
+
+    Each broker reports new partitions, so only the first report counts.
+    """
     counts: dict[str, int] = defaultdict(int)
     for event in run.trace.of("topic_created", "partitions_created"):
         topic = event.what["topic"]
@@ -123,17 +134,17 @@ def _commits(partition: Partition) -> Iterator[Deed]:
 
 
 def _drops(partition: Partition) -> Iterator[Deed]:
-    """The deletions of its topic."""
+    """A "drop" `Deed` for each deletion of a partition's topic, with the number of its records."""
     for moment in partition.deletions:
         before = moment - 1
         if not partition.leader.at(before):  # an earlier topic had more partitions
             continue
-        count = sum(it.state in ("", "open", "aborted") for it in stored_in(partition, before))
+        count = sum(each.state in ("", "open", "aborted") for each in stored_in(partition, before))
         yield Deed(moment, "drop", partition.topic, partition, records=count)
 
 
 def _removals(run: Run, partition: Partition) -> Iterator[Deed]:
-    """What retention, an administrator or the cleaner has removed."""
+    """A `Deed` for each removal of records by retention, an administrator or compaction."""
     moments = {moment for moment, _ in partition.leader}
     for log in partition.logs.values():
         moments.update(moment for moment, _ in log.start)

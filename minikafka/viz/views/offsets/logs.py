@@ -25,14 +25,14 @@ from minikafka.viz.views.offsets.unfinished import unfinished_in
 from minikafka.viz.views.run import Run, Texts, first_few, listed, texts_of
 
 MOST_PARTITIONS = 24
-MOST_NAMED = 24  # the records of a longer log are too thin for their names
-MOST_EXACT = 120  # and those of a longer one for their order, so stripes.py pools them
-POOLS = 20  # in the longest log
+MOST_NAMED = 24  # the records of a longer log are too thin for their keys and values
+MOST_EXACT = 120  # in a longer log, stripes.py sorts nearby records by their look
+POOLS = 20  # how many stretches of such nearby records the longest log has
 MOST_STEPS = 8
 
 
 class Stored(NamedTuple):
-    """An offset of a log."""
+    """What a log holds at one offset."""
 
     offset: int
     batch: Batch | None
@@ -40,28 +40,33 @@ class Stored(NamedTuple):
 
 
 class Row(TypedDict):
-    start: int
-    end: int
-    readable: int
-    stripes: list[Stripe]
-    covered: list[Stripe]  # the further marks of records that have one
-    records: list[Texts]  # by offset. A marker's value is its result
+    """One log at one step. Its offsets are ABSENT (-1) while the partition does not exist."""
+
+    start: int  # the log start offset
+    end: int  # the log end offset
+    readable: int  # the high watermark
+    stripes: list[Stripe]  # the looks of all offsets from 0 to `end`
+    covered: list[Stripe]  # the further marks of records that already show one
+    records: list[Texts]  # by offset; empty for a long log. A marker's value is its result
 
 
 class Lane(TypedDict):
-    """What all rows of a log share."""
+    """A partition's place in the picture, which is the same at every step."""
 
     topic: str
-    index: int
-    end: int
+    index: int  # the partition's number
+    end: int  # the largest end offset that its log reaches, which sets the scale
 
 
 class Logs:
-    """The clients of a run, and its logs at any moment."""
+    """Knows the name, group and lag of each client of a run, and makes the rows of its logs."""
 
     def __init__(self, run: Run, most_named: int = MOST_NAMED) -> None:
         self.run = run
         self._most_named = most_named
+        self._names = short_names(run.account)
+        self._ends = {partition: run.reach(partition) for partition in run.partitions}
+
         starts = [call for call in run.trace.calls if call.kind == "configure"]
         self.settings = {call.node: call.what for call in starts}
         self._order = {name: place for place, name in enumerate(self.settings)}
@@ -69,47 +74,55 @@ class Logs:
         for call in run.account.calls:
             if "group_id" in call.what:
                 self._starts[call.node].append(call)
+
         readers = {name for partition in run.partitions for name in partition.positions}
         self.unrecorded = readers - self.settings.keys()  # the consumers of other libraries
         self.cursors = Cursors(run, self.unrecorded)
-        self._names = short_names(run.account)
         self.reads: dict[tuple[Partition, str, str], list[Read]] = defaultdict(list)
-        """By partition, and by group or consumer. Another library's may not show their group."""
+        """The reads, by (partition, group, "") if a group has polled them, and otherwise by
+        (partition, "", consumer), because another library's fetch may not show its group."""
         self._groups: dict[str, set[str]] = defaultdict(set)  # of the unrecorded consumers
-        for read in run.account.reads.all:
+        self._collect_reads_and_groups()
+        self.unfinished = {each.read: each for each in unfinished_in(run.account)}
+
+    def _collect_reads_and_groups(self) -> None:
+        for read in self.run.account.reads.all:
             if read.group and read.is_polled:
                 self.reads[read.partition, read.group, ""].append(read)
             else:
                 self.reads[read.partition, "", read.consumer].append(read)
             if read.group and not read.is_polled:
                 self._groups[read.consumer].add(read.group)
-        for group in run.account.groups.by_name.values():
+        for group in self.run.account.groups.by_name.values():
             for member in self.unrecorded.intersection(group.states):
                 self._groups[member].add(group.name)
-        self.unfinished = {each.read: each for each in unfinished_in(run.account)}
-        self._ends = {partition: run.reach(partition) for partition in run.partitions}
 
     def name(self, client: str) -> str:
         return self._names.get(client, client)
 
     def order_of(self, client: str) -> int:
-        """Sorts clients by their creation."""
+        """A client's place in the order of creation, as a key for sorting."""
         return self._order.get(client, 0)
 
     def group_of(self, client: str, moment: int, partition: Partition | None = None) -> str | None:
-        """A later consumer with the same name may be in another group.
+        """A consumer's group at a moment, or None if it has none or its group is unknown.
 
-        A script may be in several groups at once. Then only a partition can tell which is meant.
+        A later consumer with the same name may be in another group. A script may be in several
+        groups at once, and then only a partition can tell which is meant.
         """
         for call in reversed(self._starts[client]):
             if call.after <= moment:
                 return call.what["group_id"] or None
-        if changes := self.run.account.reads.groups.get(client):
-            return changes[max((at for at in changes if at <= moment), default=min(changes))]
+        changes = self.run.account.reads.groups.get(client)  # only a real client has these
+        if changes:
+            latest = max((at for at in changes if at <= moment), default=min(changes))
+            return changes[latest]
         groups = self._groups[client]
         if partition and len(groups) > 1:
             known = self.run.account.groups.by_name
-            groups = {it for it in groups if it not in known or partition.name in known[it].owners}
+            groups = {
+                name for name in groups if name not in known or partition.name in known[name].owners
+            }
         return min(groups) if len(groups) == 1 else None
 
     def is_in(self, group: str | None, client: str, moment: int) -> bool:
@@ -122,7 +135,7 @@ class Logs:
         return self.settings.get(client, {}).get(name)
 
     def note_on(self, clients: Iterable[str]) -> str:
-        """A view's note, if some of these clients belong to another library."""
+        """The note that names the clients whose polls are not recorded, or "" if there are none."""
         names = sorted(escaped(self.name(who)) for who in self.unrecorded.intersection(clients))
         if not names:
             return ""
@@ -130,11 +143,15 @@ class Logs:
         return f"The polls of {who} are not recorded, so only fetches and commits are shown."
 
     def verb_of(self, *clients: str) -> str:
-        """What these consumers are known to have done with their records."""
+        """The verb for consumers: "read", or "fetched" if the polls of any are not recorded."""
         return "read" if self.unrecorded.isdisjoint(clients) else "fetched"
 
     def lag_start(self, reader: str, partition: Partition, moment: int) -> int:
-        """A consumer's position, or else its group's commit, as in Kafka's tools. May be ABSENT."""
+        """The offset from which a consumer's lag counts. It may be ABSENT.
+
+        It is the next offset that the program gets. If the consumer's polls are not recorded, it is
+        the group's committed offset, as in Kafka's tools.
+        """
         if reader in self.unrecorded:
             return partition.commits[self.group_of(reader, moment, partition) or ""].at(moment)
         return self.cursors[partition][reader].at(moment).next
@@ -144,7 +161,7 @@ class Logs:
         return None if start == ABSENT else max(0, self.end_for(reader, partition, moment) - start)
 
     def end_for(self, reader: str, partition: Partition, moment: int) -> int:
-        """How far a consumer may read."""
+        """How far a consumer may read: to the high watermark, or to the last stable offset."""
         log = partition.log_at(moment)
         if reader in self.run.account.reads.read_committed:
             return log.stable_at(moment)
@@ -154,7 +171,7 @@ class Logs:
         return Lane(topic=partition.topic, index=partition.index, end=self._ends[partition])
 
     def row(self, partition: Partition, moment: int, looks: list[Look], marks: Marks) -> Row:
-        """A log at a moment. `looks` has one for each offset."""
+        """What a picture shows of a log at a moment. `looks` has one item for each offset."""
         log = partition.log_at(moment)
         named = stored_in(partition, moment) if self._ends[partition] <= self._most_named else []
         longest = max(self._ends.values())
@@ -165,13 +182,13 @@ class Logs:
             end=log.end.at(moment),
             readable=log.high_watermark.at(moment),
             stripes=stripes_of(looks, grain),
-            covered=[it for layer in covered for it in stripes_of(layer, grain)],
+            covered=[stripe for layer in covered for stripe in stripes_of(layer, grain)],
             records=[record_of(batch, offset) for offset, batch, _ in named],
         )
 
 
 def stored_in(partition: Partition, moment: int) -> list[Stored]:
-    """Every offset from 0 to the log's end."""
+    """What the leader's log holds at a moment, for every offset from 0 to its end."""
     log = partition.log_at(moment)
     start = log.start.at(moment)
     records = []
@@ -198,7 +215,7 @@ def _state_of(log: Log, batch: Batch | None, moment: int) -> str:
 
 
 def choices_text(argument: str, names: Iterable[str]) -> str:
-    """A view's note, with the arguments that draw what it leaves out."""
+    """A note such as `Left out: group="audit".` It names the arguments that draw the rest."""
     choices = [f"{argument}={json.dumps(name, ensure_ascii=False)}" for name in sorted(set(names))]
     if len(choices) > 3:
         choices[2:] = [f"{len(choices) - 2} more"]
@@ -206,6 +223,7 @@ def choices_text(argument: str, names: Iterable[str]) -> str:
 
 
 def record_of(batch: Batch | None, offset: int) -> Texts:
+    """The key and the value at an offset, as short texts. A marker's value is its result."""
     if batch and batch.marker:
         return [None, batch.marker]
     if not batch or not batch.records:
@@ -214,7 +232,7 @@ def record_of(batch: Batch | None, offset: int) -> Texts:
 
 
 def chosen_steps(kinds: Sequence[object], wanted: Sequence[int] = ()) -> list[int]:
-    """The numbers of the steps to tell: the `wanted`, the first of each kind, and the last ones."""
+    """The indexes of the steps to replay: the `wanted`, the first of each kind, then the last."""
     firsts: dict[object, int] = {}
     for number, kind in enumerate(kinds):
         firsts.setdefault(kind, number)

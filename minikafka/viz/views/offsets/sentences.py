@@ -1,4 +1,4 @@
-"""The words of `Offsets`."""
+"""The sentences below the picture of `Offsets`: one for each step, and a summary of the run."""
 
 from __future__ import annotations
 
@@ -16,20 +16,25 @@ from minikafka.viz.views.offsets.skew import is_skewed, record_counts
 from minikafka.viz.views.run import Run, listed, paragraph
 
 MOST_READERS = 3
-MOST_WORDS = 32
+MOST_WORDS = 32  # in a summary, apart from kills and what is ALWAYS_TOLD
 ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "equal")
-LARGE = 50  # from this many records on, a summary tells the state
+LARGE = 50  # from this many records on, a summary tells skew and lag, and nothing ROUTINE
 ROUTINE = ("commit", "begin")
 
 
 class Sentences:
+    """Puts writes, reads, commits and other `Deed`s into words."""
+
     def __init__(self, logs: Logs, partitions: list[Partition]) -> None:
         self.run = logs.run
         self.logs = logs
         self.partitions = partitions
 
     def opening(self, deed: Deed) -> str:
-        """The moment before the first deed. It is short, so that a click is answered at once."""
+        """The replay's first sentence, such as "shop sends.", which announces the first `Deed`.
+
+        It is short, so that a click is answered at once.
+        """
         verbs = {"write": "sends", "read": "polls", "seek": "will move"}
         if deed.who in self.logs.unrecorded:
             verbs["read"] = "fetches"
@@ -38,7 +43,10 @@ class Sentences:
         return "Nothing has changed yet."
 
     def step(self, deeds: list[Deed]) -> str:
-        """Deeds of one kind and one actor. If they cannot be added up, it tells the last."""
+        """The sentence for one step of the replay, whose `Deed`s have one kind and one actor.
+
+        If they cannot be added up, it tells the last.
+        """
         _, kind, who, partition, first, end, *_ = deeds[-1]
         name = self.logs.name(who)
         records = _records(deeds)
@@ -97,11 +105,11 @@ class Sentences:
                 return f"The topic {who} was deleted with {records}."
             case "grow":
                 return f"{partition.topic} grew to {end} partitions."
-        move = f"went to partition {partition.index} instead of {end}"
+        move = f"went to partition {partition.index} instead of {end}"  # the kind is "rekey"
         return f"After {partition.topic} grew, key “{who}” {move}."
 
     def lesson(self, deed: Deed) -> str:
-        """The only deed of a run, with what it teaches."""
+        """The text for a run in which only one thing has happened, with what that teaches."""
         name = self.logs.name(deed.who)
         record = _records([deed])
         if deed.kind == "write" and deed.records == 1 and deed.batch:
@@ -119,33 +127,40 @@ class Sentences:
     def summary(
         self, deeds: list[Deed], notable: list[Deed], readers: set[str], kills: list[Kill]
     ) -> str:
-        """The totals, and then the kills and as many notable deeds as fit, in the order of time."""
+        """The text that sums up a run: the totals, then kills and surprises in order of time."""
         said = list(self._totals(deeds))
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
             notable = [deed for deed in notable if deed.kind not in ROUTINE]
         said.append(unfinished_text(self.logs, self.partitions, readers))
-        has_moved_keys = any(deed.kind == "rekey" for deed in notable)
-        facts: dict[str, int] = {}  # with their moments
-        for kind, latest_first in groupby(notable, key=lambda deed: deed.kind):
-            if kind == "grow" and has_moved_keys:
-                continue
-            same = list(latest_first)[::-1]
-            sentence = self._fact(same)
-            words = " ".join([*said, *facts, sentence]).split()
-            if kind in ALWAYS_TOLD or len(words) <= MOST_WORDS:
-                facts[sentence] = same[-1].moment
+
+        facts = self._facts_that_fit(notable, said)
         if kills:
             facts[kills_text(kills, self.logs.name, self.run.before)] = kills[0].moment
         said += sorted(facts, key=lambda fact: facts[fact])
+
         last = self.run.last
         logs = (partition.log_at(last) for partition in self.partitions)
         if any(log.stable_at(last) < log.high_watermark.at(last) for log in logs):
             said.append("A transaction is still open.")
         return paragraph(*said)
 
+    def _facts_that_fit(self, notable: list[Deed], said: list[str]) -> dict[str, int]:
+        """A sentence and its moment for each kind of surprise, as far as the summary has room."""
+        has_moved_keys = any(deed.kind == "rekey" for deed in notable)
+        facts: dict[str, int] = {}
+        for kind, latest_first in groupby(notable, key=lambda deed: deed.kind):
+            if kind == "grow" and has_moved_keys:
+                continue
+            deeds = list(latest_first)[::-1]
+            sentence = self._fact(deeds)
+            words = " ".join([*said, *facts, sentence]).split()
+            if kind in ALWAYS_TOLD or len(words) <= MOST_WORDS:
+                facts[sentence] = deeds[-1].moment
+        return facts
+
     def _lag(self, readers: set[str]) -> str:
-        """The consumer that is furthest behind."""
+        """The sentence about the consumer with the largest lag, or "" if none is behind."""
         last = self.run.last
         lags: Counter[str] = Counter()
         for partition in self.partitions:
@@ -157,14 +172,18 @@ class Sentences:
         return ""
 
     def _totals(self, deeds: list[Deed]) -> Iterator[str]:
-        if writes := [deed for deed in deeds if deed.kind == "write"]:
+        writes = [deed for deed in deeds if deed.kind == "write"]
+        if writes:
             place = self._place("to", writes)
             yield f"{self._producers(writes)} wrote {_records(writes)}{place}."
-        sent = self.run.account.writes.all
-        aborted = {it for write in sent if write.transaction == "aborted" for it in write.kept}
-        if undone := [deed for deed in writes if deed.batch in aborted]:
-            verb = "was" if sum(deed.records for deed in undone) == 1 else "were"
-            yield f"{_records(undone)} {verb} aborted."
+
+        undone = (write for write in self.run.account.writes.all if write.transaction == "aborted")
+        aborted_batches = {batch for write in undone for batch in write.kept}
+        aborted = [deed for deed in writes if deed.batch in aborted_batches]
+        if aborted:
+            verb = "was" if sum(deed.records for deed in aborted) == 1 else "were"
+            yield f"{_records(aborted)} {verb} aborted."
+
         reads: Counter[str] = Counter()
         for deed in deeds:
             if deed.kind == "read":
@@ -180,7 +199,7 @@ class Sentences:
             yield f"{listed(parts)}."
 
     def _fact(self, deeds: list[Deed]) -> str:
-        """Deeds of one kind. If their actors cannot be added up, it tells of the last."""
+        """The sentence that sums up `Deed`s of one kind. It may tell only the last actor's."""
         last = deeds[-1]
         actors = {deed.who for deed in deeds}
         if last.kind == "rekey" and len(deeds) > 1:
@@ -193,7 +212,7 @@ class Sentences:
         return listed((self.logs.name(deed.who) for deed in deeds), "producers")
 
     def _place(self, word: str, deeds: list[Deed]) -> str:
-        """Such as " in partition 1". A run's only log needs no name."""
+        """Words for where something has happened, such as " in partition 1"; "" for an only log."""
         first, *others = {deed.partition for deed in deeds}
         if others:
             return f" {word} {len(others) + 1} partitions"
@@ -205,7 +224,7 @@ class Sentences:
 
 
 def skew_text(run: Run, partitions: Collection[Partition]) -> str:
-    """Names the partition with the most records, if its topic is skewed."""
+    """The sentence that gives the fullest partition's share of its topic, or "" without skew."""
     counts = record_counts(run)
     hot = max(partitions, key=lambda each: counts[each])
     topic = [counts[each] for each in partitions if each.topic == hot.topic]
@@ -215,6 +234,7 @@ def skew_text(run: Run, partitions: Collection[Partition]) -> str:
 
 
 def unfinished_text(logs: Logs, partitions: Collection[Partition], readers: Collection[str]) -> str:
+    """The sentence that a consumer has committed records that it has not passed on, or ""."""
     counts: Counter[tuple[str, str]] = Counter()
     for moment, read, output in logs.unfinished.values():
         if read.partition in partitions and read.consumer in readers and moment > logs.run.before:
@@ -225,7 +245,7 @@ def unfinished_text(logs: Logs, partitions: Collection[Partition], readers: Coll
 
 
 def _records(deeds: list[Deed]) -> str:
-    """A single record is called by its value."""
+    """Words for some records: their number, as in "3 records", or the value of a single one."""
     count = sum(deed.records for deed in deeds)
     batch = deeds[0].batch
     if count != 1 or not batch or not batch.records:

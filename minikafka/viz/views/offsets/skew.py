@@ -11,7 +11,7 @@ from minikafka.viz.views.run import Run
 
 
 def kept_writes(run: Run) -> Iterator[Write]:
-    """Those to a deleted topic do not count for a new one with the same name."""
+    """The producers' batches that a log has kept, except those whose topic was deleted later."""
     for write in run.account.writes.all:
         deletions = write.partition.deletions
         if write.kept and not any(write.kept[0].written < each <= run.last for each in deletions):
@@ -19,7 +19,10 @@ def kept_writes(run: Run) -> Iterator[Write]:
 
 
 def record_counts(run: Run) -> Counter[Partition]:
-    """A log's end would not do, because markers and repeated batches have offsets too."""
+    """How many records each partition has got.
+
+    A log's end offset would be too large, because markers and repeated batches have offsets too.
+    """
     counts: Counter[Partition] = Counter()
     for write in kept_writes(run):
         counts[write.partition] += write.count
@@ -27,10 +30,11 @@ def record_counts(run: Run) -> Counter[Partition]:
 
 
 def keyless_text(run: Run, partitions: Collection[Partition]) -> str:
-    """Says so if a topic has several partitions, and one has got all its records without a key."""
+    """The sentence that all of a topic's records without a key went to one partition, or ""."""
     keyless: dict[str, list[tuple[Write, Send]]] = defaultdict(list)
     for write in kept_writes(run):
-        keyless[write.partition.topic] += ((write, it) for it in write.sends if it.key is None)
+        sends = (send for send in write.sends if send.key is None)
+        keyless[write.partition.topic] += ((write, send) for send in sends)
     for topic, records in keyless.items():
         if len(records) < 2:
             continue
@@ -38,7 +42,9 @@ def keyless_text(run: Run, partitions: Collection[Partition]) -> str:
         home = last.partition
         second = run.history.partitions.get((topic, 1))
         had_choice = second and second.leader.at(last.kept[0].written)
-        if had_choice and home in partitions and all(it.partition is home for it, _ in records):
+        if not had_choice or home not in partitions:
+            continue
+        if all(write.partition is home for write, _ in records):
             fact = f"All records without a key went to {home.name}"
             if all(send.is_sticky for _, send in records):
                 return f"{fact}, because the producer sticks to a partition for batch.size bytes."
@@ -47,6 +53,6 @@ def keyless_text(run: Run, partitions: Collection[Partition]) -> str:
 
 
 def is_skewed(counts: list[int]) -> bool:
-    """Whether the largest is more than three times the average of the others."""
+    """Whether the largest count is more than three times the average of the other counts."""
     *others, largest = sorted(counts)
     return largest * len(others) > 3 * sum(others)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import NotRequired, TypedDict
 
 from minikafka.simulator.account.history import Partition
-from minikafka.simulator.account.kills import KILLS
+from minikafka.simulator.account.kills import KILLS, Kill
 from minikafka.viz.shared.kills import kills_to_tell
 from minikafka.viz.views.offsets.cursors import Deed
-from minikafka.viz.views.offsets.duplicates import equals_in
+from minikafka.viz.views.offsets.duplicates import Sent, equals_in
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.log_changes import deeds_of
 from minikafka.viz.views.offsets.logs import (
@@ -39,42 +39,51 @@ from minikafka.viz.views.run import (
 )
 from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 
-MOST_IN_ORDER = 40
+MOST_IN_ORDER = 40  # records in the comparison of sending order and reading order
 MOST_KILLS = 3  # that are sure to have a step
 NOTABLE = (
     "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
     "reset", "seek", "grow", "commit", "begin",
 )  # fmt: skip
-"""The kinds of deed that the last sentence may mention, the most surprising first."""
+"""The kinds of `Deed` that the summary of a run may mention, the most surprising first."""
 
 
 class Step(TypedDict):
+    """One picture of the replay, with its sentence."""
+
     sentence: str
-    rows: list[ReadRow]
-    who: str
-    kind: str  # of its deeds
-    moment: int  # of its picture
+    rows: list[ReadRow]  # one for each lane
+    who: str  # the client or group that acts, if any
+    kind: str  # a `Deed.kind`; "" in the opening and the summary. See also `Offsets._note_act`
+    moment: int  # the id of the event after which the rows are taken
 
 
 class Received(TypedDict):
+    """A record in the comparison of sending order and reading order."""
+
     record: Texts
     colour: int
-    sent: int  # its place in the order of sending
+    sent: int  # its place in the order of sending, from 0
     reader: str
 
 
 class Film(TypedDict):
-    lanes: list[Lane]
+    """Everything that offsets.js draws."""
+
+    lanes: list[Lane]  # one for each partition in the picture
     steps: list[Step]
-    coloured: str  # "key" or "transaction"
-    legend: list[list[int | str]]  # colours and their names
-    order: list[Received]
+    coloured: str  # what a record's colour stands for: "key" or "transaction"
+    legend: list[list[int | str]]  # the number of each colour, and its key or transactional id
+    order: list[Received]  # in the order of reading; empty unless that differs from sending
     key: NotRequired[int]  # a new one makes the built-in story play
     is_over: NotRequired[bool]  # the built-in story has no more orders
 
 
 class Story:
-    """Raises Missing."""
+    """Turns a run into the `film` that `Offsets` draws, and a `note` on what is left out.
+
+    Raises Missing if the run has no log.
+    """
 
     def __init__(
         self,
@@ -86,35 +95,23 @@ class Story:
         self.run = run
         self.logs = Logs(run, most_named)
         self.choice = Choice(self.logs, group, client)
-        self.partitions = [
-            each for each in self.choice.partitions if first_moment(each.leader) <= run.last
-        ]
-        if not self.partitions:
-            raise Missing(empty_text(run, "logs", "This run has no log yet."))
+        self.partitions = self._existing_partitions()
         self.say = Sentences(self.logs, self.partitions)
-        self.deeds: list[Deed] = []
-        self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
+
         equals = equals_in(run.account)
-        deeds = [*deeds_of(run, self.partitions, equals), *self.logs.cursors.deeds]
-        topics = {partition.topic for partition in self.partitions}
-        chosen_clients = self.choice.clients
-        kills = kills_to_tell(run.account, self._consumers(), topics, chosen_clients, run.before)
-        self.kills = [it for it in kills if not group or self.logs.is_in(group, it.node, it.moment)]
-        for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
-            if deed.partition not in self.history or deed.moment > run.last:
-                continue
-            self.history[deed.partition].append(deed)
-            if deed.moment > run.before:
-                self.deeds.append(deed)
+        self.history: dict[Partition, list[Deed]] = {each: [] for each in self.partitions}
+        self.deeds: list[Deed] = []  # only those in the chosen span
+        self._collect_deeds(equals)
         self.notable = [deed for deed in reversed(self.deeds) if deed.kind in NOTABLE]
         self.notable.sort(key=lambda deed: NOTABLE.index(deed.kind))
+        self.kills = self._kills(group)
+
         self.tracks = self._choose_tracks()
         self.paint = Paint(run, list(self.tracks), equals)
         self.order = self._order()
+
         series = list(self._series())
-        subjects = [_subject_of(deeds[0]) for deeds in series]
-        fatal = [number for number, (kind, _) in enumerate(subjects) if kind in KILLS.values()]
-        chosen = chosen_steps(subjects, fatal[:MOST_KILLS])
+        chosen = _choose_steps(series)
         self.film = Film(
             lanes=[self.logs.lane(partition) for partition in self.tracks],
             steps=list(self._steps(series, chosen)),
@@ -124,19 +121,49 @@ class Story:
         )
         self.note = self._note(skipped=len(series) - len(chosen))
 
+    def _existing_partitions(self) -> list[Partition]:
+        last = self.run.last
+        existing = [each for each in self.choice.partitions if first_moment(each.leader) <= last]
+        if not existing:
+            raise Missing(empty_text(self.run, "logs", "This run has no log yet."))
+        return existing
+
+    def _collect_deeds(self, equals: Iterable[Sent]) -> None:
+        deeds = [*deeds_of(self.run, self.partitions, equals), *self.logs.cursors.deeds]
+        for deed in sorted(filter(self.choice.has, deeds), key=moment_of):
+            if deed.partition not in self.history or deed.moment > self.run.last:
+                continue
+            self.history[deed.partition].append(deed)
+            if deed.moment > self.run.before:
+                self.deeds.append(deed)
+
+    def _kills(self, group: str | None) -> list[Kill]:
+        run = self.run
+        topics = {partition.topic for partition in self.partitions}
+        consumers = self._consumers()
+        kills = kills_to_tell(run.account, consumers, topics, self.choice.clients, run.before)
+        if not group:
+            return kills
+        return [kill for kill in kills if self.logs.is_in(group, kill.node, kill.moment)]
+
     def _consumers(self) -> set[str]:
-        """Those that read these logs, or whose programs write to them."""
+        """The consumers that read the chosen partitions, or whose programs write to them."""
         account = self.run.account
-        writes = (it for it in account.writes.all if it.partition in self.history)
-        programs = {account.programs.get(it.producer) for it in writes} - {None}
-        others = {read.consumer for read in account.reads.all if not self.choice.clients}
+        writes = (write for write in account.writes.all if write.partition in self.history)
+        programs = {account.programs.get(write.producer) for write in writes} - {None}
         readers = {who for partition in self.partitions for who in self.logs.cursors[partition]}
-        writers = {who for who in others if account.programs.get(who) in programs}
-        return readers & self.choice.readers | writers
+        readers &= self.choice.readers
+        if self.choice.clients:
+            return readers
+        all_readers = {read.consumer for read in account.reads.all}
+        return readers | {who for who in all_readers if account.programs.get(who) in programs}
 
     # --- steps ---
     def _series(self) -> Iterator[list[Deed]]:
-        """Neighbouring deeds of one kind and one actor make one step, if a lane shows any."""
+        """The replay's possible steps, each a list of consecutive `Deed`s of one kind and actor.
+
+        A step that concerns none of the drawn partitions is left out.
+        """
         acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
         for kill in self.kills:
             if kill.moment > self.run.before:
@@ -156,15 +183,17 @@ class Story:
             lesson = self.say.lesson(self.deeds[0])
             yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
+
         for number in chosen:
             deeds = series[number]
-            moment = deeds[-1].moment
-            if deeds[0].kind not in KILLS.values():  # a later picture may show the restart
-                is_last = deeds is series[-1]
-                moment = (
-                    last if is_last else max(moment, self._moment_before(series[number + 1][0]))
-                )
+            if deeds[0].kind in KILLS.values():  # a later picture might already show the restart
+                moment = deeds[-1].moment
+            elif deeds is series[-1]:
+                moment = last
+            else:
+                moment = max(deeds[-1].moment, self._moment_before(series[number + 1][0]))
             yield self._step(moment, deeds, self.say.step(deeds))
+
         kills = untold_kills(self.kills, waits_in(self.run, "logs", self.choice.clients))
         summary = self.say.summary(self.deeds, self.notable, self.choice.readers, kills)
         if self.order and summary:
@@ -172,7 +201,10 @@ class Story:
         yield self._step(last, [], self._ending(paragraph(summary, keyless)))
 
     def _moment_before(self, deed: Deed) -> int:
-        """A poll reports its new position a few events before its read, and "more" shows that."""
+        """The last moment at which a write, a read or another `Deed` has no visible effect yet.
+
+        A poll reports its new position a few events before its read, and **more** shows that.
+        """
         events = self.run.trace.events
         moment = deed.moment
         while deed.kind == "read" and moment and events[moment].time == events[deed.moment].time:
@@ -189,7 +221,7 @@ class Story:
         return Step(sentence=sentence, rows=rows, who=self.logs.name(who), kind=kind, moment=moment)
 
     def _order(self) -> list[Received]:
-        """What a topic's only reader has got, if it has not got it in the order of sending."""
+        """The records that a topic's only reader has got, unless they came in order of sending."""
         account = self.run.account
         reads = [read for read in account.reads.all if read.partition in self.tracks]
         reads = [read for read in reads if read.consumer in self.choice.readers and read.is_polled]
@@ -210,6 +242,7 @@ class Story:
         ]
 
     def _ending(self, said: str) -> str:
+        """The last step's text: `said`, or else that nothing has happened, and who still waits."""
         if not said:
             if not self.run.has_span:
                 return empty_text(self.run, "logs", "No record has reached the log.")
@@ -218,8 +251,8 @@ class Story:
 
     def _note(self, skipped: int) -> str:
         tracks = self.tracks.values()
-        hidden_readers = [name for it in tracks for name in it.all_readers[MOST_READERS:]]
-        hidden_groups = [name for it in tracks for name in it.all_groups[MOST_READERS:]]
+        hidden_readers = [name for track in tracks for name in track.all_readers[MOST_READERS:]]
+        hidden_groups = [name for track in tracks for name in track.all_groups[MOST_READERS:]]
         return paragraph(
             choices_text("client", map(self.logs.name, hidden_readers)),
             choices_text("group", hidden_groups),
@@ -228,7 +261,7 @@ class Story:
         )
 
     def _choose_tracks(self) -> dict[Partition, Track]:
-        """The most eventful partitions, and then the longest."""
+        """The partitions to draw: first those with a loss or another surprise, then the longest."""
         wanted = [deed.partition for deed in self.notable if deed.kind not in ROUTINE]
         wanted += sorted(self.partitions, key=self.run.reach, reverse=True)
         chosen = first_few(wanted, MOST_PARTITIONS)
@@ -237,6 +270,13 @@ class Story:
             for partition, deeds in self.history.items()
             if partition in chosen
         }
+
+
+def _choose_steps(series: list[list[Deed]]) -> list[int]:
+    """The indexes of the steps that the replay shows. The first kills are always among them."""
+    subjects = [_subject_of(deeds[0]) for deeds in series]
+    kills = [number for number, (kind, _) in enumerate(subjects) if kind in KILLS.values()]
+    return chosen_steps(subjects, kills[:MOST_KILLS])
 
 
 def _subject_of(deed: Deed) -> tuple[str, str]:

@@ -9,22 +9,26 @@ from typing import NamedTuple
 
 
 class Look(NamedTuple):
-    """MARKS in offsets.logs.js has the marks and their words."""
+    """How a record is drawn: its colour and its mark. See MARKS in offsets.logs.js."""
 
-    colour: int = 0
-    mark: str = ""
-    detail: str = ""  # a name in the mark's words
+    colour: int = 0  # a number in the palette; 0 is neutral
+    mark: str = ""  # such as "skipped" or "aborted"
+    detail: str = ""  # the reader or topic that the mark's caption names
     times: int = 1  # how often the record was read or written
     former: int | None = None  # the colour of its first reader
 
 
 Marks = dict[tuple[int, str], Look]  # by offset and mark
 Stripe = dict[str, object]
-"""The `first` offset, the `end`, and those fields of a look that differ from the default."""
+"""Neighbouring records that look alike: their "first" and "end" offsets, and those fields of
+their `Look` that differ from the default."""
 
 
 def add_marks(looks: list[Look], marks: Marks) -> Iterable[list[Look]]:
-    """A record can show only one mark. Returns a layer for each kind of the others."""
+    """Put marks on the records in `looks`, and return those marks for which there is no room.
+
+    A record can show only one mark, so each further kind gets a layer, with a look for each offset.
+    """
     layers: dict[str, list[Look]] = defaultdict(lambda: [Look()] * len(looks))
     for (offset, mark), look in marks.items():
         old = looks[offset]
@@ -36,7 +40,10 @@ def add_marks(looks: list[Look], marks: Marks) -> Iterable[list[Look]]:
 
 
 def stripes_of(looks: Sequence[Look], grain: int) -> list[Stripe]:
-    """`looks` has one for each offset. Within `grain` records, equal looks are put together."""
+    """Merge the looks of a log's records, one for each offset, into ranges that look alike.
+
+    Within `grain` records, equal looks are put together even if they are not neighbours.
+    """
     stripes = []
     first = 0
     for look, count in _pooled(looks, grain):
@@ -48,7 +55,10 @@ def stripes_of(looks: Sequence[Look], grain: int) -> list[Stripe]:
 
 
 def _pooled(looks: Sequence[Look], grain: int) -> Iterator[tuple[Look, int]]:
-    """Every look keeps its number of records, and a long run also keeps its exact place."""
+    """The looks of a log as (look, count) pairs, with equal ones merged within `grain` records.
+
+    Every look keeps its number of records, and a long series of one look keeps its exact place.
+    """
     pool: Counter[Look] = Counter()
     for look, alike in groupby(looks):
         count = len(list(alike))

@@ -19,20 +19,22 @@ from minikafka.viz.views.run import first_moment
 
 
 class ReadRow(Row):
+    """One partition at one step of `Offsets`. An offset is ABSENT (-1) if there is none."""
+
     readers: list[list[str | int | None]]
-    """Name, cursor, ending, group and lag, what an open transaction holds back, the offset from
-    which the lag counts, the verb, and the colour."""
-    commits: list[list[str | int]]  # a group and its offset
-    losses: list[list[str | int]]  # the kind, the first offset and the number of records
+    """Nine values for each consumer in the picture; `Track._reader` explains them."""
+    commits: list[list[str | int]]  # a group and its committed offset
+    losses: list[list[str | int]]  # "lose" or "drop", the first offset and the number of records
     kills: list[list[str | int]]
-    """For each reader that reads again after a kill: its name, the words, and the offset at which
-    it was last killed. That is ABSENT until it reads again, because its label tells it so far."""
-    writers: list[str]
-    touched: list[int]  # the named records that this step has written or read
+    """For each consumer that reads again after a kill: its name, words such as "was killed at 4",
+    and the offset of its last kill. Until it reads again, the words are empty and the offset is
+    ABSENT, because the consumer's own label shows the kill."""
+    writers: list[str]  # the clients that have written to it so far
+    touched: list[int]  # the offsets that this step has written or read, if `records` is filled
 
 
 class Track:
-    """Chooses what a partition's lane shows, and makes its row for each step."""
+    """Chooses the readers and groups to draw for one partition, and makes its row for each step."""
 
     def __init__(
         self, logs: Logs, partition: Partition, deeds: list[Deed], choice: Choice, kills: list[Kill]
@@ -40,34 +42,43 @@ class Track:
         self.run = logs.run
         self.logs = logs
         self.partition = partition
+        self.cursors = logs.cursors[partition]
+        self.commits = partition.commits
+
         self.writers: dict[str, int] = {}  # each with the moment of its first write
         for deed in deeds:
             if deed.kind == "write":
                 self.writers.setdefault(logs.name(deed.who), deed.moment)
-        self.cursors = logs.cursors[partition]
-        self.commits = partition.commits
-        told = [deed for deed in deeds if deed.moment > self.run.before]
-        self.losses = [deed for deed in told if deed.kind in ("lose", "drop")]
-        self._moves = {(deed.batch, deed.first) for deed in told if deed.kind == "rekey"}
+        in_span = [deed for deed in deeds if deed.moment > self.run.before]
+        self.losses = [deed for deed in in_span if deed.kind in ("lose", "drop")]
+        self._moves = {(deed.batch, deed.first) for deed in in_span if deed.kind == "rekey"}
 
-        last = {name: it.last for name, it in self.cursors.items() if name in choice.readers}
-        self.all_readers = sorted(last, key=lambda it: (not last[it].is_reading, last[it].next))
-        """Those that still read come first, and among them those that are furthest behind."""
+        self.all_readers = self._ranked_readers(choice)
         self.readers = sorted(self.all_readers[:MOST_READERS], key=logs.order_of)
         self.kills: dict[str, list[Kill]] = defaultdict(list)
         for kill in kills:
             if kill.node in self.readers and self.cursors[kill.node].at(kill.moment - 1).is_reading:
                 self.kills[kill.node].append(kill)
+
         self.readings = self._readings()
-        self.all_groups = []
-        for group, commits in self.commits.items():
-            if group in choice.groups and first_moment(commits) <= self.run.last:
-                self.all_groups.append(group)
-        self.all_groups.sort(key=lambda group: group not in self.readings)
+        self.all_groups = self._ranked_groups(choice)
         self.groups = self.all_groups[:MOST_READERS]
 
+    def _ranked_readers(self, choice: Choice) -> list[str]:
+        """The partition's consumers, sorted by whether they have ended, and then by position."""
+        last = {who: cursor.last for who, cursor in self.cursors.items() if who in choice.readers}
+        return sorted(last, key=lambda who: (not last[who].is_reading, last[who].next))
+
+    def _ranked_groups(self, choice: Choice) -> list[str]:
+        """The groups that have committed in the partition. Those in `readings` come first."""
+        groups = []
+        for group, commits in self.commits.items():
+            if group in choice.groups and first_moment(commits) <= self.run.last:
+                groups.append(group)
+        return sorted(groups, key=lambda group: group not in self.readings)
+
     def _readings(self) -> dict[str, Reading]:
-        """By the name of a group, or of a consumer without one."""
+        """What the first few readers have read, by group, or by consumer if that has no group."""
         members = defaultdict(list)
         for client in self.all_readers:
             group = self.logs.group_of(client, self.run.last, self.partition)
@@ -78,7 +89,7 @@ class Track:
         }
 
     def row(self, moment: int, deeds: list[Deed], paint: Paint) -> ReadRow:
-        """The partition at a moment, just after these deeds."""
+        """What the picture shows of the partition at a moment. `deeds` have just happened."""
         records = stored_in(self.partition, moment)
         looks = [paint.look(record, moment) for record in records]
         row = self.logs.row(self.partition, moment, looks, self._marks(records, moment, paint))
@@ -117,6 +128,7 @@ class Track:
             yield [self.logs.name(who), words, offset]
 
     def _marks(self, records: list[Stored], moment: int, paint: Paint) -> Marks:
+        """The marks on records that were skipped, read again, reordered or otherwise unusual."""
         marks = {}
         for name, reading in self.readings.items():
             for key, look in reading.surprises(records, moment).items():
@@ -136,12 +148,12 @@ class Track:
         held = max(0, log.high_watermark.at(seen) - end)
         return [
             self.logs.name(name),
-            offset,
-            ended,
-            group,
-            self.logs.lag_of(name, self.partition, moment),
-            held,
-            self.logs.lag_start(name, self.partition, moment),
-            self.logs.verb_of(name),
+            offset,  # the next one that its program gets
+            ended,  # why it no longer reads, or ""
+            group,  # or None
+            self.logs.lag_of(name, self.partition, moment),  # in offsets; None if it is unknown
+            held,  # how many offsets an open transaction holds back from it
+            self.logs.lag_start(name, self.partition, moment),  # the offset at which its lag begins
+            self.logs.verb_of(name),  # "read" or "fetched"
             self.run.colours.of_reader(name),
         ]

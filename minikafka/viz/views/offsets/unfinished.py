@@ -19,6 +19,8 @@ MOST_COMPARED = 500
 
 
 class Unfinished(NamedTuple):
+    """A record that a consumer has read and committed, but that its program has not passed on."""
+
     moment: int  # the consumer's end
     read: Read
     output: str  # the topic that lacks its value
@@ -39,7 +41,10 @@ def _is_committed(read: Read, moment: int) -> bool:
 
 
 def _last_polls(account: Account) -> Iterator[tuple[int, list[Read], int]]:
-    """When a consumer has ended between two polls, its reads, and how many the last poll had."""
+    """Each consumer that has ended between two polls, with what it had read.
+
+    Yields the moment of its end, its reads, and how many of them its last poll had.
+    """
     by_consumer = defaultdict(list)
     for read in account.reads.all:
         by_consumer[read.consumer].append(read)
@@ -61,7 +66,7 @@ def _last_polls(account: Account) -> Iterator[tuple[int, list[Read], int]]:
 def _output_of(
     account: Account, reads: list[Read], last_count: int, end: int
 ) -> tuple[str, list[Read]]:
-    """The topic to which a program passes its values on, and the last reads that it lacks."""
+    """The topic to which a program copies its values, and the last reads that the topic lacks."""
     inputs = {read.partition.topic for read in reads}
     outputs: dict[str, dict[bytes, int]] = defaultdict(dict)  # when each value was first sent
     program = account.programs.get(reads[0].consumer)
@@ -71,13 +76,15 @@ def _output_of(
         if is_own and is_output and reads[0].moment <= write.opened <= end:
             for send in write.sends:
                 outputs[send.topic].setdefault(bytes(send.value or b""), write.opened)
+
     sends = [account.writes.send_at(read.batch, read.offset) for read in reads]
-    values = [send.value or b"" if send else b"" for send in sends]
+    values = [send.value if send and send.value else b"" for send in sends]
     for topic, moments in outputs.items():
         text = b"\n".join(moments)
         found = [bool(value) and value in text for value in values]
         count = sum(found)
         if count >= max(2, len(reads) - last_count) and all(found[:count]):
             sent = next((at for value, at in moments.items() if values[count - 1] in value), 0)
-            return topic, reads[count:] if _is_committed(reads[count - 1], sent) else []
+            commits_before_sending = _is_committed(reads[count - 1], sent)
+            return topic, reads[count:] if commits_before_sending else []
     return "", []

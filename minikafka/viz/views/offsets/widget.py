@@ -1,4 +1,4 @@
-"""Logs, and the position of each reader."""
+"""The `Offsets` widget, which shows logs and each reader's position, and its built-in story."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ NOTHING_DONE = {
         for name in READERS
     },
 }
-"""The two sentences for an act that writes, reads and moves nothing."""
+"""For each button, the sentences before and after a click that writes, reads and moves nothing."""
 
 
 class _Clients:
-    """The engine's broker, with the shop and the readers."""
+    """The built-in story's broker, producer and two consumers, which are those of the engine."""
 
     def __init__(self, sim: Simulator) -> None:
         sim.broker()
@@ -58,7 +58,7 @@ class _Clients:
 
 
 class _TinyClients:
-    """The same with a tiny Kafka. Its consumer has no `seek`."""
+    """The built-in story's broker, producer and two consumers, which are those of a tiny Kafka."""
 
     def __init__(self, sim: Simulator, kafka: Any) -> None:
         kafka.cluster(sim, brokers=1)
@@ -75,7 +75,7 @@ class _TinyClients:
 
     def rewind(self, name: str) -> None:
         reader = self._readers[name]
-        with reader.host.entered():
+        with reader.host.entered():  # a tiny consumer has no `seek`
             reader.fetched.clear()
             reader.move(0, 0)
 
@@ -99,9 +99,10 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
 
     shown = ("film",)
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The lanes and the steps."""
+    """The logs and the steps that offsets.js draws: a `Film` of story.py."""
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The built-in story's orders and positions, what the last act did, and the count of acts."""
+    """The state of the built-in story: the "orders" in its log, each reader's next offset in
+    "positions", the "last" act with its offset, and the "count" of acts so far."""
 
     def __init__(
         self,
@@ -133,7 +134,10 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             self._do(what)
 
     def act(self, what: str) -> None:
-        """Send an order, let a reader read one, or rewind audit. Raises ValueError."""
+        """Do what a button does: send an order, let a reader read one, or rewind audit.
+
+        Raises ValueError for any other act, or if the view shows your own run.
+        """
         if not self.is_built_in:
             raise ValueError("a view never changes your run; use its clients, and draw it again")
         if what not in NOTHING_DONE:
@@ -143,7 +147,8 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             self._begin(audit_reads=2)
         self.sim.run(1)  # so that a span of time has only this act
         since_ms = self.sim.now / MS
-        self._last: list[Any] = [what, None if starts_again else self._do(what)]
+        offset = None if starts_again else self._do(what)
+        self._last: list[Any] = [what, offset]
         with self.hold_sync():
             self._draw(Run(self.sim, since_ms=since_ms))
             self._renew_instrument()
@@ -155,7 +160,7 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         return f"Offsets({', '.join(names)})"
 
     def _do(self, what: str) -> int | None:
-        """Returns the offset that the act has written, read or left, if any."""
+        """Do what a button does. Returns the offset written, read or rewound from, if any."""
         if what == "send":
             self._clients.send(ORDERS[self._sent % len(ORDERS)].encode())
             self._sent += 1
@@ -176,7 +181,7 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
         return traits
 
     def _note_act(self, film: Film) -> dict[str, object]:
-        """Make the film answer the last act. Returns the new `log`."""
+        """Adapt the replay to the last click on a button. Returns the new value of `log`."""
         what, offset = self._last
         step = film["steps"][-1]
         if offset is None or (what == "rewind" and offset == 0):
@@ -198,11 +203,18 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
     def _make_instrument(self) -> LogStrip:
         run = self._drawn
         programs = run.account.programs
-        names = {it: name for it, name in short_names(run.account).items() if name not in programs}
-        strip = LogStrip._behind(run.trace, sorted({it.topic for it in run.partitions}), names)
+        names = {
+            node: name for node, name in short_names(run.account).items() if name not in programs
+        }
+        topics = sorted({partition.topic for partition in run.partitions})
+        strip = LogStrip._behind(run.trace, topics, names)
         strip.moment = max(0, bisect_right(strip._story.moments.time_us, run.until) - 1)
+
+        nodes = {}  # of the readers, by their short names
+        for partition in run.partitions:
+            for node in names.keys() & partition.positions:
+                nodes[names[node]] = node
         readers = (name for lane in strip._story.lanes for name in lane.readers)
-        nodes = {names[it]: it for each in run.partitions for it in names.keys() & each.positions}
         colours = {name: run.colours.of_reader(nodes.get(name, name)) for name in readers}
         if self.film.get("legend"):  # keys or transactions have the colours
             colours = dict.fromkeys(colours, 0)
