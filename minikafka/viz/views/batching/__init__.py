@@ -1,1 +1,1 @@
-"""`Batching`: widget.py has its class, and batching.js draws it."""
+"""The view `Batching`: a producer's batches. widget.py has its class, and batching.js draws it."""

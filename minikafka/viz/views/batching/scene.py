@@ -1,4 +1,7 @@
-"""What batching.js draws: some batches of one producer, and totals for all. Times are in µs."""
+"""The data that batching.js draws: some batches of one producer, and totals for all its batches.
+
+Times are in µs since the run began, and durations in µs. A *lane* is the row of one partition.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,10 @@ from minikafka.wire.messages.produce import ProduceResponse
 
 MOST_BATCHES = 12
 MOST_LANES = 4
-MOST_RECORDS = 20
+MOST_RECORDS = 20  # that are drawn in one batch
 SLACK_US = 100
-"""A busy machine handles a timer a little late."""
-LONG_US = 50 * MS
+"""How long after linger.ms a batch still counts as on time. A busy machine handles timers late."""
+LONG_US = 50 * MS  # a shorter wait is not unusual
 OBSTACLES = {
     "leader": "down",
     "broker": "down",
@@ -31,110 +34,119 @@ OBSTACLES = {
     "requests in flight": "flight",
     "earlier batch": "order",
 }
-"""The label for each `Write.waited_for`."""
-USUAL_OBSTACLES = ("connection", "id")
+"""What can hold back a batch that is ready: the drawing's label for each `Write.waited_for`."""
+USUAL_OBSTACLES = ("connection", "id")  # every new producer waits for these
 
 
 class Try(TypedDict):
-    request: int
+    """One attempt to send a batch to a broker. Times are in µs."""
+
+    request: int  # the id of the event that sent it, which all batches of a request share
     broker: str
-    left: int
-    ended: int | None
-    error: str
+    left: int  # when the request was sent
+    ended: int | None  # when the response came or the connection broke; None if not in time
+    error: str  # the error's name, "no answer", or ""
 
 
 class DrawnBatch(TypedDict):
-    reason: str
-    obstacle: str
-    closed: int | None
-    outcome: str
-    ended: int | None
-    lane: int
-    count: int
-    size: int
-    times: list[int | None]
-    records: list[Texts]
-    colours: list[int]
+    """A batch in the picture, from its first record to its outcome. Times are in µs."""
+
+    reason: str  # why it left: a key of REASONS in batching.words.js, "unknown" or ""
+    obstacle: str  # what held it back when it was ready: a value of OBSTACLES, "late" or ""
+    closed: int | None  # when it stopped taking records, or None
+    outcome: str  # see `_outcome`; "" if it has none yet
+    ended: int | None  # when it got its outcome, or None
+    lane: int  # an index into `Scene.lanes`
+    count: int  # of all its records
+    size: int  # bytes in its last request; 0 if it has not left
+    times: list[int | None]  # when each drawn record joined it
+    records: list[Texts]  # the key and value of each drawn record; empty in the built-in story
+    colours: list[int]  # of each drawn record's key; 0 is neutral
     tries: list[Try]
     is_written_twice: NotRequired[bool]
     is_untimed: NotRequired[bool]  # its `times` are only its departure
 
 
 class Omitted(TypedDict):
-    """Neighbouring batches of a lane that are inside the time axis, but are not drawn."""
+    """Consecutive batches of one partition that are inside the time axis, but are not drawn."""
 
-    lane: int
-    count: int
-    since: int
-    until: int
+    lane: int  # an index into `Scene.lanes`
+    count: int  # of batches
+    since: int  # when the first was opened, in µs
+    until: int  # when the last stopped waiting in the producer, in µs
 
 
 class Total(TypedDict):
-    records: int
-    batches: int
-    requests: int
-    reasons: dict[str, int]  # a full batch that has waited counts for both
-    longest: int | None  # wait in the producer, if all waits are known
-    obstacle: str  # of that batch
-    slowest: int  # wait of a request for its acknowledgement
-    opened: int  # batches, with those that have not left
-    retried: int
+    """The figures for the summary sentence, which count the producer's undrawn batches too."""
+
+    records: int  # that have left the producer
+    batches: int  # that have left the producer
+    requests: int  # including retries
+    reasons: dict[str, int]  # batches, by why they left; a full one that was held back counts twice
+    longest: int | None  # the longest wait in the producer, in µs; None if a wait is unknown
+    obstacle: str  # what held back the batch with that wait
+    slowest: int  # the longest wait of a request for its acknowledgement, in µs
+    opened: int  # all batches, including those that have not left
+    retried: int  # batches that were sent more than once
     duplicates: int  # records that are written twice
-    outcomes: dict[str, int]
-    unsent: int
-    errors: dict[str, int]  # how many batches got each
-    blocked: int
-    raised: int
+    outcomes: dict[str, int]  # records, by the `_outcome` of their batch
+    unsent: int  # records that have failed before they left
+    errors: dict[str, int]  # batches, by the name of an error that they got
+    blocked: int  # calls of `send` that have waited for buffer.memory
+    raised: int  # calls of `send` that have raised an error
 
 
 class Scene(TypedDict):
-    has_sizes: bool
-    since: int
-    until: int
-    linger: int
-    most_in_flight: int
-    keys: dict[str, str | None]  # by colour
-    dots: list[list[int | None]]  # the time and the colour of each record
-    strip: Strip | None  # if not all batches are drawn
-    lanes: list[str]
+    """Everything that batching.js draws. Times are in µs since the run began."""
+
+    has_sizes: bool  # whether batches are labelled with their bytes
+    since: int  # the start of the time axis
+    until: int  # its end
+    linger: int  # linger.ms, in µs
+    most_in_flight: int  # max.in.flight.requests.per.connection
+    keys: dict[str, str | None]  # the legend: the key for each colour's number
+    dots: list[list[int | None]]  # the time and the colour of each record, or of a sample of many
+    strip: Strip | None  # an overview of all batches; None if all are drawn
+    lanes: list[str]  # the names of the partitions
     brokers: list[str]
     batches: list[DrawnBatch]
     omitted: NotRequired[list[Omitted]]
-    blocks: list[Block]
+    blocks: list[Block]  # the first calls of `send` that have blocked or failed
     outages: list[Outage]
     total: Total
     is_outside: NotRequired[bool]  # a real client's waits count from its records' timestamps
 
 
 def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool) -> Scene:
-    """The values of the built-in story are only filling, so they are not named."""
+    """The scene that shows the batches `drawn` of one producer.
+
+    The values of the built-in story only fill the batches, so they are not shown.
+    """
     lanes = lanes_of(drawn)
     batches = [_batch(run, write, lanes, is_named=not is_built_in) for write in drawn]
+
+    # The time axis covers these batches, and the first `send` that has blocked or failed.
     starts = [opened_us(run, write) for write in drawn]
     ends = [batch["ended"] for batch in batches]
     for block in sender.troubles[:1]:
         starts.append(block["since"])
         ends.append(block["until"])
-    blocks = [block for block in sender.troubles if block["since"] <= max(starts)]
     since = min(starts)
     until = max(run.until if end is None else end for end in ends)
+
+    blocks = [block for block in sender.troubles if block["since"] <= max(starts)]
     brokers = _brokers(run, drawn, since)
     has_filled = any(batch["reason"] in ("full", "split") for batch in batches)
     omitted = list(_omitted(run, sender.writes, drawn, since, until))
-    others = [write for writes in omitted for write in writes]
-    sends = [send for write in others if is_timed(write) for send in write.sends]
-    sends = [send for send in sends if since <= _entered_us(send) <= until]
-    stride = (sum(write.count for write in drawn) + len(sends)) // MOST_DOTS + 1
-    dotted = [send for write in drawn if is_timed(write) for send in write.sends[::stride]]
-    dotted += sends[::stride]
+    undrawn = [write for writes in omitted for write in writes]
     scene = Scene(
         has_sizes=(sender.is_compressed or has_filled) and not is_built_in,
         since=since,
         until=until,
         linger=sender.settings.get("linger_ms", 0) * MS,
         most_in_flight=sender.settings.get("max_in_flight_requests_per_connection", 1),
-        keys=_keys(run, drawn + others),
-        dots=[[_entered_us(send), run.colours.of_key(send.key)] for send in dotted],
+        keys=_keys(run, drawn + undrawn),
+        dots=_dots(run, drawn, undrawn, since, until),
         strip=_strip(run, sender.writes, since, until) if len(drawn) < len(sender.writes) else None,
         lanes=[lane.name for lane in lanes],
         brokers=sorted(brokers, key=lambda name: (len(name), name)),
@@ -154,14 +166,33 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
     return scene
 
 
+def _dots(
+    run: Run, drawn: list[Write], undrawn: list[Write], since: int, until: int
+) -> list[list[int | None]]:
+    """The time and the colour of each record on the time axis. Of many, it takes every n-th."""
+    undrawn_sends = [send for write in undrawn if is_timed(write) for send in write.sends]
+    undrawn_sends = [send for send in undrawn_sends if since <= _entered_us(send) <= until]
+    stride = (sum(write.count for write in drawn) + len(undrawn_sends)) // MOST_DOTS + 1
+    sends = [send for write in drawn if is_timed(write) for send in write.sends[::stride]]
+    sends += undrawn_sends[::stride]
+    return [[_entered_us(send), run.colours.of_key(send.key)] for send in sends]
+
+
 def _omitted(
     run: Run, writes: list[Write], drawn: list[Write], since: int, until: int
 ) -> Iterator[list[Write]]:
-    """The other batches of each lane that wait in this time. One slow batch can span many."""
+    """The undrawn batches that wait in a drawn partition in this time, as lists of neighbours.
+
+    There can be many, because one slow batch makes the time axis long.
+    """
     for lane in lanes_of(drawn):
-        own = [write for write in writes if write.partition is lane]
-        inside = [it for it in own if opened_us(run, it) <= until and _left_us(run, it) >= since]
-        for is_drawn, neighbours in groupby(inside, drawn.__contains__):
+        waiting = [
+            write
+            for write in writes
+            if write.partition is lane
+            if opened_us(run, write) <= until and _left_us(run, write) >= since
+        ]
+        for is_drawn, neighbours in groupby(waiting, drawn.__contains__):
             if not is_drawn:
                 yield list(neighbours)
 
@@ -182,10 +213,12 @@ def _entered_us(send: Send) -> int:
 
 
 def is_timed(write: Write) -> bool:
+    """Whether the time of each `send` in a batch is known. For a real client, it may not be."""
     return not write.is_foreign or all(send.sent_us is not None for send in write.sends)
 
 
 def opened_us(run: Run, write: Write) -> int:
+    """When a batch got its first record, or else when the run first shows the batch."""
     if not is_timed(write):
         return run.history.time_of(write.opened)
     return min(map(_entered_us, write.sends if write.is_foreign else write.sends[:1]))
@@ -196,18 +229,23 @@ def ended_us(run: Run, write: Write) -> int:
 
 
 def _strip(run: Run, writes: list[Write], since: int, until: int) -> Strip:
-    """A batch stands where it leaves, because a burst opens all its batches in the same µs."""
+    """The overview of all batches of a large run, each marked as sent, unsent or in trouble.
+
+    A batch stands where it leaves, because a burst opens all its batches in the same µs.
+    """
     marks = []
     for write in writes:
         left = run.history.time_of(write.attempts[0].left) if write.attempts else None
         kind = "busy" if left else "idle"
-        marks.append((left or ended_us(run, write), "failed" if is_in_trouble(write) else kind))
+        if is_in_trouble(write):
+            kind = "failed"
+        marks.append((left or ended_us(run, write), kind))
         until = max(until, ended_us(run, write))
     return strip_of(marks, min(since, opened_us(run, writes[0])), until)
 
 
 def _keys(run: Run, drawn: list[Write]) -> dict[str, str | None]:
-    """Keys get their colours only if there are several."""
+    """The legend, which maps each colour to its key. It is empty unless there are several keys."""
     keys = {send.key and bytes(send.key) for write in drawn for send in write.sends}
     names = {str(run.colours.of_key(key)): text_of(key) for key in keys}
     names.pop("0", None)
@@ -215,6 +253,7 @@ def _keys(run: Run, drawn: list[Write]) -> dict[str, str | None]:
 
 
 def _brokers(run: Run, drawn: list[Write], since: int) -> set[str]:
+    """The brokers to draw: the batches' leaders, and absent replicas that may have delayed them."""
     moment = run.history.moment_at(since)
     down = outages(run, {name for write in drawn for name in write.partition.replicas})
     brokers = set()
@@ -239,7 +278,7 @@ def _absent_replicas(run: Run, write: Write, down: list[Outage]) -> Iterator[str
 
 def _batch(run: Run, write: Write, lanes: list[Partition], *, is_named: bool) -> DrawnBatch:
     sends = sorted(write.sends, key=_entered_us) if write.is_foreign else write.sends
-    if write.count > MOST_RECORDS:
+    if write.count > MOST_RECORDS:  # take evenly spaced ones, from the first to the last
         last = write.count - 1
         sends = [sends[step * last // (MOST_RECORDS - 1)] for step in range(MOST_RECORDS)]
     attempts = write.attempts[:-1][:MOST_BATCHES] + write.attempts[-1:]
@@ -285,6 +324,7 @@ def _time(run: Run, moment: int | None) -> int | None:
 
 
 def _wait_us(run: Run, write: Write) -> int:
+    """How long a batch has waited in the producer, from its first record to its first request."""
     return run.history.time_of(write.attempts[0].left) - opened_us(run, write)
 
 
@@ -293,23 +333,25 @@ def _linger_us(write: Write) -> int:
 
 
 def _has_fixed_settings(write: Write) -> bool:
-    """Only the engine's producer has. A program may change a tiny one's at any time."""
+    """Whether a batch's producer cannot change its settings. A tiny one can, at any time."""
     return "bootstrap_servers" in (write.sends[0].settings or {})
 
 
 def _obstacle(run: Run, write: Write) -> str:
-    """What has kept a batch that was ready, or ""."""
+    """The label for what has held back a batch that was ready to leave, or "" if nothing has."""
     if write.is_foreign:
         return ""
     obstacle = OBSTACLES.get(write.waited_for or "", "")
     if not write.attempts or (write.reason == "full" and obstacle not in USUAL_OBSTACLES):
         return obstacle
+
     late_us = _wait_us(run, write) - _linger_us(write)
     has_mostly_lingered = obstacle in USUAL_OBSTACLES and late_us < _linger_us(write)
     if late_us <= SLACK_US or has_mostly_lingered:
         return ""
     if obstacle or _has_fixed_settings(write):
         return obstacle or "late"
+
     events = run.trace.events  # a tiny producer does not report its wait for a response
     cause = events[events[write.attempts[0].left].cause]
     is_response = cause.kind == "delivered" and type(cause.what.body) is ProduceResponse
@@ -317,7 +359,7 @@ def _obstacle(run: Run, write: Write) -> str:
 
 
 def _reason(run: Run, write: Write) -> str:
-    """The label for what the producer has said. batching.words.js has the words for each."""
+    """The label for why a batch has left, such as "full". batching.words.js has the words."""
     if write.is_foreign:
         return ""
     reason = write.reason or ("unknown" if write.attempts else "")
@@ -328,6 +370,7 @@ def _reason(run: Run, write: Write) -> str:
         return obstacle
     if reason != "linger":
         return reason
+
     late_us = _wait_us(run, write) - _linger_us(write)
     if late_us < 0:  # a learner's function has decided so
         return "early" if _has_fixed_settings(write) else "unknown"
@@ -337,6 +380,11 @@ def _reason(run: Run, write: Write) -> str:
 
 
 def _outcome(write: Write) -> str:
+    """The label for what has become of a batch, as far as its producer knows.
+
+    It is "acknowledged", "unconfirmed" (acks=0), "failed", "dropped" (the producer has died),
+    "waiting" (not sent yet), "flying" (sent, but not acknowledged yet) or "unknown".
+    """
     if write.outcome == "acknowledged" and write.acks == 0:
         return "unconfirmed"
     if write.outcome == "waiting" and write.attempts:
@@ -357,16 +405,19 @@ def _total(run: Run, sender: Sender) -> Total:
             sent.append(write)
             reason = _reason(run, write)
             reasons.update(sorted({reason, _obstacle(run, write) or reason}))
-            own = [_try(run, write, attempt) for attempt in write.attempts]
-            tries += own
-            firsts = {each["error"]: each["request"] for each in reversed(own)}
-            refusals |= {(error, firsts[error], write.partition) for error in firsts}
+            batch_tries = [_try(run, write, attempt) for attempt in write.attempts]
+            tries += batch_tries
+            first_request = {each["error"]: each["request"] for each in reversed(batch_tries)}
+            refusals |= {(error, first_request[error], write.partition) for error in first_request}
         elif write.outcome == "failed":
             unsent += write.count
+
     longest = max(sent, key=lambda write: _wait_us(run, write), default=None)
     longest_us = _wait_us(run, longest) if longest else 0
     errors = sorted(error for error, *_ in refusals if error not in ("", "no answer"))
-    answers = [it["ended"] - it["left"] for it in tries if it["ended"] and not it["error"]]
+    ack_waits_us = [
+        each["ended"] - each["left"] for each in tries if each["ended"] and not each["error"]
+    ]
     return Total(
         records=sum(write.count for write in sent),
         batches=len(sent),
@@ -374,7 +425,7 @@ def _total(run: Run, sender: Sender) -> Total:
         reasons={} if sender.is_outside else dict(reasons),
         longest=longest_us if all(map(is_timed, sent)) else None,
         obstacle=_obstacle(run, longest) if longest else "",
-        slowest=max(answers, default=0),
+        slowest=max(ack_waits_us, default=0),
         opened=len(sender.writes),
         retried=sum(len(write.attempts) > 1 for write in sent),
         duplicates=sum(write.count for write in sent if write.is_written_twice),

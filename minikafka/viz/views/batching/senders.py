@@ -1,4 +1,4 @@
-"""The producers that `Batching` can draw, each with its part of the account."""
+"""The producers that `Batching` can draw, each with its batches and its blocked or failed sends."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from minikafka.viz.views.waiting import empty_text
 
 
 class Block(TypedDict):
-    """A `send` that has waited or failed. Times are in µs."""
+    """A call of `send` that has blocked or failed. Times are in µs since the run began."""
 
     since: int
-    until: int | None
-    reason: str
-    error: str
+    until: int | None  # None if it has not returned
+    reason: str  # what it has waited for: "metadata" or "memory"
+    error: str  # what it has raised, or ""
 
 
 class Sender:
@@ -34,10 +34,12 @@ class Sender:
         self.first_wait_us: int | None = None  # the usual wait for metadata, which is no trouble
 
     def interest(self) -> tuple[bool, int]:
+        """A key for choosing the producer to draw: trouble counts first, then the record count."""
         has_trouble = bool(self.troubles) or any(map(is_in_trouble, self.writes))
         return has_trouble, sum(write.count for write in self.writes)
 
     def add_wait(self, send: Send) -> None:
+        """Note how a call of `send` has waited: as a trouble, or as the first wait for metadata."""
         since = send.blocked_us or send.sent_us or 0
         if send.error or send.blocked_by == "memory" or send.returned_us is None:
             block = Block(
@@ -52,7 +54,10 @@ class Sender:
 
 
 def end_of(write: Write) -> int | None:
-    """A real client does not say when it gives up, so its batch ends with its last request."""
+    """The moment at which a batch got its outcome, or None if it has none yet.
+
+    A real client does not say when it gives up, so its batch ends with its last request.
+    """
     if write.outcome is None:
         return write.attempts[-1].known or write.attempts[-1].broken
     return write.ended
@@ -65,11 +70,11 @@ def is_in_trouble(write: Write) -> bool:
 
 
 def senders_of(run: Run, topic: str | None, wanted: set[str]) -> list[Sender]:
-    """The producers that have sent something in the chosen part.
+    """The producers that have sent something in the chosen part of a run.
 
     Raises Missing if none of them is `wanted`.
     """
-    starts_of(run, "linger_ms")
+    starts_of(run, "linger_ms")  # raises Missing if two producers have one name at once
     partitions = set(run.partitions)
     outside = run.account.writes.outside
     senders = []
@@ -90,17 +95,23 @@ def senders_of(run: Run, topic: str | None, wanted: set[str]) -> list[Sender]:
             continue
         if write.partition in partitions and (end_of(write) or NOT_YET) > run.before:
             sender.writes.append(write)
+
     active = [each for each in senders if each.writes or each.troubles]
-    if any(each.node in wanted for each in active):
-        return active
-    unknown = {send.producer for send in run.account.writes.sends if send.settings is None}
-    unknown -= outside
-    known = wanted - unknown
+    if not any(each.node in wanted for each in active):
+        raise Missing(_why_nothing_to_draw(run, senders, wanted))
+    return active
+
+
+def _why_nothing_to_draw(run: Run, senders: list[Sender], wanted: set[str]) -> str:
+    writes = run.account.writes
+    unrecorded = {send.producer for send in writes.sends if send.settings is None}
+    unrecorded -= writes.outside
+    recorded = wanted - unrecorded
     has_sent = any(each.is_outside and each.node in wanted for each in senders)
-    if has_sent or any(call.kind == "send" and call.node in known for call in run.trace.calls):
-        raise Missing("No record was sent in this part of the run. Choose another part.")
-    if wanted & unknown:
-        raise Missing("This producer does not record its sends or settings. Use sim.producer().")
-    if run.account.writes.sends:
-        raise Missing("This producer has not sent a record.")
-    raise Missing(empty_text(run, "sends", "No record has left a producer yet."))
+    if has_sent or any(call.kind == "send" and call.node in recorded for call in run.trace.calls):
+        return "No record was sent in this part of the run. Choose another part."
+    if wanted & unrecorded:
+        return "This producer does not record its sends or settings. Use sim.producer()."
+    if writes.sends:
+        return "This producer has not sent a record."
+    return empty_text(run, "sends", "No record has left a producer yet.")

@@ -1,4 +1,4 @@
-"""A producer's records, how long each waits, and why each batch leaves."""
+"""The `Batching` widget: how long a producer's records wait, and why each batch leaves."""
 
 from __future__ import annotations
 
@@ -35,10 +35,10 @@ from minikafka.viz.views.view import ONLY_BUILT_IN, Part, refuse
 
 VALUE_BYTES = 91
 RECORD_BYTES = 100
-"""A batch adds 9 bytes to such a value."""
-LAST_MS = 59
+"""The size of a record in the built-in story: its value, and 9 bytes that a batch adds."""
+LAST_MS = 59  # the latest time to which the reader can drag a record
 USUAL = {"acks": -1, "compression_type": "none", "max_in_flight_requests_per_connection": 5}
-"""These settings are named only if they have another value."""
+"""The usual values of producer settings that the picture names only if they differ."""
 
 
 class Batching(TimedView, files="batching"):
@@ -60,6 +60,7 @@ class Batching(TimedView, files="batching"):
     """
 
     times_ms: traitlets.List[int] = traitlets.List(list(TIMES_MS)).tag(sync=True)
+    """When each record of the built-in story arrives, in ms from the start of the time axis."""
     _axis_ms = 80
 
     def __init__(
@@ -120,7 +121,7 @@ class Batching(TimedView, files="batching"):
 
 
 def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
-    """The batches around the first trouble, or else the first ones, in a few partitions."""
+    """The batches to draw, in a few partitions: those at the first trouble, or else the first."""
     troubled = [write for write in sender.writes if is_in_trouble(write)]
     troubled = troubled or _unusually_slow(run, sender.writes)
     partitions = [write.partition for write in troubled] + lanes_of(sender.writes)
@@ -128,6 +129,7 @@ def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
     writes = [write for write in sender.writes if write.partition in lanes]
     if len(writes) <= 1.5 * MOST_BATCHES:
         return writes
+
     first = 0
     if sender.troubles:
         blocked = sender.troubles[0]["since"]
@@ -149,6 +151,7 @@ def _unusually_slow(run: Run, writes: list[Write]) -> list[Write]:
 
 
 def _settings(sender: Sender) -> str:
+    """The line below the picture that names the producer and its relevant settings."""
     if sender.is_outside:
         return escaped(f"{sender.name}: its settings are not on the wire")
     given = sender.settings
@@ -175,9 +178,9 @@ def _notes(run: Run, sender: Sender, drawn: list[Write], scene: Scene) -> Iterat
     if sender.first_wait_us is not None:
         yield f"First, send() waited {duration(sender.first_wait_us)} to find the topic."
     if len(drawn) < len(sender.writes):
-        some = len(scene["lanes"])
-        every = len(lanes_of(sender.writes))
-        lanes = f", in {some} of {every} partitions" if some < every else ""
+        drawn_lanes = len(scene["lanes"])
+        all_lanes = len(lanes_of(sender.writes))
+        lanes = f", in {drawn_lanes} of {all_lanes} partitions" if drawn_lanes < all_lanes else ""
         yield f"Enlarged: {counted(len(drawn), 'batch')}{lanes}."
         if count := sum(each["count"] for each in scene.get("omitted", ())):
             yield f"Not drawn: {counted(count, 'other batch')} in the same time."
