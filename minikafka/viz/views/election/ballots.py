@@ -30,7 +30,7 @@ from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5
 AFTERMATH_US = 500_000
-"""How long a winner gets to announce itself."""
+"""How long the scene goes on after an election, so that the winner can announce itself."""
 CHANGES = (*LIFE, "cut", "healed", "quorum_role")
 APIS = ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch")
 NO_ELECTION = "There is no election in this span. Choose a wider one, or kill the leader."
@@ -39,52 +39,64 @@ Route = TypedDict("Route", {"from": str, "to": str})
 
 
 class Ballot(Route, total=False):
-    """A request for a vote, or a leader's announcement. Its times are in µs."""
+    """A request for a vote, or a leader's announcement, with its response.
 
-    title: str
+    Times are in µs since the run began. A key is missing if its event has not happened. `answered`
+    and the keys after `known` are only for votes and pre-votes.
+    """
+
+    title: str  # "Pre-vote", or one of APIS
     sent: int
-    arrived: int
-    answered: int
-    known: int
+    arrived: int  # when the request reached the voter
+    answered: int  # when the voter sent its response
+    known: int  # when the response reached the sender
     is_granted: bool
     later_term: int  # the voter's term, if it is after the candidate's
-    voted_for: str | None  # in the candidate's term
-    is_behind: bool  # the candidate's log
+    voted_for: str | None  # who has the voter's vote in the candidate's term; not for a pre-vote
+    is_behind: bool  # whether the candidate's log is behind the voter's
 
 
 class Details(TypedDict):
-    """What the drawing needs beyond a theatre's scene."""
+    """What election.js needs beyond a theatre's scene. Times are in µs since the run began."""
 
     faults: list[tuple[int, str, str]]  # a time, a voter, and what has happened to it
     requests: list[Ballot]
-    since: int
-    until: int
-    is_fast: bool
-    reigns: list[tuple[int, int, str]]  # since when and until when each winner has led
+    since: int  # the start of the election
+    until: int  # the voters' last change
+    is_fast: bool  # whether fast.failover.enable is set
+    reigns: list[tuple[int, int, str]]
+    """From when, until when, and who has led. It is empty if the run has no other election."""
 
 
 class Turn(NamedTuple):
-    """A voter has taken a role."""
+    """A voter, and the time in µs at which it has taken a role such as leader."""
 
     time: int
     voter: str
 
 
 class Span(NamedTuple):
+    """The time that the picture of an election covers, in µs since the run began."""
+
     since: int  # the start of the election
     until: int  # the voters' last change
-    others: int = 0  # the other elections, without the one with which the cluster starts
+    others: int = 0  # the number of other elections, without the one that starts the cluster
 
 
 class Quorum:
-    """The voters of the cluster in which a role has changed last. Raises Missing."""
+    """Finds and describes the elections among the voters of one cluster.
+
+    It takes the cluster in which a role has changed last. Raises Missing unless that cluster has 2
+    to 5 voters.
+    """
 
     def __init__(self, run: Run) -> None:
         self.run = run
         self.whole = _scene_of_quorum(run.trace, run.sim.now)
+
         roles = self.whole.quorum
-        latest = max(roles, key=lambda name: roles[name][-1][0], default="")
-        cluster = cluster_of(latest)
+        last_to_change = max(roles, key=lambda name: roles[name][-1][0], default="")
+        cluster = cluster_of(last_to_change)
         self.voters = sorted(name for name in roles if cluster_of(name) == cluster)
         count = len(self.voters)
         if not 2 <= count <= MOST_VOTERS:
@@ -93,7 +105,9 @@ class Quorum:
                 "Start three with sim.cluster(brokers=3, controllers=3)."
             )
         hosts = run.sim.cluster_hosts(cluster)
-        self.observers = len(hosts) - count
+        self.observers = len(hosts) - count  # how many brokers have no vote
+
+        # The engine and a tiny Kafka keep their configs in different places.
         node = next(host.node for host in hosts if host.name in self.voters)
         raft = getattr(node, "quorum", None)
         config = getattr(raft, "config", node.config)
@@ -102,6 +116,7 @@ class Quorum:
         self.is_fast = bool(getattr(node.config, "fast_failover_enable", None))
 
     def draw(self, span: Span) -> tuple[Scene, Details]:
+        """The data that election.js draws for a span: the voters' states, and their requests."""
         whole = self.whole
         end = min(span.until + AFTERMATH_US, self.run.until)
         near = range(span.since - 2 * self.timeout_us, end + 1)
@@ -118,6 +133,7 @@ class Quorum:
             scene.life[name] = whole.life[name]
         for name, times in whole.heard.items():
             scene.heard[name] = [time for time in times if time in near]
+
         faults = self._events(*HARMS, "timeouts_moved")
         ballots = _Ballots(self.run, self.voters).by_exchange.values()
         return scene, Details(
@@ -130,8 +146,11 @@ class Quorum:
         )
 
     def _cuts(self) -> list[list[Any]]:
-        """The cuts between voters. Those that begin or end together get the same time."""
-        events = [it for it in self._events("cut", "healed") if it.what["to"] in self.voters]
+        """The cut network links between voters, each as [since, until, from, to].
+
+        Cuts that begin or end together get the same time.
+        """
+        events = [each for each in self._events("cut", "healed") if each.what["to"] in self.voters]
         joined = together(self.run.trace, enumerate(events))
         times = {old.time: new.time for old, (_, new) in zip(events, joined, strict=True)}
         return [
@@ -151,37 +170,46 @@ class Quorum:
             yield FAST_FAILOVER
 
     def last_election(self) -> Span:
-        """Nobody may have won it yet. Raises Missing.
+        """The span of the run's last election, which may still be undecided.
 
-        A voter that asks in vain counts only if no leader was ever replaced.
+        A voter that asks for votes in vain counts only if no leader was ever replaced. Raises
+        Missing if the chosen part of the run has no election.
         """
         run = self.run
         all_wins = self._becoming("Leader")
         wins = [win for win in all_wins if win.time <= run.until]
         won, winner = wins[-1] if wins else (-1, self.voters[0])
         asks = [time for time, _ in self._becoming("Prospective") if run.since <= time <= run.until]
-        last_ask = max(asks, default=0)
         faults = list(self._fault_times())
-        has_ended = self._has_ended(winner, won)
-        is_challenged = len(wins) == 1 and any(won < time <= last_ask for time in faults)
-        is_open = has_ended or is_challenged or won < run.since
 
-        earlier = wins if is_open else wins[:-1]
-        after = earlier[-1].time if earlier else -1
-        until = run.until if is_open else won
-        starts = [time for time in faults + asks if after < time <= until]
+        # Is the last win the end of the last election, or has another one begun since?
+        has_ended = self._has_ended(winner, won)
+        last_ask = max(asks, default=0)
+        is_challenged = len(wins) == 1 and any(won < time <= last_ask for time in faults)
+        is_undecided = has_ended or is_challenged or won < run.since
+        if is_undecided:
+            previous_win = won
+            until = run.until
+        else:
+            previous_win = wins[-2].time if len(wins) > 1 else -1
+            until = won
+
+        # The election begins with the first fault or pre-vote after the previous win.
+        starts = [time for time in faults + asks if previous_win < time <= until]
         has_begun = starts and (has_ended or asks)
-        if is_open and not has_begun:
+        if is_undecided and not has_begun:
             raise Missing(NO_ELECTION)
+        since = min(starts, default=run.since)
+
+        # The picture goes on until the voters' last change.
         for _, event in run.events(*CHANGES):
             if event.node in self.voters:
                 until = max(until, event.time)
-        since = min(starts, default=run.since)
-        others = sum(is_open or win.time != won for win in all_wins[1:])
+        others = sum(is_undecided or win.time != won for win in all_wins[1:])
         return Span(since, until, others)
 
     def _has_ended(self, winner: str, won: int) -> bool:
-        """Whether the winner of that time no longer runs, or has got another role."""
+        """Whether the leader that was elected at the time `won` is down or has changed its role."""
         until = self.run.until
         is_up = False
         for time, life in self.whole.life[winner]:
@@ -192,7 +220,10 @@ class Quorum:
         return any(won < time <= until for time, *_ in self.whole.quorum[winner])
 
     def _reigns(self) -> Iterator[tuple[int, int, str]]:
-        """A winner leads until it fails, takes another role, or is replaced."""
+        """From when and until when each winner has led, with its name.
+
+        A winner leads until it fails, takes another role, or is replaced.
+        """
         until = self.run.until
         wins = [win for win in self._becoming("Leader") if win.time <= until]
         for (won, voter), successor in pairwise([*wins, Turn(until, "")]):
@@ -202,6 +233,7 @@ class Quorum:
             yield won, min([successor.time, *later]), voter
 
     def _becoming(self, wanted: str) -> list[Turn]:
+        """When each voter has taken the role `wanted`, in order of time."""
         turns = []
         for voter in self.voters:
             for time, role, *_ in self.whole.quorum[voter]:
@@ -210,7 +242,7 @@ class Quorum:
         return sorted(turns)
 
     def _fault_times(self) -> Iterator[int]:
-        """A cut counts only between two voters."""
+        """The times of the voters' faults in the chosen span. A cut counts only between voters."""
         for _, event in self.run.events(*HARMS):
             other = event.what.get("to", event.node)
             if self._are_voters(event.node, other):
@@ -224,7 +256,7 @@ class Quorum:
 
 
 class _Ballots:
-    """Follows each request of a voter to its response."""
+    """Collects the voters' election requests from a trace, and follows each to its response."""
 
     def __init__(self, run: Run, voters: list[str]) -> None:
         self.by_exchange: dict[object, Ballot] = {}
@@ -263,6 +295,7 @@ class _Ballots:
             self._on_vote(moment, event, self.by_exchange[key], self._questions[key])
 
     def _on_vote(self, moment: int, event: Event, ballot: Ballot, question: Any) -> None:
+        """Add a voter's answer to a `Ballot`, with the facts that could explain a refusal."""
         voter = event.node
         answer = _entry(event)
         term = question.replica_epoch
@@ -282,7 +315,11 @@ class _Ballots:
 
 
 def _scene_of_quorum(trace: Trace, now: int) -> Scene:
-    """A scene with the clients and the logs would take much longer. The events keep their ids."""
+    """A theatre's scene with only the faults, and the voters' roles and fetches.
+
+    A scene with the clients and the logs would take much longer. The other events become blank
+    ones, so that all events keep their ids.
+    """
     index = Index(trace)
 
     def matters(event: Event) -> bool:

@@ -16,7 +16,7 @@ from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run, duration
 from minikafka.viz.views.view import Part, StoryView, refuse
 
-OPENING_MS = 2_900
+OPENING_MS = 2_900  # the built-in story opens just before its leader is killed
 CRASH_MS = 3_000
 NO_PARTITION = (
     "has no meaning here, because the controllers elect one leader for the whole cluster; "
@@ -40,7 +40,9 @@ class Election(StoryView, instrument=Theatre, files="election"):
 
     shown = ("quorum", "at_ms")
     quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """What election.js draws: a theatre's scene, and the `Details` of ballots.py."""
     at_ms = traitlets.Int(0, min=0).tag(sync=True)
+    """The time in ms up to which the built-in story is shown."""
 
     def __init__(
         self,
@@ -107,16 +109,18 @@ class Election(StoryView, instrument=Theatre, files="election"):
         if self.is_built_in:
             return self._theatre(view="raft")
         view = "auto" if self.missing else "raft"
-        return Auditorium(self.sim, view=view, at_ms=-(-self.quorum.get("until", 0) // MS))
+        until_ms = -(-self.quorum.get("until", 0) // MS)  # rounded up
+        return Auditorium(self.sim, view=view, at_ms=until_ms)
 
     def _on_fork(self, _: object) -> None:
+        """Draw the theatre's new run, after the reader has changed the built-in story's faults."""
         theatre = self._made
         if theatre.fork < len(theatre.forks) and theatre.sim is not self.sim:
             self._draw(Run(theatre.sim))
 
 
 def _kill_leader(theatre: Any) -> None:
-    """A learner's Kafka may have elected nobody by then."""
+    """Kill the built-in story's leader at CRASH_MS. A learner's Kafka may have none by then."""
     for event in reversed(theatre.sim.trace.of("quorum_role")):
         if event.time < CRASH_MS * MS and event.what["role"] == "Leader":
             theatre.act(f"{CRASH_MS} ms: kill {event.node}")
