@@ -1,4 +1,4 @@
-"""The part of a run that a view draws, and the words for its records."""
+"""The part of a run that a view draws, and helpers that put counts, times and lists into words."""
 
 from __future__ import annotations
 
@@ -22,17 +22,18 @@ from minikafka.viz.shared.colour_assignment import Colours
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 
 T = TypeVar("T")
-Texts = list[str | None]  # a key and a value
+Texts = list[str | None]  # a record's key and value, as short texts
 moment_of = attrgetter("moment")  # sorts deeds, changes and reads
 
 
 class Missing(Exception):
-    """The run has nothing for this view to draw. The view shows the message instead."""
+    """Raised when a run has nothing for a view to draw. The view shows the message instead."""
 
 
 class Run:
-    """A simulator's history, and what the reader has chosen from it.
+    """A simulator's history, with the partitions and the span of time that the user has chosen.
 
+    `since` and `until` are the span's times in µs. A *moment* is the id of an event in the trace.
     Raises TypeError or ValueError for a choice that the run does not have.
     """
 
@@ -49,12 +50,14 @@ class Run:
             raise TypeError(f"a view draws a Simulator, but got an object of {type(sim)}")
         if sim.trace is None:
             raise ValueError("a view draws a trace, so create the Simulator without trace=False")
+
         self.sim = sim
         self.trace = sim.trace
         self.history = account_of(sim.trace).history
         self.colours = Colours(sim.trace)
         self.partitions = self._choose(topic, partition)
-        """The partitions that the view may draw, by name. Internal topics need `topic=`."""
+        """The partitions that the view may draw, sorted. Internal topics need `topic=`."""
+
         self.has_span = since_ms is not None or until_ms is not None
         self.is_part = self.has_span or topic is not None or partition is not None
         self.since = 0 if since_ms is None else _time("since_ms", since_ms, sim.now + 1)
@@ -62,29 +65,30 @@ class Run:
         if self.since > self.until:
             end = "the end of the run" if self.until == sim.now else "until_ms"
             raise ValueError(f"since_ms={since_ms} is after {end}, which is {self.until / MS} ms")
-        self.before = self.history.moment_at(self.since - 1)
-        """The moment just before the span. `last` is the last one in it."""
-        self.last = self.history.moment_at(self.until)
+
+        self.before = self.history.moment_at(self.since - 1)  # the last moment before the span
+        self.last = self.history.moment_at(self.until)  # the last moment in the span
         self.account = account_of(sim.trace, self.until if self.until < sim.now else None)
 
     @property
     def span(self) -> range:
+        """The moments, or ids of events, in the chosen span of time."""
         return range(self.before + 1, self.last + 1)
 
     def events(self, *kinds: str) -> Iterator[tuple[int, Event]]:
-        """The events of these kinds in the span, with their moments."""
+        """The trace's events of these kinds in the chosen span of time, each with its moment."""
         for moment, event in self.events_so_far(*kinds):
             if moment > self.before:
                 yield moment, event
 
     def events_so_far(self, *kinds: str) -> Iterator[tuple[int, Event]]:
-        """The events before the span count too, because they have led to its first state."""
+        """The events of these kinds from the run's start to the span's end, with their moments."""
         for moment, event in enumerate(self.trace.events[: self.last + 1]):
             if event.kind in kinds:
                 yield moment, event
 
     def reach(self, partition: Partition, since: int = 0) -> int:
-        """The largest end that any of a partition's logs has had."""
+        """The largest end offset that any replica of a partition has reached since a moment."""
         reach = 0
         for log in partition.logs.values():
             for moment, end in log.end:
@@ -93,7 +97,7 @@ class Run:
         return reach
 
     def notes(self) -> Iterator[str]:
-        """What every view of this run leaves out."""
+        """The sentences for every view of this run that say what is left out."""
         if self.has_span:
             span = f"from {self.since / MS:,.0f} to {self.until / MS:,.0f} ms"
             if self.until - self.since > max(60e6, self.until / 2):  # rounding then hides nothing
@@ -124,27 +128,27 @@ def _time(name: str, ms: object, latest: int) -> int:
 
 
 def check_choice(kind: str, name: object, known: Iterable[str]) -> None:
-    """Raise a ValueError if `group=` or `client=` names none of these. None is no choice."""
+    """Raise a ValueError if `group=` or `client=` has a name that is not `known`. None passes."""
     names = sorted(set(known))
     if name is not None and name not in names:
         raise ValueError(f"this run has no {kind} {name!r}; it has {', '.join(names) or 'none'}")
 
 
 def id_of(node: str, settings: dict[str, Any]) -> str:
-    """A client's id, with its number if an earlier consumer has the same id."""
+    """A client's id, with a suffix such as `#2` if an earlier consumer has the same id."""
     client_id: str = settings.get("client_id") or node
     return node if node.startswith(f"{client_id}#") else client_id
 
 
 def first_moment(changes: Iterable[tuple[int, object]], default: int = NOT_YET) -> int:
-    """When a timeline has got its first value."""
+    """The moment of a timeline's first change, or `default` if it has none."""
     for moment, _ in changes:
         return moment
     return default
 
 
 def first_few(wanted: Iterable[T], most: int) -> list[T]:
-    """As many different things as fit into a picture. The most wanted ones come first."""
+    """The first `most` different items of `wanted`, in their order."""
     different = list(dict.fromkeys(wanted))
     return different[:most]
 
@@ -155,7 +159,7 @@ def paragraph(*sentences: str) -> str:
 
 
 def left_out(steps: int = 0, **counts: int) -> str:
-    """A view's note. `left_out(producer=2)` is "Left out: 2 other producers." """
+    """The note on what a view omits: `left_out(producer=2)` is "Left out: 2 other producers." """
     parts = [counted(count, f"other {noun}") for noun, count in counts.items() if count > 0]
     others = f"Left out: {', '.join(parts)}." if parts else ""
     skipped = f"The replay skips {counted(steps, 'step')}." if steps else ""
@@ -163,13 +167,14 @@ def left_out(steps: int = 0, **counts: int) -> str:
 
 
 def counted(count: int, noun: str) -> str:
+    """A number with its noun, such as `1 batch` or `1,200 batches`."""
     if count != 1:
         noun += "es" if noun.endswith("ch") else "s"
     return f"{count:,} {noun}"
 
 
 def duration(us: float) -> str:
-    """`0.4 ms`, `37 ms`, `2.5 s`, `35 minutes`, `3 hours` or `7 days`, as in view.shapes.js."""
+    """A duration as text, such as `0.4 ms`, `2.5 s` or `7 days`. view.shapes.js does the same."""
     unit, size = _unit_of(us)
     if unit == "ms" and us >= 10 * MS:
         return f"{int(us / MS + 0.5)} ms"
@@ -184,7 +189,10 @@ def _unit_of(us: float) -> tuple[str, float]:
 
 
 def settings_text(settings: Mapping[str, Any]) -> str:
-    """Such as "linger.ms = 20, request.timeout.ms = 3 s (Kafka: 30 s)". No value is rounded."""
+    """Settings as text, such as "linger.ms = 20, request.timeout.ms = 3 s (Kafka: 30 s)".
+
+    No value is rounded.
+    """
     parts = []
     for key, value in settings.items():
         name = key.replace("_", ".")
@@ -200,12 +208,13 @@ def settings_text(settings: Mapping[str, Any]) -> str:
 
 
 def _is_round(ms: int) -> bool:
+    """Whether a duration is exact with one decimal in seconds or a larger unit."""
     unit, size = _unit_of(ms * MS)
     return unit != "ms" and ms * MS * 10 % size == 0
 
 
 def listed(names: Iterable[str], noun: str = "") -> str:
-    """`A`, `A and B`, `A, B and C`. With a noun, more than three are only counted."""
+    """Different names as text, such as `A, B and C`. With a noun, more than three are counted."""
     *others, last = dict.fromkeys(names)
     if not others:
         return last

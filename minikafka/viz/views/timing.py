@@ -1,7 +1,7 @@
 """What `Batching` and `Fetching` share: both draw a *scene* on a time axis, in µs.
 
-Their built-in story is a run of the microscope. Each such run carries its scene, so the runs that
-the microscope stores also answer a view's sliders without a kernel.
+Their built-in story is a run of the instrument `Microscope`. Each such run carries its scene, so
+the runs that the microscope stores also answer a view's sliders without a kernel.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ from minikafka.viz.shared.trace_index import IN_TRANSIT
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
 from minikafka.viz.views.view import StoryView
 
-TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)
-MOST_NAMES = 2
+TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)  # when the built-in story's records arrive
+MOST_NAMES = 2  # of clients that are left out
 MOST_PILES = 100
 MOST_DOTS = 300
 DEATHS = ("crashed", "killed", "stopped")
@@ -38,7 +38,7 @@ PADDING = re.compile(r"(?<=.)(\D)\1*…\1+$")
 
 @dataclass(frozen=True, slots=True)
 class ChosenArrivals(Arrivals):
-    """Records that arrive at the times that the reader has chosen."""
+    """The arrivals of a built-in story's records, at the times that the user has chosen."""
 
     at_ms: tuple[int, ...] = TIMES_MS
 
@@ -47,6 +47,8 @@ class ChosenArrivals(Arrivals):
 
 
 class _Story(Microscope):
+    """The `Microscope` that runs a built-in story, and calls `read` for the scene of each run."""
+
     def __init__(self, read: Any, lesson: str, producer: Any, kafka: Any, **options: Any) -> None:
         self._read = read
         self._lesson = lesson
@@ -56,11 +58,16 @@ class _Story(Microscope):
 
 
 class TimedView(StoryView, instrument=Microscope):
-    """A subclass's built-in story calls `_play`. Its scene has "since" and "until"."""
+    """The base class of `Batching` and `Fetching`, which draw a `scene` on a time axis.
+
+    A subclass's built-in story calls `_play`.
+    """
 
     shown = ("scene",)
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    _axis_ms: ClassVar[int]  # of the built-in story
+    """What the JavaScript draws. The time axis goes from "since" to "until", in µs. Only the
+    built-in story has an "origin", which is the time that the axis labels as 0."""
+    _axis_ms: ClassVar[int]  # the least length of the built-in story's time axis
 
     def _play(self, producer: Any, kafka: Any, **options: Any) -> None:
         self._story = {"producer": producer, "kafka": kafka, **options}
@@ -68,6 +75,7 @@ class TimedView(StoryView, instrument=Microscope):
         self._show_story()
 
     def _read_story(self, sim: Simulator, begun: int) -> dict[str, Any]:
+        """The traits that show one run of the built-in story, which has `begun` at a time in µs."""
         try:
             traits = self._read(Run(sim, since_ms=begun / MS))
         except Missing as why:
@@ -93,7 +101,7 @@ class TimedView(StoryView, instrument=Microscope):
 
 
 def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
-    """The messages during a scene, on the clock of the whole run.
+    """The space-time diagram of the messages during a scene, on the clock of the whole run.
 
     A consumer sends its next fetch as soon as it has an answer. `Fetching` ends with that answer,
     so its diagram ends there too, and leaves out a fetch that has not reached the broker.
@@ -108,9 +116,9 @@ def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
     story = made._story
     if has_fetches:
         story.messages = [
-            it
-            for it in story.messages
-            if it.api != "Fetch" or it.is_answer or it.arrived != IN_TRANSIT
+            message
+            for message in story.messages
+            if message.api != "Fetch" or message.is_answer or message.arrived != IN_TRANSIT
         ]
     made.story = {**story.to_json(), "origin": first + since_ms * MS}
     return made
@@ -138,9 +146,10 @@ def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> di
 
 
 class Choice:
-    """The clients that `client=` means. Raises ValueError if the run has no such client.
+    """The clients that a view's argument `client=` selects.
 
-    The candidates are those of the `nodes`, and all that have the `setting`.
+    The candidates are the `nodes`, and all clients that have the `setting`. Raises ValueError if
+    the run has no such client.
     """
 
     def __init__(self, run: Run, client: str | None, setting: str, nodes: Iterable[str]) -> None:
@@ -155,17 +164,23 @@ class Choice:
             check_choice("client", client, self.names.values())
 
     def note(self, noun: str, drawn: str, nodes: list[str]) -> str:
-        """Which of the `nodes` are left out. Several clients may have one node's name in turn."""
+        """The note that names or counts the clients among `nodes` that are not `drawn`.
+
+        Several clients may have one node's name in turn.
+        """
         others = sorted({self.names[node] for node in nodes if node != drawn})
         if not others:
             return left_out(**{noun: len(nodes) - 1})
         calls = ", ".join(f'client="{escaped(name)}"' for name in others[:MOST_NAMES])
-        rest = f" and {len(others) - MOST_NAMES} more" if len(others) > MOST_NAMES else ""
-        return f"Left out: {calls}{rest}."
+        more = f" and {len(others) - MOST_NAMES} more" if len(others) > MOST_NAMES else ""
+        return f"Left out: {calls}{more}."
 
 
 class Strip(TypedDict):
-    """All batches or fetches of a large run."""
+    """The overview of all batches or fetches of a large run, above the enlarged ones.
+
+    Times are in µs since the run began.
+    """
 
     since: int
     until: int
@@ -173,7 +188,10 @@ class Strip(TypedDict):
 
 
 def strip_of(marks: list[tuple[int, str]], since: int, until: int) -> Strip:
-    """A mark is a time and a kind. Those that would touch each other are piled up."""
+    """The overview of a large run, from the time and the kind of each batch or fetch.
+
+    Marks that would touch each other are piled up.
+    """
     piles: list[dict[str, int]] = []
     for time, kind in sorted(marks):
         if not piles or time - piles[-1]["time"] > (until - since) / MOST_PILES:
@@ -188,14 +206,16 @@ def unpadded_texts(record: Send | Record) -> Texts:
 
 
 class Outage(TypedDict):
+    """A time in which a broker was down or paused, in µs since the run began."""
+
     broker: str
     state: str  # "down" or "paused"
     since: int
-    until: int | None
+    until: int | None  # None if it still lasts
 
 
 def outages(run: Run, brokers: set[str]) -> list[Outage]:
-    """When these brokers were down or paused. The last "until" may be None."""
+    """The times in which these brokers were down or paused, up to the end of the chosen span."""
     found = []
     current: dict[str, Outage] = {}
     for _, event in run.events_so_far(*DEATHS, "paused", "started", "resumed"):

@@ -28,29 +28,31 @@ from minikafka.viz.widgets.base import Widget, unopened
 from minikafka.viz.widgets.sharing import share
 
 FRAME = ("settings", "note", "missing", "is_built_in")
-"""The traits that every drawing gets."""
+"""The traits that every view passes to its JavaScript, besides those in its `shown`."""
 ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"
 ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 
 
 class View(Widget):
-    """A simple picture in front of an instrument. `shown` names the traits that it draws.
+    """The base class of the views: a simple picture, with a detailed instrument behind **more**.
 
-    A subclass has `_read` and `_make_instrument`. With `instrument=LogStrip`, it also has those
-    attributes of its instrument that earlier releases have promised.
+    A subclass has `_read` and `_make_instrument`, and names the traits that it draws in `shown`.
+    With `instrument=LogStrip`, it also has those attributes of its instrument that earlier releases
+    have promised.
     """
 
     shown: ClassVar[tuple[str, ...]]
     is_built_in = traitlets.Bool().tag(sync=True)
-    """Only a built-in story has buttons that change the run."""
+    """Whether the view plays its built-in story. Only that has buttons that change the run."""
     note = traitlets.Unicode().tag(sync=True)
-    """What the picture leaves out."""
+    """The small print below the picture, which says what is left out."""
     missing = traitlets.Unicode().tag(sync=True)
-    """Why there is nothing to draw, if so."""
+    """The message that replaces the picture if there is nothing to draw, and is otherwise empty."""
     behind: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
-    """After **more**: the "files" of the instrument, or the "error" that has prevented it."""
+    """What **more** has opened: the name of the instrument's JavaScript "files", or an "error"."""
     greeting = traitlets.Unicode().tag(sync=True)
     greeted = traitlets.Unicode().tag(sync=True)
+    """The kernel's copy of the browser's random `greeting`, which shows that a kernel runs."""
     _is_view = True
     _made: Any = None  # the instrument
     _stop_sharing: Callable[[], None]
@@ -81,7 +83,10 @@ class View(Widget):
         return paragraph(sentence, self.note)
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
-        """A built-in story is saved with its instrument, so that **more** needs no kernel."""
+        """The widget's state for the browser or a saved notebook.
+
+        A built-in story is saved with its instrument, so that **more** needs no kernel.
+        """
         if key is None and self.is_built_in:
             self._store()
         return super().get_state(key, drop_defaults)
@@ -92,7 +97,7 @@ class View(Widget):
 
     @without_collections()
     def _draw(self, run: Run) -> None:
-        """Read a run, and show it."""
+        """Set the view's traits from a run, or show why there is nothing to draw."""
         self._drawn = run
         try:
             traits = {"missing": "", **self._read(run)}
@@ -105,7 +110,7 @@ class View(Widget):
                 setattr(self, name, value)
 
     def _read(self, run: Run) -> dict[str, Any]:
-        """The traits that show a run. Raises Missing."""
+        """The values of the traits that show a run. Raises Missing if there is nothing to draw."""
         raise NotImplementedError
 
     def _make_instrument(self) -> Widget:
@@ -116,7 +121,7 @@ class View(Widget):
         self._open_instrument()
 
     def _open_instrument(self) -> Any:
-        """The instrument, which is made on first use."""
+        """The detailed widget behind **more**, which is made on first use."""
         if self._made is None:
             self._renew_instrument()
         return self._made
@@ -151,7 +156,7 @@ FirstView = View  # its name up to 0.4.0
 
 
 class Part(NamedTuple):
-    """The arguments with which a reader chooses a part of a run."""
+    """The arguments with which a user chooses the part of a run that a view draws."""
 
     topic: str | None
     partition: int | None
@@ -162,7 +167,7 @@ class Part(NamedTuple):
 
 
 class StoryView(View):
-    """Draws a part of the reader's run, or else plays a built-in story with these `options`.
+    """A view that draws a part of the user's run, or else plays a built-in story with `options`.
 
     Each subclass lists its arguments in its own constructor, so that `help` shows them.
     """
@@ -189,6 +194,7 @@ class ClickedView(StoryView):
     """A view whose buttons need the kernel: `ask` in view.js calls its `act`."""
 
     request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The last click: its "act", and a random "id" so that a repeated click is a change too."""
 
     @traitlets.observe("request")
     def _on_request(self, _: object = None) -> None:
@@ -196,7 +202,7 @@ class ClickedView(StoryView):
 
 
 def _of_instrument(name: str, member: object) -> Any:
-    """A method or an attribute of a view that stands for this `member` of its instrument."""
+    """A method or a property for a view, which forwards to a `member` of the view's instrument."""
 
     def read(view: View) -> Any:
         """The instrument's attribute of the same name."""
@@ -214,7 +220,7 @@ def _of_instrument(name: str, member: object) -> Any:
 
 
 def refuse(why: str, **given: object) -> None:
-    """Raise a TypeError for the first of these arguments that is not None."""
+    """Raise a TypeError that says `why`, for the first keyword argument that is not None."""
     for name, value in given.items():
         if value is not None:
             raise TypeError(f"{name}= {why}")

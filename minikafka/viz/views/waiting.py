@@ -15,7 +15,7 @@ from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
 
 MOST_WAITS = 2
-Subject = Literal["logs", "sends", "fetches", "groups"]
+Subject = Literal["logs", "sends", "fetches", "groups"]  # what a view is about
 ADVICE = {
     "logs": "Send a record, and call the producer’s flush().",
     "sends": "Send one, and call flush().",
@@ -25,9 +25,10 @@ ADVICE = {
 
 
 def waits_in(run: Run, subject: Subject, clients: Container[str] | None = None) -> list[Wait]:
-    """The waits that matter to a view. A span that ends before the run does has none.
+    """Who still waits at the end of a run, and for what, if that concerns a view's subject.
 
-    With `clients`, the waits of other clients are left out.
+    A span that ends before the run does has no waits. With `clients`, the waits of other clients
+    are left out.
     """
     if run.until < run.sim.now:
         return []
@@ -47,14 +48,19 @@ def waits_text(run: Run, subject: Subject, clients: Container[str] | None = None
 
 
 def untold_kills(kills: list[Kill], waits: list[Wait]) -> list[Kill]:
-    """Leaves out a consumer's only kill, if the text of these waits says all about it."""
+    """The kills of consumers that the sentences about these waits do not fully tell already.
+
+    They fully tell a consumer's only kill, unless a restart has followed it.
+    """
     told = {wait.kill for wait in waits[:MOST_WAITS]}
     counts = Counter(kill.node for kill in kills)
-    return [it for it in kills if it.moment not in told or it.restart or counts[it.node] > 1]
+    return [
+        kill for kill in kills if kill.moment not in told or kill.restart or counts[kill.node] > 1
+    ]
 
 
 def empty_text(run: Run, subject: Subject, fact: str) -> str:
-    """The fact that a view has nothing to draw, with its reason if that is known."""
+    """The message of a view with nothing to draw: the `fact`, and then a reason or some advice."""
     reason = paragraph(_failure(run, subject), waits_text(run, subject))
     return paragraph(fact, reason or _advice(run, subject))
 
@@ -75,6 +81,7 @@ def _topics_left_out(run: Run) -> set[str]:
 
 
 def _failure(run: Run, subject: Subject) -> str:
+    """The sentence about the first send that has failed or was dropped, or ""."""
     if subject not in ("logs", "sends"):
         return ""
     left_out = _topics_left_out(run)
@@ -93,7 +100,10 @@ def _failure(run: Run, subject: Subject) -> str:
 
 
 def _advice(run: Run, subject: Subject) -> str:
-    """Only the whole run proves that a step is missing, and only if it records all calls."""
+    """What the user can do to give an empty view something to draw, or "".
+
+    Only the whole run proves that a step is missing, and only if it records all calls.
+    """
     whole = account_of(run.trace)
     groups = [call.what["group_id"] for call in whole.calls if "group_id" in call.what]
     tries = {"fetches": groups, "groups": any(groups)}
