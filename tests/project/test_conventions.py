@@ -190,6 +190,13 @@ def test_the_fixtures_of_a_files_last_test_are_freed(pytester, monkeypatch):
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
 
 
+def test_each_folder_of_tests_is_a_package() -> None:
+    """Or pytest imports tests/notebooks as `notebooks`, which hides tools/notebooks.py."""
+    folders = {folder for test in ROOT.glob("tests/**/test_*.py") for folder in test.parents}
+    inside = [folder for folder in folders if folder.is_relative_to(ROOT / "tests")]
+    assert [folder for folder in inside if not (folder / "__init__.py").exists()] == []
+
+
 def test_the_lists_of_slow_files_name_files_that_exist() -> None:
     lists = runpy.run_path(str(ROOT / "conftest.py"))
     files = [path for folder in ("tests", "notebooks") for path in (ROOT / folder).rglob("*")]
