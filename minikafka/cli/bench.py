@@ -19,7 +19,7 @@ import click
 from minikafka.cli.common import Address, Group, Server, as_json, progress, show
 from minikafka.cli.connection_check import reach
 from minikafka.engine.runtime.system import IS_LINUX
-from minikafka.support.extras import needs
+from minikafka.support.extras import install_hint, needs
 
 Option = Callable[[click.Command], click.Command]
 
@@ -89,7 +89,7 @@ def require_linux(command: str) -> None:
 
 def fail_if_missing(packages: Sequence[str], extras: str = "test") -> None:
     if packages:
-        hint = f'pip install ".[{extras}]" in the clone'
+        hint = install_hint(extras)
         raise click.ClickException(f"this benchmark needs {', '.join(packages)}: {hint}")
 
 

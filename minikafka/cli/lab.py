@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from minikafka.lab.course.notebook_copies import CONTENTS, copy_chapters
+from minikafka.support.extras import install_hint
 
 PACKAGE = Path(__file__).parent.parent
 REQUIRED_MODULES = ("jupyterlab", "anywidget", "plotly")
@@ -41,8 +42,7 @@ def lab(notebooks: Path, reset: bool, copy_only: bool, arguments: tuple[str, ...
     if copy_only and arguments:
         raise click.UsageError(f"--copy-only starts no JupyterLab, so {arguments[0]} has no effect")
     if missing := [name for name in find_missing() if not copy_only or name != "jupyterlab"]:
-        hint = 'run pip install ".[lab]" in the clone'
-        problem = f"the lab extra is missing ({', '.join(missing)}): {hint}"
+        problem = f"the lab extra is missing ({', '.join(missing)}): {install_hint('lab')}"
         if not copy_only:
             raise click.ClickException(problem)
         click.echo(f"Warning: {problem}", err=True)  # the kernel may have another environment

@@ -5,16 +5,20 @@
 
     MissingExtra: a chart needs plotly: run pip install ".[lab]" in the clone of minikafka
 
-The extras are those of pyproject.toml. The project is on no package index, so the command names a
-folder.
+The extras are those of pyproject.toml. The project is on no package index, so the command names
+the clone or the wheel from which it was installed.
 """
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from types import ModuleType
+
+from minikafka.version import __version__
 
 
 class MissingExtra(ModuleNotFoundError):
@@ -28,8 +32,30 @@ def needs(what: str, extra: str) -> Iterator[None]:
         yield
     except ModuleNotFoundError as error:
         package = str(error.name).partition(".")[0].replace("_", "-")
-        hint = f'run pip install ".[{extra}]" in the clone of minikafka'
-        raise MissingExtra(f"{what} needs {package}: {hint}", name=error.name) from None
+        message = f"{what} needs {package}: {install_hint(extra)}"
+        raise MissingExtra(message, name=error.name) from None
+
+
+def install_hint(extra: str) -> str:
+    """The advice that names the command which adds an extra to this installation."""
+    # These imports are slow, and rarely needed.
+    from importlib.metadata import PackageNotFoundError, distribution
+    from urllib.parse import urlsplit
+    from urllib.request import url2pathname
+
+    in_clone = f'run pip install ".[{extra}]" in the clone of minikafka'
+    try:
+        origin = json.loads(distribution("minikafka").read_text("direct_url.json") or "{}")
+    except PackageNotFoundError:
+        return in_clone
+    if "dir_info" in origin or "vcs_info" in origin:
+        return in_clone
+    url = origin.get("url", "")
+    is_gone = url.startswith("file:") and not Path(url2pathname(urlsplit(url).path)).exists()
+    if url.endswith(".whl") and not is_gone:
+        return f'run pip install "minikafka[{extra}] @ {url}"'
+    wheel = f"minikafka-{__version__}-py3-none-any.whl"
+    return f'run pip install "./{wheel}[{extra}]" in the folder that has this file'
 
 
 def require_versions(what: str, lowest: dict[ModuleType, str]) -> None:

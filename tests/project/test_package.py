@@ -170,6 +170,6 @@ def test_the_lock_file_has_what_pyproject_asks_for() -> None:
 
 def test_every_install_hint_names_an_extra_that_there_is() -> None:
     code = "\n".join(path.read_text(encoding="utf-8") for path in ROOT.glob("minikafka/**/*.py"))
-    hints = set(re.findall(r'pip install "\.\[(\w+)', code))
-    assert not re.search(r"install .?minikafka\[", code), "the project is on no index"
+    hints = set(re.findall(r"""(?:install_hint\(|with needs\(.*, )["'](\w+)""", code))
+    assert not re.search(r"install .?minikafka\[\S*\](?! @)", code), "the project is on no index"
     assert hints and hints <= {*metadata("minikafka").get_all("Provides-Extra", [])}

@@ -1,5 +1,6 @@
 """With only the core installed, whatever needs an extra names the `pip install` that brings it."""
 
+import json
 import os
 import re
 import socket
@@ -11,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import viz
+from minikafka import __version__, viz
+from minikafka.support.extras import install_hint
 
 pytestmark = pytest.mark.slow
 
@@ -145,6 +147,18 @@ print(worker.connectors.status("a")["tasks"][0]["trace"])
 """
     done = run("-c", program)
     assert f'pip install ".[{extra}]"' in done.stdout, done.stderr
+
+
+def test_the_hint_names_the_wheel_from_which_it_was_installed(tmp_path, monkeypatch):
+    wheel = tmp_path / f"minikafka-{__version__}-py3-none-any.whl"
+    (info := tmp_path / f"minikafka-{__version__}.dist-info").mkdir()
+    (info / "METADATA").write_text("Name: minikafka\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert f'install "./{wheel.name}[lab]"' in install_hint("lab"), "its place is unknown"
+    (info / "direct_url.json").write_text(json.dumps({"url": wheel.as_uri(), "archive_info": {}}))
+    assert f'install "./{wheel.name}[lab]"' in install_hint("lab"), "it is no longer there"
+    wheel.touch()
+    assert install_hint("lab") == f'run pip install "minikafka[lab] @ {wheel.as_uri()}"'
 
 
 def test_everything_else_loads_and_has_help(run):

@@ -1,1 +1,1 @@
-"""The HTTP servers. They need Starlette and uvicorn: pip install ".[rest]"."""
+"""The HTTP servers. They need Starlette and uvicorn, which the extra `rest` installs."""

@@ -21,6 +21,7 @@ from minikafka.connect.connectors.postgres_config import PostgresConfig
 from minikafka.connect.connectors.truncates import objection
 from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change
+from minikafka.support.extras import install_hint
 
 T = TypeVar("T")
 
@@ -65,7 +66,7 @@ class _Database(Connector):
             return await self.app.blocking(in_turn)
         except ModuleNotFoundError as error:
             extra = "postgres" if error.name == "psycopg" else "connect"
-            raise ImportError(f'{error.name} is missing: pip install ".[{extra}]"') from None
+            raise ImportError(f"{error.name} is missing: {install_hint(extra)}") from None
         except Exception as error:
             if is_unavailable(cause := getattr(error, "orig", error)):
                 raise RetriableError(f"the database is unavailable: {cause}") from None

@@ -31,6 +31,7 @@ from typing import Any, TypeVar
 from uuid import uuid4
 
 from minikafka.lab.experiments.worker_check import Differs, fingerprints, guarded
+from minikafka.support.extras import install_hint
 from minikafka.support.numeric import plain as plain
 
 T = TypeVar("T")
@@ -103,7 +104,7 @@ def _process_count(workers: int | None) -> int:
         return 1
     if find_spec("loky") is None:
         if workers is not None:
-            raise ImportError('several workers need loky: run pip install ".[lab]" in the clone')
+            raise ImportError(f"several workers need loky: {install_hint('lab')}")
         return 1
     from loky import cpu_count
 

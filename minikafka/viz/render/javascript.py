@@ -15,6 +15,7 @@ import threading
 from typing import Any
 
 from minikafka.support.escaping import escaped
+from minikafka.support.extras import install_hint
 from minikafka.viz.render import theme
 from minikafka.viz.render.linker import WIDGETS as WIDGETS
 from minikafka.viz.render.linker import files_in, linked, modules_of
@@ -79,7 +80,7 @@ def _new_engine(widget: str) -> Any:
     try:
         import quickjs
     except ImportError as error:
-        hint = 'pip install ".[lab]" brings it on most platforms'
+        hint = f"except on Intel Macs and Windows on Arm, {install_hint('lab')}"
         raise NoQuickJS(f"still pictures need the package quickjs-ng; {hint}") from error
     context = quickjs.Context()
     return context.eval(linked(widget) + _CALLER)

@@ -18,6 +18,7 @@ from typing import Any
 from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.lab.experiments.parallel import results_of
 from minikafka.simulator.programs.process import closing_programs, muted
+from minikafka.support.extras import install_hint
 from minikafka.support.origins import package_of
 
 CAUSES = (
@@ -82,7 +83,7 @@ def check_libraries(trial: Any, sim: Any, harm: Harm, was_clear: bool) -> Harm:
 def doubt(trial: Any) -> str:
     """A warning if another process plays the trial differently, or cannot try. Otherwise ""."""
     if sys.platform == "emscripten" or not (find_spec("loky") and find_spec("cloudpickle")):
-        hint = "" if sys.platform == "emscripten" else ': pip install ".[lab]"'
+        hint = "" if sys.platform == "emscripten" else f": {install_hint('lab')}"
         why = f"that needs the lab extra{hint}"
         return f"It was not checked that a new process repeats this run; {why}."
     try:
