@@ -3,13 +3,15 @@
     python tools/notebooks.py              build and execute all of them
     python tools/notebooks.py 00 03        only those whose names have these prefixes
     python tools/notebooks.py --check      write nothing; fail if a stored notebook differs
+    python tools/notebooks.py --record 04  also replace the outputs that differ in every run
 
 The scripts (py:percent) are the source, because they are readable in a diff. The notebooks are
 committed too, so that a reader without a kernel sees their outputs, and `pytest --nbval` can
 compare those with a fresh run. Two builds give the same file: cell ids are numbered, and widget
 state, the random ids of views and execution times are left out. A cell with the tag
-"nbval-ignore-output" differs in every run, so it is recorded again only when something else in its
-notebook changes. To force that, delete the notebook.
+"nbval-ignore-output" differs in every run, so it keeps its stored output. Such cells share their
+brokers and clients with the others that need sockets, so all of a notebook are recorded again when
+the code of one of those changes.
 
 A build first corrects the chapters' minutes (timings.py). If they have changed, it also builds the
 notebooks that show them.
@@ -51,6 +53,7 @@ NOTEBOOKS = ROOT / "notebooks"
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 SVG, PLOTLY, PNG = "image/svg+xml", "application/vnd.plotly.v1+json", "image/png"
 EARLIER = "earlier copies"
+VARIES = "nbval-ignore-output"
 
 Notebook = Any  # nbformat's NotebookNode: a dict with attribute access
 
@@ -60,18 +63,20 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description="Build and execute the notebooks.")
     parser.add_argument("names", nargs="*", help="name prefixes of the notebooks to build")
     parser.add_argument("--check", action="store_true", help="change nothing, report differences")
+    parser.add_argument("--record", action="store_true", help="record the real-time cells again")
     options = parser.parse_args(arguments)
     every = editions(NOTEBOOKS / "src")
     sources = [each for each in every if each.file.startswith(tuple(options.names) or "")]
     if not sources:
         parser.error(f"no notebook starts with {', '.join(options.names)}")
+    recorded = sources if options.record else []
     if not options.check:
         changed = _update_minutes()
         sources = [each for each in every if each in sources or each.script in changed]
     problems = []
     for source in sources:
         try:
-            if not _build(source, check=options.check):
+            if not _build(source, check=options.check, record=source in recorded):
                 problems.append(f"notebooks/{source.file} is out of date: run `make notebooks`")
         except TranslationError as error:  # the other notebooks still need their new minutes
             advice = f"Correct that file, and run `make notebooks ARGS={source.file}`."
@@ -94,7 +99,7 @@ def _target(source: Edition) -> Path:
     return NOTEBOOKS / source.file
 
 
-def _build(source: Edition, *, check: bool) -> bool:
+def _build(source: Edition, *, check: bool, record: bool) -> bool:
     """Execute one script and store it. With `check`, return whether the stored one matches."""
     target = _target(source)
     notebook = execute(source)
@@ -103,12 +108,31 @@ def _build(source: Edition, *, check: bool) -> bool:
         return stored is not None and _repeatable(stored) == _repeatable(notebook)
     if _note_untouched(source, notebook):
         notebook = execute(source)  # now its exercises say "Your turn"
-    if stored is not None and _repeatable(stored) == _repeatable(notebook):
-        notebook = stored
+    if stored is not None and not record:
+        keep_recordings(notebook, stored)
     _add_png(notebook, stored)
     target.write_text(_text(notebook), encoding="utf-8")
     print(f"{target.relative_to(ROOT)}  {target.stat().st_size / 1000:.0f} kB")
     return True
+
+
+def keep_recordings(notebook: Notebook, stored: Notebook) -> None:
+    """Give the cells that differ in every run their stored outputs, unless their code is new."""
+    new_cells, old_cells = _real_cells(notebook), _real_cells(stored)
+    if [cell.source for cell in new_cells] != [cell.source for cell in old_cells]:
+        return
+    for new, old in zip(new_cells, old_cells, strict=True):
+        if VARIES in new.metadata.tags:
+            new.outputs = old.outputs
+            for output in new.outputs:
+                if "execution_count" in output:
+                    output.execution_count = new.execution_count
+
+
+def _real_cells(notebook: Notebook) -> list[Notebook]:
+    """The cells that work outside the simulator, or depend on one that does."""
+    tags = {VARIES, "needs-sockets"}
+    return [cell for cell in notebook.cells if tags.intersection(cell.metadata.get("tags", ()))]
 
 
 def _note_untouched(source: Edition, notebook: Notebook) -> bool:
@@ -210,7 +234,7 @@ def _repeatable(notebook: Notebook) -> str:
     """The text of a notebook, without what can differ between two builds."""
     notebook = deepcopy(notebook)
     for cell in notebook.cells:
-        if "nbval-ignore-output" in cell.metadata.get("tags", ()):
+        if VARIES in cell.metadata.get("tags", ()):
             cell.outputs = []
         for data in _bundles(cell):
             if _drawing(data):

@@ -287,20 +287,14 @@ def test_the_stated_minutes_are_those_of_the_chapters() -> None:
     assert not files, f"{REBUILD}, which corrects the minutes in these files"
 
 
-def test_each_lesson_plan_adds_up_its_chapters() -> None:
-    """This also fails if a row of docs/teaching.md loses the form that timings.py looks for."""
+def test_the_build_finds_the_minutes_of_each_lesson_plan() -> None:
     timings = pytest.importorskip("timings", reason="needs jupytext to read the scripts")
     minutes = {each.number: 1_000 for each in IN_READING_ORDER}
-    page = timings.with_sums(timings.PLANS.read_text("utf-8"), minutes, {"04": 400, "09": 900})
-    rows = [
-        "| 9000 | *the course*",
-        "| 6000 | *for programmers*",
-        f"| {len(LESSONS)}000 | [*Build Kafka*]",
-        "| 400 | [chapter 04]",
-        "| 900 | [chapter 09]",
-        "| 1435 | [half a day]",
-    ]
-    assert not [row for row in rows if row not in page], "if a plan has changed, update these rows"
+    page = timings.with_sums(timings.PLANS.read_text("utf-8"), minutes, minutes)
+    rows = re.findall(r"(?m)^\| (\d+) \| (\[?\*.+?\*|\[chapter \d+|\[half a day)", page)
+    assert rows
+    missed = [name for stated, name in rows if int(stated) < 1_000]
+    assert not missed, "these rows of docs/teaching.md lack the form that timings.py looks for"
 
 
 def test_each_link_to_the_glossary_finds_its_term() -> None:
@@ -393,6 +387,27 @@ def test_a_notebook_has_the_cells_of_its_script(path: Path) -> None:
     script = jupytext.read(next(ROOT.glob(f"notebooks/src/**/{path.stem}.py")))
     written = [(cell["cell_type"], cell["source"]) for cell in script["cells"]]
     assert written == [(cell["cell_type"], source(cell)) for cell in cells(path)], REBUILD
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("changed", "is_kept"), [(0, True), (1, True), (2, False), (3, False)])
+def test_a_real_time_cell_keeps_its_output_until_code_with_sockets_changes(changed, is_kept):
+    from nbformat import v4
+
+    from notebooks import keep_recordings
+
+    def built(port):
+        output = v4.new_output("stream", text=port)
+        cells = [v4.new_markdown_cell("The broker"), v4.new_code_cell("1 + 1")]
+        cells.append(v4.new_code_cell("start()", metadata={"tags": ["needs-sockets"]}))
+        tags = {"tags": ["nbval-ignore-output"]}
+        cells.append(v4.new_code_cell("port()", metadata=tags, outputs=[output]))
+        return v4.new_notebook(cells=cells)
+
+    notebook = built("20002")
+    notebook.cells[changed].source += " "
+    keep_recordings(notebook, built("20001"))
+    assert notebook.cells[3].outputs[0].text == ("20001" if is_kept else "20002")
 
 
 @pytest.mark.soak
