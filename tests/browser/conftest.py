@@ -1,9 +1,12 @@
-"""JupyterLab and Chromium for the tests that run a notebook as a reader would."""
+"""JupyterLab and the website, for the tests that run a notebook as a reader would."""
 
 from __future__ import annotations
 
 import shutil
+import threading
 from collections.abc import Iterator
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -14,7 +17,7 @@ from minikafka.bench.lab import jupyterlab
 ROOT = Path(__file__).parent.parent.parent
 
 
-@pytest.fixture(scope="package", autouse=True)
+@pytest.fixture(scope="session", autouse=True)
 def needs_a_browser() -> None:
     """Checked first, to avoid the slow startup of JupyterLab and the site if there is no
     browser.
@@ -45,3 +48,32 @@ def lab(lab_folder: Path, progress_file: Path) -> Iterator[str]:
     }
     with jupyterlab(lab_folder, lab_folder.parent, **own) as address:
         yield address
+
+
+@pytest.fixture(scope="session")
+def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The website, built once with the `BUILT_PAGES` of the selected files, or whole for a soak."""
+    from .test_site import build
+
+    tests = [test for test in request.session.items if isinstance(test, pytest.Function)]
+    visits = [test for test in tests if hasattr(test.module, "BUILT_PAGES")]
+    pages = {page for test in visits for page in test.module.BUILT_PAGES}
+    is_soak = any(test.get_closest_marker("soak") for test in visits)
+    folder = tmp_path_factory.mktemp("site") / "minikafka"
+    build(folder, None if is_soak else pages)
+    return folder
+
+
+class Quiet(SimpleHTTPRequestHandler):
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture(scope="package")
+def server(folder: Path) -> Iterator[str]:
+    """The folder, served below /minikafka/, as GitHub Pages serves the site of a repository."""
+    handler = partial(Quiet, directory=folder.parent)
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as running:
+        threading.Thread(target=running.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{running.server_address[1]}/{folder.name}"
+        running.shutdown()

@@ -5,25 +5,18 @@ import shutil
 
 import pytest
 
-from .test_site import PAGES, TWO_FRAMES, Visit, built, server  # noqa: F401  (a fixture)
+from .test_site import PAGES, TWO_FRAMES, Visit
 
 pytestmark = pytest.mark.skipif(not shutil.which("npm"), reason="needs npm to download Pyodide")
 
 GAME, PRODUCER, GROUPS = "00_the_whole_game.html", "04_the_producer.html", "09_groups.html"
 SERVICE = "15_a_service_that_survives.html"
+BUILT_PAGES = [GAME, PRODUCER, GROUPS, SERVICE]
 STATUSES = "cells => cells.map(cell => cell.dataset.status ?? '')"
 
 
-@pytest.fixture(scope="module")
-def folder(request, tmp_path_factory):
-    selected = [item for item in request.session.items if item.path == request.path]
-    is_soak = any(item.get_closest_marker("soak") for item in selected)
-    only = PAGES if is_soak else [GAME, PRODUCER, GROUPS, SERVICE]
-    return built(tmp_path_factory.mktemp("site") / "minikafka", only)
-
-
 @pytest.fixture
-def open_page(browser, server):  # noqa: F811
+def open_page(browser, server):
     visits = []
 
     def open_page(name, home=server):
@@ -122,7 +115,7 @@ def test_python_starts_from_bytecode_and_still_shows_the_source(open_page):
         assert re.search(rf'File "/lib/\S*{file}\S*", line \d+, in \w+\n    \w', run(code))
 
 
-def test_the_page_says_so_if_minikafka_cannot_be_downloaded(browser, server):  # noqa: F811
+def test_the_page_says_so_if_minikafka_cannot_be_downloaded(browser, server):
     visit = Visit(browser, server, GAME)
     visit.context.route("**/minikafka.zip", lambda route: route.fulfill(status=404))
     visit.page.get_by_role("button", name="Run this chapter here").click()

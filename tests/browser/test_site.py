@@ -1,6 +1,5 @@
 """Every page of the course site works from a file server or a folder, with no external requests.
 
-The site is built once, with the pages that the selected tests need.
 Set MINIKAFKA_SCREENS to a folder to save screenshots of all pages.
 """
 
@@ -12,10 +11,6 @@ import re
 import shutil
 import subprocess
 import sys
-import threading
-from collections.abc import Iterator
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +34,7 @@ ROOT = Path(__file__).parent.parent.parent
 SCREENS = os.environ.get("MINIKAFKA_SCREENS")
 PAGES = ["index.html", *(Path(chapter.file).stem + ".html" for chapter in CHAPTERS + LESSONS)]
 SAMPLE = PAGES[:2]
+BUILT_PAGES = [*SAMPLE, "glossary.html"]  # the chapters link to its terms
 MANUAL = ["manual.html", "manual-configs.html", "manual-widgets.html", "manual-teaching.html"]
 SOURCE = ["source.html", "minikafka-source/tiny/raft.html"]
 ADDRESS, REPOSITORY = "https://example.org/minikafka/", "https://example.org/code"
@@ -47,42 +43,17 @@ STEPPED = ".mk-widget:not([data-moment]):has(.mk-step)"
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
 
 
-@pytest.fixture(scope="module")
-def folder(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The output folder of `make site`. For the sample, the other pages are empty files."""
-    folder = tmp_path_factory.mktemp("site") / "minikafka"
-    selected = [item for item in request.session.items if item.path == request.path]
-    is_soak = any(item.get_closest_marker("soak") for item in selected)
-    only = None if is_soak else [*SAMPLE, "glossary.html"]  # the chapters link to its terms
-    return built(folder, only)
-
-
-def built(folder: Path, only: list[str] | None) -> Path:
+def build(folder: Path, only: set[str] | None) -> None:
+    """Does what `make site` does. With `only`, the other notebooks' pages are empty files."""
     arguments = ["--folder", str(folder), "--address", ADDRESS, "--repository", REPOSITORY]
-    build = f"import website; exit(website.main({arguments}, {only}))"
+    program = f"import website; exit(website.main({arguments}, {only}))"
     done = subprocess.run(
-        [sys.executable, "-c", build], cwd=ROOT / "tools", capture_output=True, text=True
+        [sys.executable, "-c", program], cwd=ROOT / "tools", capture_output=True, text=True
     )
     assert done.returncode == 0, done.stdout + done.stderr
     for name in places() if only else ():
         (folder / f"{name.name}.html").touch()
     (folder / "build.log").write_text(done.stderr)
-    return folder
-
-
-class Quiet(SimpleHTTPRequestHandler):
-    def log_message(self, *_: Any) -> None:
-        pass
-
-
-@pytest.fixture(scope="module")
-def server(folder: Path) -> Iterator[str]:
-    """The folder, served below /minikafka/, as GitHub Pages serves the site of a repository."""
-    handler = partial(Quiet, directory=folder.parent)
-    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as running:
-        threading.Thread(target=running.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{running.server_address[1]}/{folder.name}"
-        running.shutdown()
 
 
 class Visit:

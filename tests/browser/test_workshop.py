@@ -7,17 +7,12 @@ import pytest
 
 from tests.lab.course.workshop import AUDIT, OPEN_TASK, RESTART, TASKS, edited, solved
 
-from .test_site import TWO_FRAMES, Visit, built
-from .test_site import server as server
+from .test_site import TWO_FRAMES, Visit
 
 DECKS = ["workshop.html", "workshop.ko.html"]
+BUILT_PAGES = DECKS
 SMALLEST = 16.5 / 540  # 16.5 pt, as a share of the height of a slide of 7.5 in
 SMALLEST_ON_LAPTOP = 9 / 540
-
-
-@pytest.fixture(scope="module")
-def folder(tmp_path_factory):
-    return built(tmp_path_factory.mktemp("site") / "minikafka", DECKS)
 
 
 def open_deck(browser, server, name=DECKS[0], width=1280, height=720):
