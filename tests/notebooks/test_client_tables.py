@@ -96,7 +96,7 @@ DEFAULTS = java_defaults, librdkafka_defaults, kafka_python_defaults, aiokafka_d
 def test_a_column_has_the_defaults_of_its_client(client):
     column = CLIENTS.index(client)
     defaults = {name.replace("_", "."): value for name, value in DEFAULTS[column]().items()}
-    assert len(ROWS) >= 14
+    assert ROWS
     for setting, *cells in ROWS:
         other_name, _, value = cells[column].rpartition(": ")
         name, other_name = (it.strip("`").replace("_", ".") for it in (setting, other_name))

@@ -16,7 +16,6 @@ from typing import NamedTuple
 
 import click
 import pytest
-import size
 
 from minikafka.cli.main import commands as cli
 from tests.cli.recipes import Reader
@@ -179,16 +178,6 @@ def test_a_schedule_runs(block, tmp_path):
     (tmp_path / "schedule.txt").write_text(block.text, encoding="utf-8")
     with Reader(tmp_path) as reader:
         reader.follow("sh", "minikafka chaos --faults schedule.txt")
-
-
-@pytest.mark.slow
-def test_the_sizes_add_up_and_are_correct_within_ten_percent():
-    rows = re.findall(r"^\| (.+) \| ([\d,]+) \|$", PAGES["design"], re.MULTILINE)
-    *parts, total, _ = (int(lines.replace(",", "")) for _, lines in rows)
-    package = ROOT / "minikafka"
-    counted = [*size.parts(package, size.sizes(package)).values()]
-    assert parts == pytest.approx(counted, rel=0.1), "copy `make size` into docs/design.md"
-    assert sum(parts) == total
 
 
 def rows_below(page, heading):

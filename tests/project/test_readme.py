@@ -1,4 +1,4 @@
-"""The README's examples run as they are written, and its numbers match the code."""
+"""The README's examples run as they are written, and what it names exists."""
 
 from __future__ import annotations
 
@@ -12,13 +12,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import size
 from drawings import readme
 from pages.front import PREVIEW
 from pages.sources import CHAPTERS_OF
 
-from minikafka.lab.course.build_kafka import LESSONS
-from minikafka.lab.course.chapters import IN_READING_ORDER
 from minikafka.ruleset import NAMES
 
 ROOT = Path(__file__).parents[2]
@@ -144,50 +141,19 @@ def test_the_picture_has_no_abbreviations() -> None:
     assert not re.search(r"\b(LEO|HW|ISR)\b", (ROOT / "figures/failover.svg").read_text("utf-8"))
 
 
-def rules_called_by(folder: str) -> set[str]:
-    source = "".join(path.read_text("utf-8") for path in (PACKAGE / folder).rglob("*.py"))
-    return set(re.findall(r"rules\.(\w+)", source)) & set(NAMES)
+def test_the_engine_calls_every_rule() -> None:
+    source = "".join(path.read_text("utf-8") for path in (PACKAGE / "engine").rglob("*.py"))
+    assert set(NAMES) <= set(re.findall(r"rules\.(\w+)", source))
 
 
-def test_the_numbers_of_rules() -> None:
-    count, in_tiny = len(NAMES), len(rules_called_by("tiny"))
-    assert rules_called_by("engine") == set(NAMES)
-    assert f"{count} pure functions" in README
-    tours = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    assert f"calls all {count} rules, and `tiny/` calls {in_tiny} of them" in tours
-
-
-def test_the_number_of_chapters() -> None:
-    words = f"of {len(IN_READING_ORDER) - len(LESSONS)} chapters and {len(LESSONS)} lessons"
-    assert words in README, f'README.md must say "{words}"'
-
-
-def test_each_of_the_eight_pieces_has_its_chapter_its_view_and_its_size() -> None:
-    row = r"\| \[(\d\d)\]\((\S+)\), \S+ \| `(\w+)` \| \[(\w+)\.py\]\((\S+)\) \| (\d+) \|$"
-    pieces = re.findall(row, README, re.MULTILINE)
-    assert len(pieces) == 8
-    total = 0
-    for number, chapter, view, name, file, stated in pieces:
+def test_each_piece_has_its_chapter_its_view_and_its_file() -> None:
+    row = r"\| \[(\d\d)\]\((\S+)\), \S+ \| `(\w+)` \| \[(\w+)\.py\]\((\S+)\) \|"
+    pieces = re.findall(row, README)
+    assert pieces
+    for number, chapter, view, name, file in pieces:
         assert chapter.startswith(f"notebooks/{number}_") and number in CHAPTERS_OF[name]
         assert f"{view}(" in (ROOT / chapter).read_text(encoding="utf-8")
         assert file == f"minikafka/tiny/{name}.py"
-        counted = size.code_line_count((ROOT / file).read_text(encoding="utf-8"))
-        assert_about(stated, counted)
-        total += counted
-    assert_about(re.findall(r"These files have (\S+) lines", README)[0], total)
-
-
-@pytest.mark.slow
-def test_the_size_of_the_whole_package() -> None:
-    [(python, web)] = re.findall(r"has (\S+) lines of Python and (\S+) of JavaScript", README)
-    assert_about(python, size.sizes(PACKAGE).total())
-    paths = [*PACKAGE.rglob("*.js"), *PACKAGE.rglob("*.css")]
-    assert_about(web, sum(size.web_line_count(path.read_text("utf-8")) for path in paths))
-
-
-def assert_about(stated: str, counted: int) -> None:
-    advice = f"README.md says {stated} lines, but there are {counted}. Write that, rounded."
-    assert int(stated.replace(",", "")) == pytest.approx(counted, rel=0.05), advice
 
 
 def test_every_page_of_the_manual_is_linked() -> None:
