@@ -1,4 +1,4 @@
-"""The one account of a run. Views, sweeps, verdicts and `sim.records()` take their facts from it.
+"""The account of a run: what has happened to its records, logs and groups, read from its trace.
 
       trace ─► history.py: logs, leaders, commits ─┬─► writes.py ─► fates.py ─┬─► tables.py
                                                    ├─► reads.py ──────────────┘
@@ -8,7 +8,12 @@
 These are the main files. totals.py counts the fates over time, and texts.py shortens values.
 wait_words.py has the sentences of waits.py, and errors.py the errors that real clients have got.
 
-Each part is read when somebody first asks for it, and is then shared, so nobody may change it.
+Views, sweeps, verdicts and `sim.records()` all take their facts from here. Each part is read when
+somebody first asks for it, and is then shared, so nobody may change it.
+
+A *moment* is the index of an event in the trace, and a *time* is in µs. *Another library* is a
+client that is not minikafka's, so only its messages are known. A *real client* is such a client
+that runs outside the simulator, and connects through `sim.listen()`.
 """
 
 from __future__ import annotations
@@ -26,7 +31,7 @@ from minikafka.trace import Trace
 
 
 class Account(Entries):
-    """What has happened in a run, up to the moment `last`."""
+    """The writes, groups, reads and waiting clients of a run, up to the moment `last`."""
 
     @cached_property
     def writes(self) -> Writes:
@@ -47,7 +52,7 @@ class Account(Entries):
 
 @exclusive
 def account_of(trace: Trace, until: int | None = None) -> Account:
-    """The account of a whole run, or up to a time in µs. It is kept until the run goes on."""
+    """The account of a whole run, or up to a time in µs. It is cached until the trace grows."""
     account: Account | None = trace.account
     if account is None or not account.is_complete:
         account = Account(History(trace))

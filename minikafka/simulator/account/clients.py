@@ -1,4 +1,4 @@
-"""The state in which each consumer ends, and the names by which sentences call clients.
+"""Tracks each client's state until it stops reading, and gives clients short names for sentences.
 
 Our own consumer reports what its program has asked for. Of any other, only the messages are known.
 """
@@ -25,39 +25,43 @@ LONGEST_NAME = 32
 
 @dataclass
 class Client:
-    """The latest client of one name."""
+    """What the trace has shown so far about the latest client of one name."""
 
     name: str = ""
-    process: str | None = None
-    began: int = 0
+    process: str | None = None  # its program
+    began: int = 0  # the moment of its start
     settings: dict[str, Any] = field(default_factory=dict)  # of a consumer that records its calls
     group: str | None = None
-    coordinator: str = ""
+    coordinator: str = ""  # the broker's name
     phase: str = ""  # of our own consumer's membership
     topics: list[str] | None = None  # its subscription
-    assigned: list[Key] | None = None
+    assigned: list[Key] | None = None  # None if it has not reported an assignment
     paused: set[Key] = field(default_factory=set)
     unplaced: set[Key] = field(default_factory=set)  # it has found no position in these
     granted: int | None = None  # how many partitions a coordinator lets it keep (KIP-848)
     sizes: dict[str, int] = field(default_factory=dict)  # the partition counts in its metadata
-    starts: dict[Key, tuple[int, int]] = field(default_factory=dict)  # a moment and an offset
+    starts: dict[Key, tuple[int, int]] = field(default_factory=dict)
+    """The moment and the offset of the client's first fetch from each partition."""
     offsets: dict[Key, int] = field(default_factory=dict)  # in its latest fetches
-    asked_ends: set[Key] = field(default_factory=set)
+    asked_ends: set[Key] = field(default_factory=set)  # it has asked for their latest offsets
     errors: dict[str, set[int]] = field(default_factory=dict)  # in an API's latest response
     joins: set[Channel] = field(default_factory=set)  # on which a JoinGroup waits
     channel: Channel | None = None  # of its latest Fetch or JoinGroup
-    nodes: int = 0  # that have this name now
+    nodes: int = 0  # how many running nodes have this name
     has_polled: bool = False
     has_matched: bool = False  # its pattern against the topics
     has_asked: bool = False  # for offsets, which may be all that its program wants
     has_ended: bool = False
     has_closed_fetch: bool = False  # a real consumer may end while a producer keeps its node
-    hang_up: str = ""  # how a real client has lost its last connection, until it opens another
+    hang_up: str = ""  # a value of HANG_UPS, while a real client has no connection
     is_shared: bool = False  # the trace cannot tell it from another client of this name
 
 
 class Clients:
-    """The attributes describe the `moment` that `ends` has reached."""
+    """Follows the state of all clients, links and brokers while `ends` reads the trace.
+
+    The attributes describe the `moment` that `ends` has reached.
+    """
 
     def __init__(self, entries: Entries) -> None:
         self.moment = 0
@@ -69,7 +73,10 @@ class Clients:
         self._entries = entries
 
     def ends(self) -> Iterator[Client]:
-        """Read the run. Yields each client just before it stops reading, and the others last."""
+        """Read the trace, and yield each client just before it stops reading.
+
+        The clients that never stop are yielded at the end.
+        """
         entries = self._entries
         starts = [call for call in entries.calls if "group_id" in call.what]
         for moment, entry in in_order(entries.events, starts + entries.reports):
@@ -82,6 +89,7 @@ class Clients:
             if client.nodes == 1 and not client.has_ended and self._is_end(client, kind, what):
                 client.has_ended = True
                 yield client
+
             self.moment = moment
             if isinstance(what, dict):
                 self._on_event(client, node, kind, what)
@@ -112,7 +120,7 @@ class Clients:
         return client.name in self._entries.outside and closing.reason == "closed" and not has_fault
 
     def _is_end(self, client: Client, kind: str, what: Any) -> bool:
-        """A program may go on after it has closed its consumer."""
+        """Whether a client stops reading with this entry, even if its program goes on."""
         if kind == "closed" and client.name in self._entries.outside:
             return bool(client.hang_up)
         if kind == "closed" and is_library(client.name):
@@ -222,14 +230,15 @@ def _api_of(message: Any) -> str:
 
 
 def is_library(node: str, outside: Container[str] = ()) -> bool:
-    """Whether this node holds a program's clients from other libraries, or is a real client."""
+    """Whether a node stands for another library's clients in a program, or for a real client."""
     return node in outside or node.endswith("-asyncio")
 
 
 def short_names(entries: Entries) -> dict[str, str]:
-    """A process's only consumer, or its only producer, is called like the process.
+    """The shorter names by which sentences and pictures call some clients, by node name.
 
-    A real client's long name loses its middle, unless another one would then be equal.
+    A program's only consumer, or its only producer, is called like the program. A real client's
+    long name loses its middle, unless two names would then be equal.
     """
     roles = {}
     for call in entries.calls:
@@ -238,6 +247,8 @@ def short_names(entries: Entries) -> dict[str, str]:
             roles[call.node] = (program, is_consumer)
     counts = Counter(roles.values())
     names = {client: role[0] for client, role in roles.items() if counts[role] == 1}
-    cuts = {name: f"{name[:14]}…{name[-10:]}" for name in entries.outside if name[LONGEST_NAME:]}
-    equals = Counter(cuts.values())
-    return names | {name: cut for name, cut in cuts.items() if equals[cut] == 1}
+
+    long_names = [name for name in entries.outside if len(name) > LONGEST_NAME]
+    shortened = {name: f"{name[:14]}…{name[-10:]}" for name in long_names}
+    uses = Counter(shortened.values())
+    return names | {name: short for name, short in shortened.items() if uses[short] == 1}

@@ -1,5 +1,6 @@
-"""The errors that brokers have given real clients, and that no later success has settled.
+"""Finds the errors that brokers have given real clients, and that no later success has settled.
 
+      the error of              is settled when
       a record                  its producer gets an acknowledgement for it, or for an equal one
       a coordinator's answer    the same request succeeds for that group or transactional id
 
@@ -35,15 +36,19 @@ REBALANCING = ("REBALANCE_IN_PROGRESS", "ILLEGAL_GENERATION", "STALE_MEMBER_EPOC
 REMOVED = ("UNKNOWN_MEMBER_ID", "FENCED_MEMBER_EPOCH")
 BUSY = ("COORDINATOR_LOAD_IN_PROGRESS", "CONCURRENT_TRANSACTIONS")
 BUSY_US = 1_000 * MS
-"""A healthy coordinator may ask for retries for this long, for example while it starts."""
+"""How long a healthy coordinator may ask for retries, for example while it starts."""
 
 
 class Subject(NamedTuple):
+    """The group or the transactional id that a request to a coordinator is about."""
+
     kind: str  # "group" or "transactional id"
     name: str  # empty for a producer that is only idempotent
 
 
 class Refusal(NamedTuple):
+    """An error with which a broker has answered a request about a group or a transaction."""
+
     client: str
     api: str
     subject: Subject
@@ -51,9 +56,10 @@ class Refusal(NamedTuple):
 
 
 def refused_sends(writes: Writes) -> set[Send]:
-    """Some clients give each attempt a new timestamp, so a later equal record may be a retry.
+    """The records of real clients that a broker has refused, and not acknowledged later.
 
-    One acknowledgement can settle several attempts, but only one record of each request.
+    Some clients give each attempt a new timestamp, so a later equal record may be a retry. One
+    acknowledgement can settle several attempts, but only one record of each request.
     """
     refused = set()
     acknowledged: Counter[object] = Counter()
@@ -75,7 +81,7 @@ def refused_sends(writes: Writes) -> set[Send]:
 
 
 class Refusals:
-    """Iterating gives the refused requests about groups and transactions."""
+    """Real clients' errors about groups and transactions that no later success has settled."""
 
     def __init__(self, entries: Entries) -> None:
         self._entries = entries
@@ -83,9 +89,13 @@ class Refusals:
         self._since_us: dict[object, int] = {}  # the first error since the last success
         self._leavers: set[str] = set()  # member ids
         self._is_healthy = True  # no server has had a fault so far
+        if entries.outside:
+            self._read(entries.events)
+
+    def _read(self, events: list[Event]) -> None:
         servers = set()
         requests = {}
-        for moment, event in enumerate(entries.events if entries.outside else ()):
+        for moment, event in enumerate(events):
             _, node, kind, _, what = event
             if kind in FAULTS and node in servers:
                 self._is_healthy = False
@@ -100,30 +110,35 @@ class Refusals:
                     self._on_response(moment, event, request)
 
     def __iter__(self) -> Iterator[Refusal]:
-        """Of the requests for which a client has got the same error, one is enough."""
+        """The refusals, but only one for each combination of client, subject and error."""
         different = {each._replace(api=""): each for each in self._unsettled.values()}
         return reversed(different.values())
 
     def _on_response(self, moment: int, event: Event, request: Any) -> None:
-        """A member answers a refused heartbeat with a join, so these count as the same request."""
+        """Note the errors in a response, or settle earlier errors if the request has succeeded.
+
+        A member answers a refused heartbeat with a join, so both count as the same request.
+        """
         purpose = "membership" if request.NAME in MEMBER_APIS else request.NAME
         for subject, partition, answer in _parts(request, event.what.body):
-            shared = purpose, subject, partition
-            own = shared, event.node, _field(request, "producer_epoch")
+            any_client = purpose, subject, partition
+            this_client = any_client, event.node, _field(request, "producer_epoch")
             errors = list(_errors_in(answer))
             if not errors:
-                for settled in shared, own:
+                for settled in any_client, this_client:
                     self._unsettled.pop(settled, None)
                     self._since_us.pop(settled, None)
             error = next((each for each in errors if each.name not in ROUTINE), None)
             if error is None or event.node not in self._entries.outside:
                 continue
-            key = shared if error.retriable or error.name in REBALANCING + REMOVED else own
+            is_shared = error.retriable or error.name in REBALANCING + REMOVED
+            key = any_client if is_shared else this_client
             lasted_us = event.time - self._since_us.setdefault(key, event.time)
             if not self._is_usual(moment, request, error, lasted_us):
                 self._unsettled[key] = Refusal(event.node, request.NAME, subject, error.name)
 
     def _is_usual(self, moment: int, request: Any, error: ErrorCode, lasted_us: int) -> bool:
+        """Whether an error is part of normal operation, and so is not worth reporting."""
         if error.name in BUSY:
             return lasted_us < BUSY_US
         if request.NAME in COMMIT_APIS:
@@ -145,7 +160,10 @@ class Refusals:
 
 
 def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struct]]:
-    """A commit succeeds or fails for each partition, and any other request as a whole."""
+    """The parts of a response that succeed or fail separately, with subject and partition.
+
+    A commit has one for each partition. In any other response, the partition is None.
+    """
     for subject, answer in _answers(request, response):
         if request.NAME not in COMMIT_APIS:
             yield subject, None, answer
@@ -157,7 +175,7 @@ def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struc
 
 
 def _answers(request: Any, response: Any) -> list[tuple[Subject, Struct]]:
-    """Newer versions of two requests ask about several subjects."""
+    """Each group or transactional id that a request asks about, with its part of the response."""
     if request.NAME == "FindCoordinator":
         kind = "transactional id" if request.key_type else "group"
         answers = [(Subject(kind, each.key), each) for each in response.coordinators]
@@ -170,7 +188,7 @@ def _answers(request: Any, response: Any) -> list[tuple[Subject, Struct]]:
 
 
 def _field(request: Struct, name: str) -> Any:
-    """AddPartitionsToTxn has a prefix on the fields that clients use."""
+    """The value of a request's field, or None. AddPartitionsToTxn's names have a prefix."""
     return getattr(request, name, getattr(request, f"v3_and_below_{name}", None))
 
 

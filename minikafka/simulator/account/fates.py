@@ -1,4 +1,4 @@
-"""What has become of each record. Each of these words is defined here, and nowhere else.
+"""Decides each record's *fate*: what has become of it. These words are defined only here.
 
       stored          the leader's log has it once
       written twice   the leader's log has it more than once, because its producer has retried
@@ -33,15 +33,18 @@ RESULTS = {"commit": "committed", "abort": "aborted", "": "open"}
 
 
 class Loss(NamedTuple):
-    """A change of the number of lost records. It is negative when a write has come back."""
+    """A change of the number of lost records, because a batch is lost or has come back."""
 
     moment: int
     write: Write
-    records: int
+    records: int  # negative if the batch has come back
 
 
 def fate_of(send: Send, last: int) -> str | None:
-    """A record's fate at the account's last moment. None if another library keeps it a secret."""
+    """What has become of a record by the moment `last`, such as "stored" or "lost".
+
+    None if the trace does not show it, as when another library may have retried or given up.
+    """
     write = send.write
     if write is None:
         if send.error:
@@ -65,7 +68,7 @@ def fate_of(send: Send, last: int) -> str | None:
 
 
 def offsets_of(send: Send, last: int) -> list[int]:
-    """Where the leader's log has a record in the end."""
+    """The offsets at which the leader's log has a record at the moment `last`."""
     if send.write is None:
         return []
     partition = send.write.partition
@@ -81,20 +84,23 @@ def offsets_of(send: Send, last: int) -> list[int]:
 
 
 class Fates:
-    """Fills in the last fields of each `Write`."""
+    """Decides whether each producer's batch is kept, lost, duplicated or aborted.
+
+    It fills in the last fields of each `Write`, and lists the losses.
+    """
 
     def __init__(self, entries: Entries) -> None:
         self.losses: list[Loss] = []
         self._entries = entries
-        self._broken: dict[Channel, int] = {}
+        self._broken: dict[Channel, int] = {}  # when each connection broke
         self._endings: dict[tuple[str, int], list[tuple[int, str]]] = defaultdict(list)
-        """By cluster and producer id."""
+        """The moments and results of confirmed EndTxn requests, by cluster and producer id."""
         self._markers: dict[tuple[Partition, int], list[tuple[int, str]]] = defaultdict(list)
 
     def end_transaction(
         self, moment: int, broker: str, producer_id: int, *, is_commit: bool
     ) -> None:
-        """The coordinator confirms its decision before it writes the markers."""
+        """Note a commit or an abort that the coordinator has confirmed. Its markers come later."""
         endings = self._endings[cluster_of(broker), producer_id]
         insort(endings, (moment, "commit" if is_commit else "abort"))
 
@@ -105,17 +111,25 @@ class Fates:
             markers.append((moment, event.what["result"]))
 
     def note_closing(self, moment: int, event: Event) -> None:
-        """If a client closes its connection, what it has sent before still arrives."""
+        """Note the moment at which a connection broke, because requests on it may be lost.
+
+        A client's own closing does not count, because what it has sent before still arrives.
+        """
         channel = event.what.channel
         is_reset = event.what.reason in ("connection reset", "connection refused")
         if is_reset or event.node != channel.client:
             self._broken.setdefault(channel, moment)
 
     def decide(self, partition: Partition, writes: list[Write]) -> None:
-        """A new topic may have the name of a deleted one, so each is followed to its own end."""
+        """Decide what has become of the batches that were sent to one partition.
+
+        A new topic may have the name of a deleted one, so each topic is followed to its own end.
+        """
         promises: dict[int, list[tuple[int, Write]]] = defaultdict(list)
         for write in writes:
-            latest = write.appends[-1].written if write.appends else write.ended or write.opened
+            latest = write.ended or write.opened
+            if write.appends:
+                latest = write.appends[-1].written
             end = _end_of_topic(partition, latest, self._entries.last)
             write.kept = _copies_in(partition.log_at(end), write.appends, end)
             write.transaction = self._transaction_of(write, end)
@@ -127,12 +141,15 @@ class Fates:
             if write.acks == 0 and not write.appends:
                 self._follow_request(write)
             else:
-                promised = max(write.ended or 0, latest if write.acks == 0 else 0)
+                promised = write.ended or 0
+                if write.acks == 0:  # it counts as acknowledged before it is appended
+                    promised = max(promised, latest)
                 promises[end].append((min(promised, end), write))
         for end, promised_writes in promises.items():
             self._follow_promises(partition, promised_writes, end)
 
     def _transaction_of(self, write: Write, end: int) -> str:
+        """The state of a batch's transaction: "open", "committed", "aborted", or "" for none."""
         if not write.appends:
             return ""
         batch = (write.kept or write.appends)[-1]
@@ -140,6 +157,8 @@ class Fates:
             return ""
         if write.kept and (marker := write.partition.log_at(end).marker_of(batch, end)):
             return RESULTS[marker]
+
+        # The log does not tell, so the producer's next marker or EndTxn decides.
         since = batch.written
         if batch.epoch < write.partition.epoch.at(since):  # a newer leader may have ended it
             since = max(batch.sent, write.partition.epoch.since(since))
@@ -154,7 +173,10 @@ class Fates:
     def _follow_promises(
         self, partition: Partition, promises: list[tuple[int, Write]], end: int
     ) -> None:
-        """Look for each write when it is acknowledged, and again under each new leader."""
+        """Find the acknowledged batches that the leader lacks, and note when they are lost.
+
+        Each is looked for at its acknowledgement, under each new leader, and at the moment `end`.
+        """
         checks = [(moment, None) for moment in [*partition.takeovers, end] if moment <= end]
         promised: list[Write] = []
         inventories: dict[Log, Inventory] = defaultdict(Inventory)
@@ -176,7 +198,10 @@ class Fates:
                 self._lose(each, moment)
 
     def _follow_request(self, write: Write) -> None:
-        """A request with acks=0 that may still reach its leader is not lost."""
+        """Decide whether a batch with acks=0 that no log has is lost, or may still arrive.
+
+        It is lost once its connection breaks, or another broker leads.
+        """
         attempt = write.attempts[-1]
         partition = write.partition
         acknowledged = write.ended or attempt.left
@@ -198,14 +223,17 @@ class Fates:
 
 
 class Inventory:
-    """The acknowledged writes in one log. A log loses only its end, so few need a second look."""
+    """Tracks which acknowledged batches one log has, and which it lacks.
+
+    A log loses only its end, so few batches need to be looked for again.
+    """
 
     def __init__(self) -> None:
         self._found: list[tuple[Batch, Write]] = []  # by offset
         self._missing: list[Write] = []
 
     def missing(self, promised: list[Write], log: Log, moment: int) -> list[Write]:
-        """`promised` only grows from one call to the next."""
+        """The acknowledged batches that the log lacks. `promised` may only grow between calls."""
         known = len(self._found) + len(self._missing)
         doubtful = self._missing + promised[known:]
         while self._found and not _has(log, self._found[-1][0], moment):
@@ -220,7 +248,7 @@ class Inventory:
 
 
 def _end_of_topic(partition: Partition, moment: int, last: int) -> int:
-    """The last moment of the topic that has the partition's name at this moment."""
+    """The last moment before a partition's topic is next deleted, or `last` if it is not."""
     for deleted in partition.deletions:
         if moment < deleted <= last:
             return deleted - 1

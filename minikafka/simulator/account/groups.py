@@ -1,4 +1,4 @@
-"""Reads the consumer groups of a run. members.py has what is known about each.
+"""Reads the consumer groups of a run from its trace, into the classes of members.py.
 
       the coordinator says     whom it removes and why, and which members it has after a failover
       the messages say         who joins or leaves, and which client has a member id
@@ -27,15 +27,15 @@ from minikafka.wire.topics import partitions_of
 from minikafka.wire.types import uuid_text
 
 AT_THE_LATEST = "by this time at the latest"
-"""The reason for a removal that only a later message shows."""
+"""The words in place of a reason if a member's removal is known only from a later message."""
 HEARTBEAT = "ConsumerGroupHeartbeat"  # KIP-848: the epoch 0 means "join", and -1 means "leave"
 APIS = ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", HEARTBEAT)
 ROUTINE = ("the group is rebalancing", "this member is releasing")
-"""A member that joins again for these reasons has not caused the rebalance."""
+"""The reasons in a JoinGroup request which show that its sender has not caused the rebalance."""
 
 
 class Groups:
-    """`by_name` has every group that a client has tried to join."""
+    """The consumer groups of a run. `by_name` has every group that a client has tried to join."""
 
     def __init__(self, entries: Entries) -> None:
         self.by_name: dict[str, Group] = {}
@@ -50,6 +50,12 @@ class Groups:
         self._processes: dict[str, str] = {}  # by node
         self._cuts: dict[tuple[str, str], int] = {}  # since when a link is cut
         self._is_paused: dict[str, Timeline[bool]] = defaultdict(lambda: Timeline(False))
+
+        self._read(entries)
+        for group in self.by_name.values():
+            self._add_untaken(group, entries.last)
+
+    def _read(self, entries: Entries) -> None:
         for moment, (_, node, kind, _, what) in enumerate(entries.events):
             if isinstance(what, dict):
                 self._on_event(moment, node, kind, what)
@@ -61,13 +67,11 @@ class Groups:
                 self._on_arrival(moment, what.body)
             elif moment in entries.hang_ups:
                 self._on_hang_up(moment, node, entries.hang_ups[moment])
-        for group in self.by_name.values():
-            self._add_untaken(group, entries.last)
 
     def _add_untaken(self, group: Group, last: int) -> None:
-        """A group subscribes to whole topics, so it also has the partitions that nobody took.
+        """Add the partitions of a group's topics that no member has ever owned.
 
-        Those that were added after it had left their topic do not count.
+        Partitions that were created after the group had left their topic do not count.
         """
         held_until: dict[str, int] = {}  # by topic
         for name, owner in group.owners.items():
@@ -105,6 +109,7 @@ class Groups:
             member.note_detail(moment, "heartbeat")
             if request.NAME == HEARTBEAT and request.member_epoch > 0 and not member.phase:
                 self._on_owned(moment, member, request)
+
         leaving = leaving_ids(request)
         if any(member.maybe_drop_share(moment, member_id) for member_id in leaving):
             return
@@ -117,7 +122,7 @@ class Groups:
             self._requests[message.channel, message.correlation_id] = request
 
     def _on_owned(self, moment: int, member: Member, request: Any) -> None:
-        """A heartbeat lists the partitions of its member only if they have changed."""
+        """Update a member's partitions from its KIP-848 heartbeat, which lists them if changed."""
         if request.topic_partitions is not None and member.is_present:
             member.set_share(moment, request.member_id, member.granted + self._names_in(request))
 
@@ -176,7 +181,10 @@ class Groups:
             member.take_share(moment, request.member_id, _partitions_in(response.assignment))
 
     def _on_generation(self, moment: int, coordinator: str, group: Group, response: Any) -> None:
-        """In the classic protocol, the group's leader gets the list of all members."""
+        """Note a group's new generation, and remove the members that are no longer in it.
+
+        Only the classic protocol lists the members, in the response to the group's leader.
+        """
         is_classic = response.NAME != HEARTBEAT
         generation = response.generation_id if is_classic else response.member_epoch
         if generation > group.generation.last:
@@ -235,7 +243,7 @@ class Groups:
                 member.end(moment, "slow", why="static")
 
     def _is_refused(self, moment: int) -> bool:
-        """Whether a response has made a consumer give up. Otherwise, it has polled too late."""
+        """Whether a consumer has lost its membership through a response, and not by a late poll."""
         events = self._history.trace.events
         cause = events[moment].cause
         body = getattr(events[cause].what, "body", None)
@@ -243,7 +251,10 @@ class Groups:
         return is_final or getattr(body, "error_code", 0) != 0
 
     def _on_exit(self, moment: int, who: str, kind: str) -> None:
-        """When a program ends, the simulator kills its open clients, but they have only stopped."""
+        """End the memberships of a client that was killed or has stopped.
+
+        When a program ends, the simulator kills its open clients, but they count as stopped.
+        """
         process = self._processes.get(who)
         time = self._history.time_of(moment)
         has_stopped = kind == "stopped" or (process, time) in self._outcomes.exits
@@ -252,14 +263,14 @@ class Groups:
             member.end(moment, "silent" if has_stopped else "killed")
 
     def _on_hang_up(self, moment: int, who: str, how: str) -> None:
-        """A member that uses its id again has only changed its connections."""
+        """End the memberships of a disconnected real client, unless it uses its member id again."""
         for member in self._members[who].values():
             if member.is_present and self._outcomes.last_uses.get(member.id, 0) < moment:
                 member.note_detail(moment, "exit", how)
                 member.end(moment, how)
 
     def _on_topic_changed(self, moment: int, group: Group, kind: str, what: dict[str, Any]) -> None:
-        """Each broker reports such a change, and a late one says nothing new."""
+        """Note that a group's topic was deleted or has grown, unless that is known already."""
         topic = what["topic"]
         if f"{topic}-0" not in group.owners:
             return
@@ -296,7 +307,7 @@ class Groups:
         member.remove(moment, member_id, why)
 
     def _note_fault(self, member: Member, coordinator: str) -> None:
-        """A pause or a cut ends a member only in hindsight, when the group has removed it."""
+        """Date a removed member's end back to the pause or network cut that explains it, if any."""
         is_paused = self._is_paused[member.name]
         paused = is_paused.since(NOT_YET) if is_paused.last else 0
         cut = self._cut_since(member, coordinator)
@@ -314,20 +325,20 @@ class Groups:
                     member.hold(cut, [partition.name], "read")
 
     def _cut_since(self, member: Member, broker: str) -> int:
-        """The clients of a process share their links."""
+        """The moment since which a member's process is cut off from a broker, or 0 if it is not."""
         place = self._processes.get(member.name, member.name)
         return self._cuts.get((place, broker)) or self._cuts.get((broker, place), 0)
 
 
 class Outcomes:
-    """The facts that only a later part of the run shows.
+    """Facts about group members that only a later part of the run shows, read in advance.
 
     A coordinator that is cut off removes all its members, but that has no effect if its successor
     loads them. A consumer that closes gives up its partitions before it asks to leave.
     """
 
     def __init__(self, entries: Entries) -> None:
-        self.void_removals: set[tuple[int, str]] = set()  # moments and member ids
+        self.void_removals: set[tuple[int, str]] = set()  # without an effect: moment and member id
         self.leavers: dict[str, str] = {}  # who has asked to take each member id out
         self.last_uses: dict[str, int] = {}  # the moment of each member id's last request
         self.exits: set[tuple[str, int]] = set()  # the programs that have ended, and their times
@@ -361,7 +372,7 @@ def _is_about_members(message: Request) -> bool:
 
 
 def leaving_ids(request: Any) -> list[str]:
-    """The member ids that a request takes out of their group."""
+    """The member ids for which a request asks to leave the group. Empty for other requests."""
     if getattr(request, "NAME", "") == "LeaveGroup":
         return [member.member_id for member in request.members] or [request.member_id]
     is_leaving = getattr(request, "NAME", "") == HEARTBEAT and request.member_epoch == -1

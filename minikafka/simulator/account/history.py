@@ -56,7 +56,7 @@ __all__ = [
 
 T = TypeVar("T")
 Key = tuple[str, int]
-"""A topic and the number of a partition."""
+"""The key of a partition: its topic's name and its index."""
 Number = tuple[int, int, int]
 """A batch's producer id, producer epoch and first sequence number."""
 
@@ -64,7 +64,10 @@ _uuid_text = lru_cache(uuid_text)
 
 
 class ByName(dict[str, T]):
-    """A missing name has an empty value. Only `add` stores it, because a history is shared."""
+    """A dict that returns an empty value for a missing name.
+
+    Only `add` stores that value, because a history is shared, so reading must not change it.
+    """
 
     def __init__(self, empty: Callable[[], T]) -> None:
         self._empty = empty
@@ -77,30 +80,30 @@ class ByName(dict[str, T]):
 
 
 class Partition:
-    """A partition's replicas, and those who read it."""
+    """One partition during a run: its replicas' logs, its leaders, and its readers' offsets."""
 
     def __init__(self, topic: str, index: int, replicas: Iterable[str] = ()) -> None:
         self.topic = topic
         self.index = index
         self.name = f"{topic}-{index}"
         self.logs = ByName(Log)  # by broker
-        self.replicas = sorted(replicas)  # empty on a stand-alone broker
+        self.replicas = sorted(replicas)  # the brokers' names; empty on a stand-alone broker
         self.logs.update((broker, Log()) for broker in self.replicas)
         self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
-        self.has_restarted = Timeline(False)  # that broker, since it became the leader
+        self.has_restarted = Timeline(False)  # whether `leader` has, since it began to lead
         self.takeovers: list[int] = []
         """The moments at which a leader has begun to serve, or the only replica has restarted."""
         self.deletions: list[int] = []  # the moments at which a topic of this name was deleted
-        self.epoch = Timeline(0)
+        self.epoch = Timeline(0)  # the leader epoch
         self.isr: Timeline[list[str]] = Timeline([])  # empty on a stand-alone broker
         self.positions = ByName(partial(Timeline, ABSENT))
-        """The next offset of each consumer."""
+        """Each consumer's position in this partition: the next offset that it will read."""
         self.commits = ByName(partial(Timeline, ABSENT))
-        """The committed offset of each group."""
+        """Each group's committed offset in this partition."""
 
     def vacant_since(self, moment: int) -> int | None:
-        """Since when `leader` has not led, because it has restarted or is no longer elected.
+        """The moment since which the last leader has not led, after its restart or an election.
 
         None if it leads at this moment. An only replica needs no election, so it always leads.
         """
@@ -112,7 +115,7 @@ class Partition:
         return min(moments) if moments and len(self.logs) > 1 else None
 
     def log_at(self, moment: int) -> Log:
-        """The leader's log. Its offsets are ABSENT while the partition does not exist.
+        """The leader's log at this moment. Its offsets are ABSENT if the partition does not exist.
 
         A leader that has restarted may lack records that its followers still have. Until the next
         election, the most recent log takes its place, because even one outside the ISR may win.
@@ -134,10 +137,14 @@ LOG_EVENTS = {
     *("truncate", "recovered", "replica_removed"),
     *("cleaning_started", "record_discarded", "segments_swapped"),
 }
+"""The kinds of event that change one replica's log, and that `Log.apply` reads."""
 
 
 class History:
-    """Reads a trace once. The method `_on_<kind>` handles each kind of event."""
+    """The logs, leaders, positions and commits of all partitions, at every moment of a run.
+
+    The constructor reads the trace once. The method `_on_<kind>` handles each kind of entry.
+    """
 
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
@@ -146,32 +153,47 @@ class History:
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
-        self.calendar = Timeline(SAME_AS_CLOCK)
+        self.calendar = Timeline(SAME_AS_CLOCK)  # how far the date is ahead of the clock
+
+        # Topics and logs
         self._deleted: set[str] = set()  # topic ids
-        self._dead: set[str] = set()
+        self._dead: set[str] = set()  # the nodes that are down
         self._stale: set[Log] = set()  # their files belong to a deleted topic
         self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
+
+        # Commits and positions. A *shard* is a partition of __consumer_offsets.
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
         self._coordinators: set[str] = set()  # the brokers that report their commits
-        self._shard_epochs: dict[object, int] = {}  # of each offsets partition's latest loader
-        self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # in each of them
+        self._shard_epochs: dict[object, int] = {}  # the epoch in which each was last loaded
+        self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # each shard's commits
         self._applied: dict[str, int] = {}  # how many commits each tiny broker has applied
         self._most_applied = 0
         self._servers: dict[str, str] = {}  # the address that each client has used last
+
+        # Replicas
         self._clashes = _find_clashes(trace)
-        self._replicas: dict[tuple[str | None, Key], set[str]] = defaultdict(set)
-        for _, node, _, _, what in trace.of("leads", "isr_changed", "follows"):
-            key = what["topic"], what["partition"]
-            self._replicas[self._other_cluster(key, node), key].update([node, *_isr_of(node, what)])
+        self._replicas = self._find_replicas()
         self.replicas = {
             key: sorted(brokers)
             for (cluster, key), brokers in self._replicas.items()
             if cluster is None
         }
-        """The brokers of each partition. A stand-alone broker's partitions are not among them."""
+        """The brokers that hold each partition, unless it is on a stand-alone broker."""
+
+        self._read(trace)
+
+    def _find_replicas(self) -> dict[tuple[str | None, Key], set[str]]:
+        """The brokers that ever hold each partition, by cluster (usually None) and key."""
+        replicas: dict[tuple[str | None, Key], set[str]] = defaultdict(set)
+        for _, node, _, _, what in self.trace.of("leads", "isr_changed", "follows"):
+            key = what["topic"], what["partition"]
+            replicas[self._other_cluster(key, node), key].update([node, *_isr_of(node, what)])
+        return replicas
+
+    def _read(self, trace: Trace) -> None:
         handlers = {name[4:]: getattr(self, name) for name in dir(self) if name[:4] == "_on_"}
         for moment, (_, node, kind, _, what) in in_order(trace.events, trace.reports):
             if kind in LOG_EVENTS:
@@ -188,7 +210,7 @@ class History:
         return bisect_right(self.trace.events, time, key=lambda event: event.time) - 1
 
     def on_clock(self, timestamp_ms: int, moment: int) -> int:
-        """A timestamp as the time in ms that a broker takes it for at this moment."""
+        """Convert a record's timestamp, which may be a date, to the simulator's time in ms."""
         return self.calendar.at(moment).on_clock(timestamp_ms, self.time_of(moment) // MS)
 
     def partition_of(self, what: dict[str, Any], broker: str = "") -> Partition:
@@ -200,18 +222,19 @@ class History:
         return self.partition_of(event.what, event.node).logs[event.node]
 
     def produced(self, request: ProduceRequest) -> dict[Key, Any]:
-        """The bytes for each partition in a request."""
-        return {
-            (
-                topic.name or self.topics.get(_uuid_text(topic.topic_id), ""),
-                part.index,
-            ): part.records
-            for topic in request.topic_data
-            for part in topic.partition_data
-        }
+        """The bytes of the batches in a produce request, by partition."""
+        produced = {}
+        for topic in request.topic_data:
+            name = topic.name or self.topics.get(_uuid_text(topic.topic_id), "")
+            for part in topic.partition_data:
+                produced[name, part.index] = part.records
+        return produced
 
     def partition_at(self, key: Key, broker: str = "") -> Partition:
-        """The partition with this key. It has no logs if only clients have named it."""
+        """The partition with this key in the broker's cluster. An unknown one is added.
+
+        It has no logs if only clients have named it.
+        """
         if known := self.find(key, broker):
             return known
         cluster = self._other_cluster(key, broker)
@@ -221,6 +244,7 @@ class History:
         return self.namesakes.setdefault((cluster, key), partition)
 
     def find(self, key: Key, broker: str) -> Partition | None:
+        """The partition with this key in the broker's cluster, or None if it is unknown."""
         cluster = self._other_cluster(key, broker)
         return self.partitions.get(key) if cluster is None else self.namesakes.get((cluster, key))
 
@@ -228,13 +252,16 @@ class History:
         return [*self.partitions.values(), *self.namesakes.values()]
 
     def _other_cluster(self, key: Key, broker: str) -> str | None:
-        """A broker's cluster, if its partition with this key is among the namesakes."""
+        """A broker's cluster if an older cluster has a topic of the same name, or else None."""
         if self._clashes and broker and (cluster_of(broker), key[0]) in self._clashes:
             return cluster_of(broker)
         return None
 
     def _apply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
-        """A broker recovers the files of a deleted topic too, before it removes them silently."""
+        """Apply a broker's event to its log, unless the event only recovers a deleted topic.
+
+        A broker recovers the files of a deleted topic too, before it removes them silently.
+        """
         partition = self.partition_of(what, node)
         log = partition.logs.add(node)
         if log not in self._stale or kind != "recovered":
@@ -267,7 +294,10 @@ class History:
         return self._known[broker].get(topic) in self._deleted
 
     def _on_topic_deleted(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """Each broker reports it. A new topic may have taken the name before the last one does."""
+        """Remove a broker's logs of a deleted topic, and forget the topic's leaders and offsets.
+
+        Each broker reports the deletion, and a new topic may take the name before the last does.
+        """
         for partition in self.all_partitions():
             if partition.topic != what["topic"]:
                 continue
@@ -302,7 +332,10 @@ class History:
             self._stale.add(log)
 
     def _on_elected(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """The controller is the first to apply a committed decision. The others repeat it later."""
+        """Note a partition's newly elected leader, from the first node that reports it.
+
+        The controller is the first to apply a committed decision, and the brokers repeat it later.
+        """
         partition = self.partition_of(what, node)
         if "topic_id" in what:
             self._known[node][partition.topic] = what["topic_id"]
@@ -313,16 +346,15 @@ class History:
             partition.elected.set(moment, _broker_name(node, what["leader"]))
 
     def _on_follows(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """A learner's tiny Kafka may report no elections, but its replicas name their leader."""
+        """Note the leader that a replica names, because a tiny Kafka may report no elections."""
         if "leader" in what and not self.topics:
             self._on_elected(moment, node, what)
 
     def _on_leads(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self._on_follows(moment, node, what)
         partition = self.partition_of(what, node)
-        if what["leader_epoch"] >= partition.epoch.last and not self._is_outdated(
-            node, partition.topic
-        ):
+        is_latest = what["leader_epoch"] >= partition.epoch.last
+        if is_latest and not self._is_outdated(node, partition.topic):
             partition.epoch.set(moment, what["leader_epoch"])
             partition.leader.set(moment, node)
             partition.takeovers.append(moment)
@@ -330,7 +362,10 @@ class History:
             self._on_isr_changed(moment, node, what)
 
     def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """A leader that never heard of its successor emits no event when it is elected again."""
+        """Note that a broker which already took itself for the leader leads in a new epoch.
+
+        If it never heard of its successor, it emits no "leads" event, so one is added to `implied`.
+        """
         partition = self.partition_of(what, node)
         if partition.replicas and partition.leader.last not in (node, ""):
             self._imply(moment, node, "leads", what)
@@ -350,7 +385,10 @@ class History:
             partition.takeovers.append(moment)
 
     def _on_high_watermark(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """A tiny broker without replication reports no recovery, but commits all that it has."""
+        """Treat a restarted tiny broker's first high watermark as the recovery of its log.
+
+        Without replication, a tiny broker reports no recovery, but commits all that it has.
+        """
         if self.topics or self.replicas:
             return
         partition = self.partition_of(what, node)
@@ -360,7 +398,7 @@ class History:
             partition.takeovers.append(moment)
 
     def _on_log_empty(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """If such a broker has lost everything, it has nothing to commit."""
+        """Note that a tiny broker without replication has restarted, and has lost its whole log."""
         partition = self.partitions.get((what["topic"], what["partition"]))
         if partition and partition.logs[node].end.last > 0 and not self.replicas:
             what = what | {"offset": 0}
@@ -368,6 +406,7 @@ class History:
             self._on_high_watermark(moment, node, what)
 
     def _imply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
+        """Note an event that no node has emitted but a report implies, so pictures can show it."""
         event = Event(self.time_of(moment), node, kind, moment, what)
         self.implied.setdefault(moment, []).append(event)
 
@@ -383,19 +422,23 @@ class History:
         if not (partition.leader.last or is_outdated):  # a stand-alone broker emits no "leads"
             partition.elected.set(moment, node)
             partition.leader.set(moment, node)
+
         base = what["base_offset"]
-        place = partition, base, what["last_offset"] + 1, what.get("leader_epoch", 0)
+        end = what["last_offset"] + 1
+        epoch = what.get("leader_epoch", 0)
+        place = partition, base, end, epoch
         batch = None if node == partition.leader.last else self._batches.get(place)
         cause = self.trace.events[self.trace.events[moment].cause]
         is_fetched = batch is not None and _carries(cause, FetchResponse)
         delivery = None if is_fetched else self._delivery_of(moment, key)
+
         log = partition.logs.add(node)
-        if batch is None or delivery:
-            batch = Batch(*place[1:], what["size_bytes"], moment)
+        if batch is None or delivery:  # a new batch
+            batch = Batch(base, end, epoch, what["size_bytes"], moment)
             batch.transaction = what.get("transaction")
             batch.is_outdated = is_outdated
             self._batches[place] = batch
-        else:
+        else:  # a follower's copy
             source = self._source_of(moment, partition)
             log.inherit(moment, base, *source)
             log.inherit_cleaning(moment, batch, *source)
@@ -414,7 +457,7 @@ class History:
     _on_log_start_offset = _on_truncate
 
     def _source_of(self, moment: int, partition: Partition) -> tuple[Log, int]:
-        """The log whose broker's response a follower is handling, and when that response left."""
+        """The log from which a follower is copying, and the moment when the fetch response left."""
         events = self.trace.events
         arrival = events[events[moment].cause]
         sender = events[arrival.cause].node
@@ -445,7 +488,11 @@ class History:
         partition.positions.add(node).set(moment, what["offset"])
 
     def _on_committed(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """Only the report counts, because the event comes before the commit is replicated."""
+        """Note a group's committed offset, once the coordinator reports that it is replicated.
+
+        The event of the same kind comes before the replication and has no "shard", so it is
+        ignored.
+        """
         shard = cluster_of(node), what.get("shard")
         if "shard" in what and what["epoch"] >= self._shard_epochs.get(shard, 0):
             key = what["topic"], what["partition"]
@@ -453,17 +500,20 @@ class History:
             self._commit(moment, node, what["group"], key, what["offset"])
 
     def _on_offsets_loaded(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """The commits that a new coordinator lacks are lost."""
+        """Set the committed offsets to those that a new coordinator has loaded from its log."""
         self._coordinators.add(node)
         shard = cluster_of(node), what["shard"]
         if what["epoch"] >= self._shard_epochs.get(shard, 0):
             self._shard_epochs[shard] = what["epoch"]
-            self._stored[shard].update(what["offsets"])
+            self._stored[shard].update(what["offsets"])  # the commits that it lacks are lost
             for group, key in sorted(self._stored[shard]):
                 self._commit(moment, node, group, key, what["offsets"].get((group, key), ABSENT))
 
     def _on_offset_applied(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """Every tiny replica applies the same commits in order, and again after a restart."""
+        """Note a committed offset when the first tiny broker applies it.
+
+        Every tiny replica applies the same commits in order, and again after a restart.
+        """
         self._coordinators.add(node)
         self._applied[node] = self._applied.get(node, 0) + 1
         if self._applied[node] > self._most_applied:
@@ -474,6 +524,7 @@ class History:
         self.partition_at(key, node).commits.add(group).set(moment, offset)
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
+        """Remember transactional batches and commit requests, which later events refer to."""
         body = getattr(message, "body", None)
         if isinstance(body, ProduceRequest) and body.transactional_id:
             for key, data in self.produced(body).items():
@@ -484,7 +535,10 @@ class History:
             self._committing[message.channel, message.correlation_id] = body
 
     def _on_sent(self, moment: int, node: str, message: Any) -> None:
-        """A learner's tiny Kafka may report no commit, so its response stands for one."""
+        """Note a client's latest broker, and the offsets that an OffsetCommit response confirms.
+
+        The response counts only if its broker reports no commits, as a learner's tiny Kafka may.
+        """
         self._servers[node] = message.channel.server
         if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):
             return
@@ -498,7 +552,10 @@ class History:
 
 
 def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:
-    """The events with their moments. Each call or report has the moment of the event before it."""
+    """Merge events with calls or reports in the order of the run, each with its moment.
+
+    A call or a report has the moment of the event before it.
+    """
     start = 0
     for call in sorted(calls, key=attrgetter("after")):
         if call.after >= start:
@@ -520,7 +577,7 @@ def cluster_of(server: str) -> str:
 
 
 def _broker_name(node: str, node_id: int) -> str:
-    """A broker in this node's cluster, such as "west-broker-1". The id -1 names nobody."""
+    """The name of a broker in this node's cluster, such as "west-broker-1". The id -1 gives ""."""
     cluster = node.split("-")[:-2]
     return "-".join([*cluster, "broker", str(node_id)]) if node_id >= 0 else ""
 
@@ -530,7 +587,7 @@ def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
 
 
 def _find_clashes(trace: Trace) -> set[tuple[str, str]]:
-    """Each cluster and topic whose name an older cluster uses too."""
+    """The pairs of a cluster and a topic for which an older cluster has a topic of that name."""
     events = trace.of("topic_created", "leads", "append")
     found = {(event.node, event.what["topic"]) for event in events}
     if len({cluster_of(node) for node, _ in found}) < 2:

@@ -27,11 +27,11 @@ _end_of = attrgetter("batch.end")
 NOT_YET = sys.maxsize
 """The moment of something that has not happened when the trace ends."""
 ABSENT = -1
-"""An offset of a log that does not exist, or of a reader that has none."""
+"""The value in place of an offset if a log does not exist, or there is no position or commit."""
 
 
 class Timeline(Generic[T]):
-    """A value that changes. Iterating gives each change, as its moment and the new value."""
+    """A value that changes during a run. Iterating gives each change's moment and new value."""
 
     def __init__(self, initial: T) -> None:
         self._moments = [-1]
@@ -46,11 +46,11 @@ class Timeline(Generic[T]):
         return self._values[bisect_right(self._moments, moment, lo=1) - 1]
 
     def since(self, moment: int) -> int:
-        """When the value at this moment was set."""
+        """The moment of the value's latest change up to `moment`, or -1 if there was none."""
         return self._moments[bisect_right(self._moments, moment, lo=1) - 1]
 
     def moments(self, first: int, last: int) -> list[int]:
-        """When the value has changed between these two moments, including both."""
+        """The moments at which the value has changed, from `first` to `last` inclusive."""
         begin = bisect_right(self._moments, first - 1, lo=1)
         return self._moments[begin : bisect_right(self._moments, last, lo=1)]
 
@@ -66,9 +66,9 @@ class Timeline(Generic[T]):
 class Batch:
     """A batch that a leader has appended. Its followers' logs have the same object."""
 
-    base: int
-    end: int
-    epoch: int
+    base: int  # the offset of its first record
+    end: int  # the offset after its last record
+    epoch: int  # the leader epoch
     size_bytes: int
     written: int  # the moment at which the leader appended it
     sent: int = NO_CAUSE  # the moment at which its produce request left
@@ -79,7 +79,7 @@ class Batch:
 
     @cached_property
     def records(self) -> list[Record]:
-        """Its records with their offsets. Empty if no request in the trace has them."""
+        """The batch's records with their offsets. Empty if no request in the trace has them."""
         records = records_of(self.data)
         if len(records) != self.end - self.base:
             return []
@@ -88,48 +88,51 @@ class Batch:
 
 @dataclass(slots=True, eq=False)
 class Copy:
-    """A batch in one log, between two moments. The event at `removed` says why it has gone."""
+    """A batch in one replica's log, from the moment `appended` until the moment `removed`."""
 
     batch: Batch
     appended: int
-    removed: int = NOT_YET
+    removed: int = NOT_YET  # the event at this moment says why
 
 
 @dataclass(slots=True, eq=False)
 class Segment:
-    """A log's file, between two moments."""
+    """A segment file of a log, from the moment `opened` until the moment `removed`."""
 
-    base: int
+    base: int  # its base offset
     opened: int
     removed: int = NOT_YET
 
 
 class Log:
-    """One partition's log on one broker."""
+    """One partition's log on one broker, at every moment of a run."""
 
     def __init__(self) -> None:
-        self.start = Timeline(ABSENT)
+        self.start = Timeline(ABSENT)  # the log start offset
         self.high_watermark = Timeline(ABSENT)
-        self.end = Timeline(ABSENT)
-        self.copies: list[Copy] = []
-        self.segments: list[Segment] = []
+        self.end = Timeline(ABSENT)  # the log end offset
+        self.copies: list[Copy] = []  # all that it has ever had, in the order of their appends
+        self.segments: list[Segment] = []  # all that it has ever had
         self.compacted: dict[int, int] = {}  # an offset -> the moment when the cleaner removed it
-        self._files: list[Segment] = []  # those that exist now
-        self._kept: list[Copy] = []  # those that no truncation has removed, by offset
-        self._cut: dict[int, list[Copy]] = defaultdict(list)  # the others, at each of their offsets
+        self._files: list[Segment] = []  # the segments that exist now
+        self._kept: list[Copy] = []  # the copies that no truncation has removed, by offset
+        self._cut: dict[int, list[Copy]] = defaultdict(list)  # truncated copies, by each offset
         self._markers: dict[int | None, Timeline[list[Copy]]] = defaultdict(lambda: Timeline([]))
-        """Each producer's markers. A truncation begins a new list, so that each list is sorted."""
+        """Transaction markers by producer id. A truncation begins a new list, so each is sorted."""
         self._open: list[dict[int | None, int]] = [{}]
-        """Where each producer's open transaction begins, after the first 0, 1, 2, … of `_kept`."""
-        self._first_open = Timeline(NOT_YET)  # the least of them, at the high watermark
-        self._discarded: list[int] = []  # by a cleaning that is under way
+        """Where each producer's open transaction begins, after 0, 1, 2, … batches of the log."""
+        self._first_open = Timeline(NOT_YET)  # the least such offset, at the high watermark
+        self._discarded: list[int] = []  # the offsets that the running cleaning will remove
 
     def batches_at(self, moment: int) -> list[Batch]:
-        """The batches in the log's files."""
+        """The batches that the log's files hold at this moment."""
         return [each.batch for each in self.copies if each.appended <= moment < each.removed]
 
     def batch_with(self, offset: int, moment: int) -> Batch | None:
-        """The batch with this offset. Retention does not change the answer, but truncation does."""
+        """The batch that holds this offset at this moment, or None.
+
+        A batch that retention has deleted is still found, but a truncated one is not.
+        """
         for copy in self._cut.get(offset, ()):
             if copy.appended <= moment < copy.removed:
                 return copy.batch
@@ -150,12 +153,12 @@ class Log:
         return markers[place].batch.marker
 
     def stable_at(self, moment: int) -> int:
-        """The last stable offset: the high watermark, or else the first open transaction."""
+        """The last stable offset: the high watermark, or where an open transaction begins."""
         first_open = max(self._first_open.at(moment), self.start.at(moment))
         return min(first_open, self.high_watermark.at(moment))
 
     def mark(self, result: str) -> None:
-        """The last batch is a marker."""
+        """Note that the log's last batch is a transaction marker: "commit" or "abort"."""
         copy = self._kept[-1]
         copy.batch.marker = result
         self._markers[copy.batch.transaction].last.append(copy)
@@ -163,7 +166,7 @@ class Log:
         self._open[-1].pop(copy.batch.transaction, None)
 
     def open(self, moment: int, offset: int) -> None:
-        """Begin at this offset, unless the log exists."""
+        """Create the log, empty and beginning at this offset, unless it exists."""
         if not self._files:
             self._roll(moment, offset)
         if self.end.last == ABSENT:
@@ -177,10 +180,11 @@ class Log:
         self.end.set(moment, batch.end)
 
     def inherit(self, moment: int, offset: int, leader: Log, answered: int) -> None:
-        """A follower goes on at this offset, and never gets what its leader has deleted before it.
+        """Add the leader's batches that a follower skips when it goes on at `offset`.
 
-        Those batches count as deleted here too. Below the leader's start, they replace a diverged
-        tail, which the leader can no longer detect.
+        The leader had deleted them by the moment `answered`, so they count as deleted here too.
+        Below the leader's start, they replace a diverged tail, which the leader can no longer
+        detect.
         """
         floor = 0 if offset <= leader.start.at(answered) else self.end.last
         skipped = []
@@ -198,7 +202,7 @@ class Log:
                 self.mark(batch.marker)
 
     def inherit_cleaning(self, moment: int, batch: Batch, leader: Log, answered: int) -> None:
-        """A fetched batch has only the records that the leader's cleaner has left in it."""
+        """Note which records of a fetched batch the leader's compaction had already removed."""
         if not (leader.compacted or self.compacted):
             return
         for offset in range(batch.base, batch.end):
@@ -219,7 +223,7 @@ class Log:
         self._open.append(firsts)
 
     def apply(self, moment: int, kind: str, what: dict[str, Any]) -> None:
-        """Read any other event of this log."""
+        """Update the log for one of its events, other than an append or a marker."""
         match kind:
             case "high_watermark":
                 self.high_watermark.set(moment, what["offset"])
@@ -304,7 +308,7 @@ class Log:
             markers.set(moment, markers.last[:count])
 
     def _remove_files(self, moment: int, start: int, end: int = NOT_YET) -> None:
-        """Remove the files that begin in this range of offsets."""
+        """Mark the segments as removed whose base offsets are in this range."""
         places = slice(self._files_below(start), self._files_below(end))
         for file in self._files[places]:
             file.removed = moment
@@ -315,7 +319,7 @@ class Log:
 
 
 def records_of(data: Any) -> list[Record]:
-    """The records in the bytes of a request or a response."""
+    """Decode the records in the batches of a produce request or a fetch response."""
     view = memoryview(data or b"")
     return [
         record

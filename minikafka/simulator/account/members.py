@@ -17,32 +17,39 @@ from typing import NamedTuple
 from minikafka.simulator.account.history import NOT_YET, Timeline
 
 SILENCES = ("killed", "disconnected", "silent", "cut", "paused", "unplugged")
-"""The group learns of these only when it misses a member.
+"""The ways in which a member can end without telling its group, which must notice the silence.
 
 A real client is "disconnected" if it has closed its connections, or "unplugged" by the listener.
+A "silent" member has stopped without asking to leave.
 """
 ENDS = (*SILENCES, "slow", "removed", "left")
+"""All ways in which a membership can end. A "slow" member has exceeded max.poll.interval.ms."""
 CAUSES = ("drop", *ENDS, "rejoin", "join", "grow", "ask")
-"""Why a group changes, the most surprising first."""
+"""The reasons for which a group rebalances, the most surprising first.
+
+"drop" is a deleted topic, "grow" a topic with new partitions, and "ask" a member's own request.
+"""
 
 
 class Change(NamedTuple):
+    """One step in a group's history, such as a join, an assignment or a member's end."""
+
     moment: int
-    kind: str
+    kind: str  # see `Group.changes` and `Group.details`
     who: str  # a member, or the topic of "drop" and "grow"
-    partitions: Collection[str] = ()
-    why: str = ""
+    partitions: Collection[str] = ()  # those that the member gets or loses
+    why: str = ""  # such as the coordinator's reason for a removal
 
 
 class Owner(NamedTuple):
-    """A partition's latest owner. `hold` is "read", "dead", or "" when it has no owner any more."""
+    """The group member that has had a partition last, and whether it still reads it."""
 
     name: str = ""
-    hold: str = ""
+    hold: str = ""  # "read"; "dead" if it owns it without reading; "" if it owns it no longer
 
 
 class Group:
-    """What has happened in a group. Each `Member` adds its own part."""
+    """A consumer group's generations, member states and partition owners during a run."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -53,13 +60,14 @@ class Group:
         self.awaited = Timeline("")  # a member of the last generation that has not joined again
         self.states: dict[str, Timeline[str]] = {}  # "joining", "member", or one of ENDS
         self.is_paused: dict[str, Timeline[bool]] = {}
-        """The coordinator learns of a pause only if it outlasts the member's session."""
-        self.owners: dict[str, Timeline[Owner]] = {}
+        """When each member's node is paused. The coordinator notices only if its session ends."""
+        self.owners: dict[str, Timeline[Owner]] = {}  # by partition name
         self.changes: list[Change] = []  # of the kinds "revoke", "assign" and CAUSES
         self.details: list[Change] = []
-        """Every "joining", "heartbeat", "exit" and "removal", even if it changes nothing."""
+        """Each "joining", "heartbeat", "exit" and "removal" of a member, even without an effect."""
 
     def episodes(self) -> list[list[Change]]:
+        """The group's changes, with one list for each rebalance, from cause to last assignment."""
         episodes: list[list[Change]] = []
         for change in sorted(self.changes, key=lambda change: change.moment):
             if not episodes or (episodes[-1][-1].kind == "assign" and self._is_cause(change)):
@@ -68,11 +76,11 @@ class Group:
         return episodes
 
     def rebalances(self) -> list[int]:
-        """The moment of each new generation. The first one only forms the group."""
+        """The moment of each new generation, except the first, which only forms the group."""
         return [moment for moment, _ in self.generation][1:]
 
     def _is_cause(self, change: Change) -> bool:
-        """The removal of a member that has ended before is only a consequence."""
+        """Whether a change causes a rebalance, and is not the late removal of an ended member."""
         if change.kind == "removed":
             return self.states[change.who].at(change.moment) == "removed"
         return change.kind in CAUSES
@@ -81,7 +89,7 @@ class Group:
         return [name for name, owner in self.owners.items() if owner.at(moment) == (who, hold)]
 
     def readers_at(self, moment: int) -> dict[str, str]:
-        """The member that reads each partition, if one does."""
+        """The member that reads each partition at this moment. Unread partitions are left out."""
         readers = {}
         for name, owner in self.owners.items():
             who, hold = owner.at(moment)
@@ -90,7 +98,7 @@ class Group:
         return readers
 
     def holders(self, partition: str) -> Timeline[Owner]:
-        """A partition's owners. One that is paused keeps the partition, but does not read it."""
+        """A partition's owners over time, where a paused owner counts as not reading ("dead")."""
         owners = self.owners[partition]
         moments = {moment for moment, _ in owners}
         moments.update(moment for each in self.is_paused.values() for moment, _ in each)
@@ -103,7 +111,7 @@ class Group:
         return holders
 
     def unnoticed_pauses(self) -> Iterator[tuple[int, str]]:
-        """When a member was paused without being removed for it, and which one."""
+        """The moment and the member's name for each pause that the group has not noticed."""
         for who, state in self.states.items():
             for moment, is_paused in self.is_paused[who]:
                 if is_paused and state.at(moment) == "member":
@@ -111,22 +119,26 @@ class Group:
 
 
 class Member:
-    """A client in a group. groups.py calls these methods in the order of the run."""
+    """One client's membership in a group. Its methods note each change in that `Group`.
+
+    groups.py calls these methods in the order of the run. A *share* is the list of partitions of
+    one member id, because the consumers of one script have several ids under one name.
+    """
 
     def __init__(self, group: Group, name: str) -> None:
         self.group = group
         self.name = name
         self.state = Timeline("")
         self.id = ""  # its current member id
-        self.shares: dict[str, list[str]] = {}  # the partitions of each of another library's ids
+        self.shares: dict[str, list[str]] = {}  # by member id; only for another library
         self.granted: list[str] = []  # what the coordinator lets it keep (KIP-848)
-        self.phase = ""  # only our own consumer reports one
+        self.phase = ""  # such as "STABLE"; only our own consumer reports one
         self.changed = 0  # the moment of its latest change
         self._last_end = ""
 
     @property
     def is_present(self) -> bool:
-        """Whether it is a member or wants to join."""
+        """Whether the client is a member of the group, or is joining it."""
         return self.state.last not in ("", *ENDS)
 
     def partitions(self, hold: str = "read") -> list[str]:
@@ -140,7 +152,7 @@ class Member:
         self._note(moment, "join")
 
     def rejoin(self, moment: int, member_id: str) -> None:
-        """A real client begins again, so it has nothing left of its earlier membership."""
+        """Note that a real client joins afresh, so it gives up all of its earlier partitions."""
         self.id = member_id
         self.shares.clear()
         self.granted = []
@@ -149,7 +161,10 @@ class Member:
         self.state.set(moment, "joining")
 
     def ask(self, moment: int) -> None:
-        """It asks for a rebalance. An eager member has given up its partitions just before."""
+        """Note that the member asks for a rebalance.
+
+        An eager member has just given up its partitions, so the cause is put before that change.
+        """
         changes = self.group.changes
         last = changes[-1]
         if last.kind == "revoke" and last.who == self.name:
@@ -159,7 +174,7 @@ class Member:
             self._note(moment, "ask")
 
     def assign(self, moment: int, partitions: list[str]) -> None:
-        """An assignment is void if it arrives after the member's end."""
+        """Give the member these partitions, unless its membership has already ended."""
         if self.is_present:
             self.state.set(moment, "member")
             self.hold(moment, partitions, "read")
@@ -172,17 +187,19 @@ class Member:
             self._note(moment, "revoke", owned)
 
     def set_share(self, moment: int, member_id: str, partitions: list[str]) -> None:
+        """Set a member id's partitions, and revoke those that none of the client's ids keeps."""
         self.shares[member_id] = partitions
         kept = {name for share in self.shares.values() for name in share}
         self.revoke(moment, set(self.partitions()) - kept)
 
     def take_share(self, moment: int, member_id: str, partitions: list[str]) -> None:
+        """Set a member id's partitions, revoke the lost ones, and assign the new ones."""
         old = set(self.partitions())
         self.set_share(moment, member_id, partitions)
         self.assign(moment, [name for name in partitions if name not in old])
 
     def maybe_drop_share(self, moment: int, member_id: str) -> bool:
-        """Let one consumer of a script go, if another one stays."""
+        """Remove one of a script's member ids if another one stays. Returns whether it did."""
         if not self.is_present or member_id not in self.shares or len(self.shares) == 1:
             return False
         self.set_share(moment, member_id, [])
@@ -198,7 +215,10 @@ class Member:
             self._note(moment, how, owned, why)
 
     def remove(self, moment: int, member_id: str, why: str) -> None:
-        """The coordinator removes a member id. A client that has come back has a newer one."""
+        """Note that the coordinator removes a member id, which frees its partitions.
+
+        A client that has come back has a newer id, so it stays a member.
+        """
         held = self.partitions("dead")
         if self.state.last == "cut":
             held += self.partitions()

@@ -1,40 +1,46 @@
-"""When a partition has had no working leader. Internal topics do not count.
+"""Finds the times in which a partition has had no working leader. Internal topics do not count.
 
 A leader does not work while it is down, paused or isolated. An isolated one still gets requests
 from clients, but cannot replicate their records. After a restart, it has to be elected again,
-unless it is the only replica. The same holds once the controller has chosen nobody in its place, or
-a broker that does not run.
+unless it is the only replica. A leader also stops counting once the controller has replaced it with
+nobody, or with a broker that does not run.
 """
 
 from __future__ import annotations
 
 from minikafka.simulator.account.history import History, Partition, cluster_of
-from minikafka.trace import Event
+from minikafka.trace import Event, Trace
 
 STATES = ("started", "paused", "killed", "crashed", "stopped")
 CHANGES = {*STATES, "resumed", "cut", "healed", "topic_deleted"}
+"""The kinds of event that can begin or end an outage, apart from changes of the leader."""
 
 
 class Outages:
-    """An interval is the start and the end of an outage, in µs.
+    """The intervals in which partitions have had no working leader, as [start, end] in µs.
 
-    `by_partition` has each partition's own. In `intervals`, those that overlap are joined.
+    `by_partition` has them for each partition, and `intervals` joins those that overlap. An outage
+    that is not over ends at the current time.
     """
 
     def __init__(self, history: History) -> None:
         trace = history.trace
-        signs = trace.of("quorum_role", "append", "topic_created", "follows")
-        self.servers = {event.node for event in signs}  # the brokers and the controllers
-        self.intervals: list[list[int]] = []
-        self._states: dict[str, str] = {}
-        self._cuts: set[tuple[str, str]] = set()
-        partitions = [each for each in history.all_partitions() if each.name[:2] != "__"]
+        server_events = trace.of("quorum_role", "append", "topic_created", "follows")
+        self.servers = {event.node for event in server_events}  # the brokers and the controllers
+        partitions = [each for each in history.all_partitions() if not each.name.startswith("__")]
         self.by_partition: dict[Partition, list[list[int]]] = {each: [] for each in partitions}
-        takeovers = {moment for each in partitions for moment in each.takeovers}
-        takeovers.update(moment for each in partitions for moment, _ in each.elected)
+        self.intervals: list[list[int]] = []
+        self._states: dict[str, str] = {}  # each node's latest one of STATES
+        self._cuts: set[tuple[str, str]] = set()
+        self._read(trace, partitions)
+
+    def _read(self, trace: Trace, partitions: list[Partition]) -> None:
+        leader_changes = {moment for each in partitions for moment in each.takeovers}
+        leader_changes.update(moment for each in partitions for moment, _ in each.elected)
+
         were_out: list[Partition] = []
         for moment, event in enumerate(trace):
-            if event.kind not in CHANGES and moment not in takeovers:
+            if event.kind not in CHANGES and moment not in leader_changes:
                 continue
             self._note(event)
             are_out = [each for each in partitions if self.lacks_leader(each, moment)]
@@ -60,7 +66,10 @@ class Outages:
             self._cuts.discard((node, what["to"]))
 
     def lacks_leader(self, partition: Partition, moment: int) -> bool:
-        """Only for the moment that has been reached, which is the last one for other files."""
+        """Whether a partition has no working leader at this moment.
+
+        Only the latest faults are kept, so other files may ask only about the run's last moment.
+        """
         leader = partition.leader.at(moment)
         if self._states.get(leader, "started") != "started":
             return True
@@ -73,7 +82,7 @@ class Outages:
         return partition.has_restarted.at(moment) or self._is_isolated(leader)
 
     def _is_isolated(self, leader: str) -> bool:
-        """Whether its links to the rest of its cluster are cut, in either direction."""
+        """Whether a leader is cut off, in at least one direction, from the rest of its cluster."""
         others = [
             each for each in self.servers - {leader} if cluster_of(each) == cluster_of(leader)
         ]
@@ -81,5 +90,6 @@ class Outages:
 
 
 def seconds_in(intervals: list[list[int]]) -> float:
+    """The total length in seconds of intervals that are given in µs."""
     total_us = sum(until - since for since, until in intervals)
     return round(total_us / 1e6, 3)

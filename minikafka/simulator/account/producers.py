@@ -20,7 +20,7 @@ from minikafka.trace import Call, Event
 
 
 class Obstacles:
-    """What has held back the batches of one producer's partition, and for how long in all."""
+    """What has kept one producer's batches for one partition from leaving, and for how long."""
 
     def __init__(self) -> None:
         self._changes = [(0, "", Counter[str]())]  # a time, the new obstacle, and the totals so far
@@ -33,6 +33,7 @@ class Obstacles:
         self._changes.append((time, obstacle, self._totals_at(time)))
 
     def longest(self, since: int, until: int) -> str:
+        """The obstacle that has lasted longest between two times in µs, or "" for none."""
         if until <= since:
             return ""
         durations = self._totals_at(until) - self._totals_at(since)
@@ -46,22 +47,25 @@ class Obstacles:
 
 
 class Producers:
-    """The method `on_<kind>` reads each kind of entry."""
+    """Builds the records and batches of minikafka's own producers from what these report.
+
+    writes.py calls the method `on_<kind>` for each kind of trace entry.
+    """
 
     def __init__(self, history: History) -> None:
         self.sends: list[Send] = []
-        self.void: set[Send] = set()
+        self.void: set[Send] = set()  # sends to leave out, because others stand for their records
         self.by_data: dict[int, Write] = {}  # by the id of its bytes in a request
         self.unfinished: dict[str, set[Write]] = defaultdict(set)  # by producer
         self.send_times: dict[tuple[str, Partition], list[int | None]] = {}
-        """Those of the batch that another library is about to send."""
+        """The time in µs of each `send` call, for the next batch of another library."""
         self._history = history
         self._settings: dict[str, dict[str, Any]] = {}
-        self._named: dict[int | None, Write] = {}
+        self._named: dict[int | None, Write] = {}  # by the batch's name in the trace
         self._blocked: dict[str, dict[int | None, Send]] = defaultdict(dict)  # by their tickets
         self._obstacles: dict[tuple[str, Partition], Obstacles] = defaultdict(Obstacles)
         self._latest_of_user: dict[object, Send] = {}
-        self._splitting: list[Send] = []  # those that are not in a half yet
+        self._splitting: list[Send] = []  # the records of a split batch that are in no half yet
 
     def add_send(self, producer: str, topic: str, key: Any, value: Any) -> Send:
         self.sends.append(Send(producer, topic, key, value))
@@ -74,7 +78,7 @@ class Producers:
         self.note_obstacle(write)
 
     def note_obstacle(self, write: Write) -> None:
-        """If a batch has never left, note what holds it back now."""
+        """Note in `waited_for` what holds a batch back now, if the batch has never left."""
         if not write.attempts:
             write.waited_for = self._obstacles[write.producer, write.partition].current
 
@@ -118,7 +122,10 @@ class Producers:
         return send
 
     def _wait_of_user(self, arrival: tuple[float, int], now: int) -> int:
-        """A user waits for earlier users, in their own sends, and from a failed send on."""
+        """How many µs a user of `sim.arrivals` has waited before this call of `send`.
+
+        A user waits for earlier users, in their own earlier sends, and from a failed send on.
+        """
         previous = self._latest_of_user.get(arrival)
         if previous is None:
             return arrival[1]
@@ -169,6 +176,7 @@ class Producers:
         if "ready_us" not in what:
             self._on_tiny_batch(moment, write, what)
             return
+
         ready_us = max(what["ready_us"], write.sends[0].returned_us or 0)
         if write.reason not in ("linger", "request"):
             closed_us = self._history.time_of(write.closed or moment)
@@ -179,7 +187,10 @@ class Producers:
         write.waited_for = obstacles.longest(ready_us, report.time)
 
     def _on_tiny_batch(self, moment: int, write: Write, what: dict[str, Any]) -> None:
-        """The `send` of a subclass may serialize its record, or even add several."""
+        """Complete a tiny producer's batch from the bytes and the reasons with which it is sent.
+
+        The `send` of a subclass may have serialized its record, or even added several.
+        """
         records = valid_records(what["data"])
         if len(records) != write.count:  # from now on, only its requests count
             self.void.update(write.sends)
@@ -217,6 +228,7 @@ class Producers:
 
 
 def valid_records(data: Any) -> list[Any]:
+    """The records in a batch's bytes, or none if the batch is corrupt."""
     try:
         return records_of(data)
     except CorruptBatch:  # the broker will refuse it

@@ -1,4 +1,4 @@
-"""Who has got which record, and when.
+"""Finds out which consumer has got which record, and when.
 
       a broker's log ── fetch response ──► the consumer ── poll ──► the program
 
@@ -32,43 +32,46 @@ from minikafka.wire.topics import partitions_of
 from minikafka.wire.types import uuid_text
 
 Place = tuple[Batch | None, int]
-"""A record's batch and offset. After a truncation, the offset alone may be another record's."""
+"""What identifies a record: its batch and its offset, because a truncated log reuses offsets."""
 
 
 @dataclass(slots=True, eq=False)
 class Read:
-    """A record that a program has got, or that another library has fetched."""
+    """One record that a poll has returned to a program, or that another library has fetched."""
 
     consumer: str
-    group: str | None
+    group: str | None  # None if it has none, or if another library does not reveal it
     partition: Partition
     offset: int
-    batch: Batch | None
-    moment: int
-    time_us: int
+    batch: Batch | None  # None if the trace does not show it
+    moment: int  # of the poll, or else of the response's arrival
+    time_us: int  # of the same poll or arrival
     is_polled: bool  # otherwise only the fetch is known
-    fetched: int | None  # the moment at which its response has reached the consumer
+    fetched: int | None  # the moment of the response's arrival, if that is known
 
 
 class Doubt(NamedTuple):
-    """Records that have arrived during a rebalance, when a library may drop them."""
+    """Records that another library has fetched during a rebalance, and so may have dropped."""
 
     reads: list[Read]
-    next_offset: int  # it has kept them if it goes on from here
+    next_offset: int  # it has kept them if its next fetch begins here
 
 
 class Library:
-    """What the requests of one client say about it, if it does not record its calls."""
+    """What the requests of another library's client show about its offsets and its groups."""
 
     def __init__(self) -> None:
-        self.offsets: dict[Channel, dict[Key, int]] = defaultdict(dict)  # in its open connections
-        self.groups: dict[Channel, str] = {}  # that its open connections have named
+        self.offsets: dict[Channel, dict[Key, int]] = defaultdict(dict)  # of each latest fetch
+        self.groups: dict[Channel, str] = {}  # the group that each open connection has named
         self.looked_up: set[tuple[str, Key]] = set()  # the commits that it has asked for
-        self.interrupted: set[Channel] = set()  # it has joined since the latest fetch on these
+        self.interrupted: set[Channel] = set()  # it has sent JoinGroup since their latest fetch
         self.doubts: dict[Key, Doubt] = {}
 
     def group_of(self, key: Key) -> str | None:
-        """The group for which it reads a partition, unless two consumers may share its name."""
+        """The group for which this client reads a partition, or None if that is unclear.
+
+        Two connections that fetch it from one broker may be two consumers with one name.
+        """
         groups = {group for group in self.groups.values() if (group, key) in self.looked_up}
         servers = [channel.server for channel in self.offsets if key in self.offsets[channel]]
         is_alone = len(servers) == len(set(servers))
@@ -76,22 +79,32 @@ class Library:
 
 
 class Reads:
-    """`all` has the reads in order. `polls` has the same, in a list for each poll and partition."""
+    """Every record that a consumer has got in a run.
+
+    `all` has the reads in order. `polls` has the same reads, in a list for each poll and partition.
+    """
 
     def __init__(self, entries: Entries) -> None:
         self.polls: list[list[Read]] = []
         self.read_committed: set[str] = set()  # the consumers that fetch with this isolation level
         self.groups: dict[str, dict[int, str | None]] = defaultdict(dict)
-        """The group of each real consumer from a moment on. Its node may be used again."""
+        """The group of each real client, by the moment from which it applies. None if unclear."""
         self._outside = entries.outside
         self._returns: dict[str, int] = defaultdict(int)  # the moment after the latest hang-up
         self._history = entries.history
         self._events = entries.events
-        self._recording = {call.node for call in entries.calls if call.kind == "configure"}
+        self._own_clients = {call.node for call in entries.calls if call.kind == "configure"}
         self._libraries: dict[str, dict[str | None, Library]]  # by node and client id
         self._libraries = defaultdict(lambda: defaultdict(Library))
         self._fetching: dict[Channel, Library] = {}
         self._arrivals: dict[tuple[str, Key], list[tuple[int, range]]] = defaultdict(list)
+        """The moment and the offsets of each fetch response, by consumer and partition."""
+
+        self._read_trace(entries)
+        self.polls.sort(key=lambda reads: reads[0].moment)
+        self.all = [read for reads in self.polls for read in reads]
+
+    def _read_trace(self, entries: Entries) -> None:
         polls = [call for call in entries.calls if call.kind == "poll"]
         for moment, entry in in_order(entries.events, polls):
             if isinstance(entry, Call):
@@ -106,8 +119,6 @@ class Reads:
                 self._on_closed(entry.node, entry.what.channel)
             elif entry.kind == "started":
                 self._libraries.pop(entry.node, None)
-        self.polls.sort(key=lambda reads: reads[0].moment)
-        self.all = [read for reads in self.polls for read in reads]
 
     def _on_poll(self, call: Call) -> None:
         key = call.what["topic"], call.what["partition"]
@@ -118,7 +129,10 @@ class Reads:
             self.polls.append(reads)
 
     def _latest_arrival(self, consumer: str, key: Key, offset: int) -> int | None:
-        """A tiny consumer does not say which response has brought a record."""
+        """The moment of the latest fetch response that has brought a consumer this offset.
+
+        A tiny consumer's poll does not name that response, so it has to be looked up.
+        """
         for moment, offsets in reversed(self._arrivals[consumer, key]):
             if offset in offsets:
                 return moment
@@ -153,7 +167,7 @@ class Reads:
 
     def _on_response(self, moment: int, event: Event) -> None:
         library = self._fetching.get(event.what.channel)
-        if library is None and event.node not in self._recording:
+        if library is None and event.node not in self._own_clients:
             return  # a follower has fetched
         for key, result in results_of(self._history, event.what.body):
             if result.records and library:
@@ -168,7 +182,7 @@ class Reads:
         is_fetch = is_consumer_fetch(body)
         if is_fetch and body.isolation_level:
             self.read_committed.add(node)
-        if node in self._recording:
+        if node in self._own_clients:
             return
         library = self._libraries[node][request.client_id]
         if is_fetch:
@@ -183,7 +197,8 @@ class Reads:
             library.interrupted.update(library.offsets)
         if node in self._outside and (is_fetch or hasattr(body, "member_id")):
             names = set(library.groups.values())
-            self.groups[node][self._returns[node]] = names.pop() if len(names) == 1 else None
+            only_group = names.pop() if len(names) == 1 else None
+            self.groups[node][self._returns[node]] = only_group
 
     def _on_fetch(self, library: Library, request: Request) -> None:
         self._fetching[request.channel] = library
@@ -230,14 +245,14 @@ def polled(reads: Iterable[Read]) -> list[Read]:
 
 
 def repeats_in(reads: Iterable[Read]) -> list[list[Read]]:
-    """The reads of each record that a program has got more than once."""
+    """The reads of each record that polls have returned more than once."""
     return [same for same in by_record(polled(reads)).values() if len(same) > 1]
 
 
 def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:
-    """The records that polls can return from a partition's result, and the position after them.
+    """The offsets that polls can return from a partition's fetch result, and the next position.
 
-    Our own consumer decodes them, so that markers and aborted records drop out.
+    Our own consumer decodes the result, so that markers and aborted records are left out.
     """
     transactions = result.aborted_transactions or ()
     aborted = [(each.first_offset, each.producer_id) for each in transactions]
@@ -251,24 +266,26 @@ def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:
 
 
 def is_consumer_fetch(body: object) -> bool:
-    """Followers and controllers fetch too, but they give their ids."""
+    """Whether a request is a Fetch from a consumer, and not from a follower or a controller."""
     if not isinstance(body, FetchRequest):
         return False
     return body.replica_id < 0 and body.replica_state.replica_id < 0
 
 
 def name_of(history: History, topic: Any) -> str:
-    """Newer versions of Fetch have only a topic's id."""
+    """The name of a topic in a Fetch request or response. Newer versions carry only its id."""
     return topic.topic or history.topics.get(uuid_text(topic.topic_id), "")
 
 
 def entries_of(history: History, request: FetchRequest) -> Iterator[tuple[Key, Any]]:
+    """Each partition's key in a Fetch request, with the entry that asks for it."""
     for topic in request.topics:
         for entry in topic.partitions:
             yield (name_of(history, topic), entry.partition), entry
 
 
 def results_of(history: History, response: FetchResponse) -> Iterator[tuple[Key, Any]]:
+    """Each partition's key in a Fetch response, with its result."""
     for topic in response.responses:
         for result in topic.partitions:
             yield (name_of(history, topic), result.partition_index), result

@@ -31,20 +31,20 @@ from minikafka.trace import Call, Event
 from minikafka.wire.messages.metadata import MetadataResponse
 
 CLOSING_US = 1_000 * MS
-"""How late a busy listener may see the end of a connection. It is four of its longest rounds."""
+"""How late a busy `sim.listen()` may notice a closed connection: four of its longest rounds."""
 SLOW_US = 100 * MS
-"""We assume that no client's request timeout is shorter."""
+"""The wait after which a client may give up a request. We assume that no timeout is shorter."""
 
 
 class Place(NamedTuple):
-    """Where a request has a record."""
+    """Where a record is in a produce request: its batch, and its index in that batch."""
 
     write: Write
     position: int
 
 
 class Failure(NamedTuple):
-    """A record that its client may send again from this moment on."""
+    """A record whose request has failed, so that its client may send it again from `moment` on."""
 
     send: Send
     write: Write
@@ -61,7 +61,7 @@ class HangUps:
     """
 
     def __init__(self, reports: list[Call]) -> None:
-        self.hasty: dict[Channel, int] = {}  # when each of these was closed
+        self.hasty: dict[Channel, int] = {}  # the moment at which each such connection was closed
         self.opened_us: dict[Channel, int] = {}  # of all connections
         dates = pairwise(each for each in reports if each.kind == "date_set")
         jumps = [(new.time, new.what["ahead_us"] - old.what["ahead_us"]) for old, new in dates]
@@ -71,14 +71,14 @@ class HangUps:
         self._asked_us: dict[Channel, dict[int, int]] = defaultdict(dict)  # by correlation id
 
     def note_message(self, event: Event) -> None:
-        """Read a client's request or its response. Only a quick response removes the request."""
+        """Note a real client's request or response, to find slow requests and missing brokers."""
         message = event.what
         asked_us = self._asked_us[message.channel]
         if isinstance(message, Request):
             self.opened_us.setdefault(message.channel, event.time)
             asked_us[message.correlation_id] = event.time
         elif event.time - asked_us.get(message.correlation_id, -SLOW_US) < SLOW_US:
-            del asked_us[message.correlation_id]
+            del asked_us[message.correlation_id]  # only slow and unanswered requests stay
         if type(message.body) is MetadataResponse:
             listed = {broker.node_id for broker in message.body.brokers}
             if self._brokers[event.node] - listed:
@@ -95,7 +95,10 @@ class HangUps:
 
 
 class Retries:
-    """Several producers may share a node, so only their requests tell them apart."""
+    """Finds the records in real clients' batches that only repeat an earlier record.
+
+    Several producers may share a node, so only their requests tell them apart.
+    """
 
     def __init__(self, history: History, hang_ups: HangUps) -> None:
         self.copies: set[Send] = set()  # they only repeat an earlier send
@@ -104,15 +107,19 @@ class Retries:
         self._places: dict[Send, list[Place]] = defaultdict(list)  # of a record's retries
         self._numbered: dict[object, dict[int, Send]] = defaultdict(dict)  # by sequence number
         self._failed: dict[object, dict[object, deque[Failure]]] = defaultdict(dict)  # by content
-        self._regrouped: dict[Write, None] = {}
+        self._regrouped: dict[Write, None] = {}  # the batches that share records, in order
 
     def add(self, write: Write, records: list[Record]) -> None:
-        """Read the next batch. Its only attempt is complete."""
+        """Match the records of the next batch with the earlier records that they retry.
+
+        The batch has exactly one attempt, whose outcome has been read already.
+        """
         header = read_header(write.data)
         producer = header.producer_id, header.producer_epoch
         numbered = self._numbered[write.partition, producer]
         client_id = write.producer.partition("#")[0]  # a client may come back as another node
         failed = self._failed[write.partition, client_id, write.acks]
+
         originals = []
         for send, record in zip(write.sends, records, strict=True):
             send.headers = record.headers
@@ -129,13 +136,14 @@ class Retries:
                 self.copies.add(send)
                 self._places[original].append(Place(write, send.index))
                 self._regrouped |= {original.write: None, write: None}
+
         if moment := self._failure_of(write):
             for send, record in zip(originals, records, strict=True):
                 failure = Failure(send, write, moment, producer)
                 failed.setdefault(record[1:], deque()).append(failure)
 
     def _failure_of(self, write: Write) -> int | None:
-        """When a request has failed, as far as its client knows.
+        """The moment at which a batch's request has failed as far as its client knows, or None.
 
         A client that times out may close its connection with the response unread. Then only a
         timestamp from the clock shows that an equal record is a retry.
@@ -151,7 +159,7 @@ class Retries:
     def _take(
         self, failures: deque[Failure] | None, write: Write, producer: tuple[int, int]
     ) -> Send | None:
-        """The oldest of these equal records, if the batch can be its retry."""
+        """Remove and return the oldest of these equal failed records, if the batch can retry it."""
         while failures and self._latest(failures[0].send) is not failures[0].write:
             failures.popleft()  # its sequence number has shown its retry
         if not failures:
@@ -171,7 +179,7 @@ class Retries:
         return send
 
     def _is_beside(self, earlier: Write, write: Write) -> bool:
-        """Whether both had their connections to one broker when the earlier one left."""
+        """Whether a batch's connection was open, to the same broker, when an earlier batch left."""
         channel = self._channel_of(write)
         was_open = self._hang_ups.opened_us[channel] <= self._history.time_of(earlier.opened)
         return was_open and channel.server == self._channel_of(earlier).server
@@ -187,7 +195,7 @@ class Retries:
         return self._history.time_of(moment) - self._history.time_of(after) <= CLOSING_US
 
     def runs(self) -> Iterator[Write]:
-        """Give each run of records its own write, if its batch shares records with another."""
+        """Split the batches that share records into runs of records that always stayed together."""
         for write in self._regrouped:
             sends = [send for send in write.sends if send not in self.copies]
             for _, group in groupby(sends, self._journey_of):
@@ -198,14 +206,15 @@ class Retries:
                 yield run
 
     def _journey_of(self, send: Send) -> tuple[object, ...]:
-        """It is equal for records that are neighbours in all their requests."""
+        """A key that is equal for the records that were neighbours in all their requests."""
         places = self._places.get(send, ())
         return tuple((write, position - send.index) for write, position in places)
 
 
 def acknowledge_earlier(writes: list[Write]) -> None:
-    """A broker takes sequence numbers in order, so an acknowledgement covers the earlier batches.
+    """Mark an idempotent producer's written batch as acknowledged if a later one is.
 
+    A broker takes sequence numbers in order, so an acknowledgement covers the earlier batches.
     librdkafka then reports them as delivered, and does not retry them.
     """
     following: dict[object, int] = {}  # the acknowledgement of the next batch that has one
@@ -221,7 +230,10 @@ def acknowledge_earlier(writes: list[Write]) -> None:
 
 
 def _joined(places: list[Place]) -> Write:
-    """A write without records yet. Its client knows the outcome of the last request."""
+    """One `Write`, still without records, that combines the attempts of several requests.
+
+    It has the outcome of the last request, because that is what its client knows.
+    """
     first = places[0].write
     last, position = places[-1]
     positions = {batch: position for write, position in places for batch in write.appends}

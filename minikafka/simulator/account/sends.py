@@ -1,8 +1,9 @@
-"""What the account knows about a producer's records.
+"""The data classes for a producer's record (`Send`), batch (`Write`) and request (`Attempt`).
 
       Send … Send ─► Write ─► an Attempt for each request ─► a history's Batch for each append
 
-A field that ends in `_us` is a time. Any other "when" is a moment, or None if it has not come.
+A field that ends in `_us` is a time in µs. Any other "when" is a moment, which is an index into the
+trace. Both are None if the thing has not happened, or if another library does not reveal it.
 """
 
 from __future__ import annotations
@@ -15,56 +16,66 @@ from minikafka.simulator.account.history import Batch, Partition
 
 @dataclass(slots=True, eq=False)
 class Attempt:
-    """A write in one request."""
+    """One try to send a producer's batch: the moments of its produce request, and the result."""
 
     broker: str
     size_bytes: int
-    left: int
-    arrived: int | None = None
-    written: int | None = None
-    answered: int | None = None
-    known: int | None = None  # the response has reached the producer
-    broken: int | None = None  # the producer has lost the connection before that
-    error: str = ""  # in the response
-    offset: int | None = None
+    left: int  # when the producer sent the request
+    arrived: int | None = None  # when the broker got it
+    written: int | None = None  # when the broker appended the batch
+    answered: int | None = None  # when the broker sent the response
+    known: int | None = None  # when the response arrived; with acks=0, when the request left
+    broken: int | None = None  # when the producer lost the connection instead
+    error: str = ""  # the name of the error in the response
+    offset: int | None = None  # the base offset in a successful response
 
 
 @dataclass(slots=True, eq=False)
 class Write:
-    """A producer's batch, or those of its records that a real client's retries keep together."""
+    """A producer's batch, from its first record to its outcome.
+
+    A real client may regroup its records when it retries. A write then has only the records that
+    were together in all their requests.
+    """
 
     producer: str
     partition: Partition
-    opened: int
+    opened: int  # when it got its first record; for another library, when it first left
     sends: list[Send] = field(default_factory=list)
     is_foreign: bool = False  # it is from another library, so only its requests are known
-    closed: int | None = None
+    closed: int | None = None  # when it stopped taking records
     reason: str | None = None  # why it was ready to leave; see engine/producer/accumulator.py
-    waited_for: str | None = None  # what has held it back after that; "" if nothing has
-    """One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
+    waited_for: str | None = None
+    """What has kept a batch from leaving after it was ready, or "" if nothing has.
+
+    One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
     "producer id", "quota", "requests in flight" and "earlier batch". A batch that is not ready
-    yet has "linger". None if its producer does not say it."""
+    yet has "linger". None if its producer does not report this.
+    """
     acks: int | None = None
     data: Any = None  # its bytes in the latest request
     attempts: list[Attempt] = field(default_factory=list)
-    appends: list[Batch] = field(default_factory=list)
+    appends: list[Batch] = field(default_factory=list)  # each time that a leader has written it
     positions: dict[Batch, int] = field(default_factory=dict)
-    """How many other records come before it in an append. See retries.py."""
+    """How many other records precede these in each stored batch, if a retry has regrouped them."""
     outcome: str | None = "waiting"
-    """What its producer knows: "acknowledged", "failed", "waiting", or "dropped" if it has died.
-    None if a request of another library has failed, because it may retry or give up."""
+    """The batch's result as its producer knows it: "acknowledged", "failed" or "waiting".
+
+    It is "dropped" if the producer has died. None if a request of another library has failed,
+    because the library may retry or give up.
+    """
     ended: int | None = None  # when it got that outcome
-    error: str = ""  # that it has failed with; for a real client, a broker's latest answer
-    offset: int | None = None  # in the acknowledgement
+    error: str = ""  # the name of its error; for a real client, a broker's latest answer
+    offset: int | None = None  # the base offset in the acknowledgement
 
     # fates.py fills in the rest.
     kept: list[Batch] = field(default_factory=list)
-    """The appends that the leader has in the end, or had until they were deleted on purpose."""
-    transaction: str = ""  # "open", "committed" or "aborted"
+    """The batch's copies that the leader's log has in the end, or has deleted on purpose."""
+    transaction: str = ""  # "open", "committed", "aborted", or "" if no log has it in a transaction
     first_lost: int | None = None  # when a leader first lacked it, after its acknowledgement
     lost: int | None = None  # since when it is lost, if it is lost in the end
     repeats: list[Batch] = field(default_factory=list)
-    """The appends to a log that had it already. A later leader may lack them."""
+    """The duplicates of this batch that a leader has appended. A later leader may lack them."""
 
     def add(self, send: Send) -> None:
         send.write = self
@@ -72,7 +83,7 @@ class Write:
         self.sends.append(send)
 
     def offsets_in(self, batch: Batch) -> range:
-        """Where one of its appends has its records."""
+        """The offsets that this batch's records have in one of its stored copies (`appends`)."""
         if batch not in self.positions:
             return range(batch.base, batch.end)
         first = batch.base + self.positions[batch]
@@ -84,12 +95,12 @@ class Write:
 
     @property
     def is_binding(self) -> bool:
-        """Nothing is promised about the records of a transaction that has not committed."""
+        """Whether Kafka promises to keep this batch: it is in no open or aborted transaction."""
         return self.transaction in ("", "committed")
 
     @property
     def is_outdated(self) -> bool:
-        """Whether it has reached a topic that was already deleted."""
+        """Whether this batch was last appended to a topic that had already been deleted."""
         return bool(self.appends) and self.appends[-1].is_outdated
 
     @property
@@ -106,20 +117,24 @@ class Send:
     key: bytes | None = None
     value: bytes | None = None
     number: int = 0  # its place among all sends of the run
-    settings: dict[str, Any] | None = None  # one object for each start of one of our producers
+    settings: dict[str, Any] | None = None  # its producer's configs; one object for each start
     sent_us: int | None = None  # when `send` was called; for a real client, see timestamps.py
     queued_us: int | None = None  # how long its user of `sim.arrivals` had waited before that
     blocked_us: int | None = None  # when `send` began to wait for `blocked_by`
     blocked_by: str = ""  # "metadata" or "memory"
-    returned_us: int | None = None  # when it joined its batch, or `send` failed
-    error: str = ""  # that `send` has raised
+    returned_us: int | None = None  # when it joined its batch, `send` failed, or its producer died
+    error: str = ""  # the name of the error that `send` has raised
     is_sticky: bool = False  # the sticky partitioner is known to have chosen its partition
-    write: Write | None = None
-    index: int = 0  # in its write
+    write: Write | None = None  # None if it has not joined a batch
+    index: int = 0  # its place in `write.sends`
     headers: object = None  # known only for a real client
 
     @property
     def began_us(self) -> int:
-        """When its latency begins. Ask only if `sent_us` is known."""
+        """The time in µs from which this record's latency counts.
+
+        It is `sent_us`, or earlier if its user has waited in a queue. Ask only if `sent_us` is
+        known.
+        """
         assert self.sent_us is not None
         return self.sent_us - (self.queued_us or 0)

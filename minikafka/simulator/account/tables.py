@@ -7,7 +7,7 @@ does not apply is "", because polars takes a column's type from its first rows.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from textwrap import fill
 from typing import Any
 from unicodedata import east_asian_width
@@ -24,9 +24,9 @@ from minikafka.trace import Trace
 
 Row = dict[str, Any]
 WIDTH = 110
-"""A wider table continues below itself."""
+"""The width of a printed table in characters. Columns that do not fit continue below."""
 END_ROWS = 10
-"""A long table prints this many rows of each end."""
+"""How many rows a long table prints from its beginning, and from its end."""
 DATA_COLUMNS = "key", "value"
 
 
@@ -43,26 +43,32 @@ class Table(list[Row]):
         is_long = len(self) > 2 * END_ROWS
         shown = [*self[:END_ROWS], {}, *self[-END_ROWS:]] if is_long else self
         columns: list[list[str]] = []
-        same = []
+        constants = []  # the columns that are the same in every row
         for name, first in self[0].items():
             if columns and len(self) > 1 and all(row.get(name) == first for row in self):
-                same.append(f"{name}={_cell(name, first) or repr(first)}")
+                constants.append(f"{name}={_cell(name, first) or repr(first)}")
             else:
                 columns.append([name, *(_cell(name, row.get(name, "…")) for row in shown)])
+
         lines = lines_of(columns[:1], columns[1:])
-        if same or is_long:
-            common = f"; the same in every row: {', '.join(same)}" if same else ""
+        if constants or is_long:
+            common = f"; the same in every row: {', '.join(constants)}" if constants else ""
             lines.append(fill(f"{len(self):,} rows{common}.", WIDTH))
-        data = [row.get(name) for row in shown for name in DATA_COLUMNS]
-        if any(isinstance(each, bytes) for each in data):
-            lines.append("Keys and values are bytes. For strings, pass text=True.")
-        if any(isinstance(each, str) and each != without_json_escapes(each) for each in data):
-            lines.append("The rows hold JSON with escaped letters. To filter it, use json.loads.")
+        lines += _hints_about_data(shown)
         fates = Counter(row.get("fate") for row in self)
         if is_long and len(fates) > 1:  # the rows that matter may be among the hidden ones
             counts = (f"{count:,} {fate or 'unknown'}" for fate, count in fates.most_common())
             lines.append(f"Fates: {', '.join(counts)}.")
         return "\n".join(lines)
+
+
+def _hints_about_data(rows: list[Row]) -> Iterator[str]:
+    """The notes under a table whose printed keys and values differ from those in its rows."""
+    data = [row.get(name) for row in rows for name in DATA_COLUMNS]
+    if any(isinstance(each, bytes) for each in data):
+        yield "Keys and values are bytes. For strings, pass text=True."
+    if any(isinstance(each, str) and each != without_json_escapes(each) for each in data):
+        yield "The rows hold JSON with escaped letters. To filter it, use json.loads."
 
 
 def _cell(name: str, value: object) -> str:
@@ -74,7 +80,7 @@ def _cell(name: str, value: object) -> str:
 
 
 def lines_of(heads: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -> list[str]:
-    """The lines of a table. Each of its parts begins with the columns in `heads`."""
+    """The lines of a printed table. A wide one is split into parts that each repeat `heads`."""
     parts = [[*heads]]
     for column in columns:
         if len(parts[-1]) > len(heads) and len(_aligned([*parts[-1], column])[0]) > WIDTH:
@@ -93,12 +99,12 @@ def _padded(text: str, width: int) -> str:
 
 
 def _width_of(text: str) -> int:
-    """A Korean letter is as wide as two Latin ones."""
+    """A text's width in a terminal, where a Korean letter is as wide as two Latin ones."""
     return sum(2 if east_asian_width(each) in ("W", "F") else 1 for each in text)
 
 
 def as_text(table: Table) -> Table:
-    """Decode the keys and values in place. Unlike the printed ones, they are not shortened."""
+    """Decode a table's keys and values to strings in place, without shortening them."""
     for row in table:
         for name in DATA_COLUMNS:
             if row[name] is not None:
@@ -112,6 +118,7 @@ def records_table(trace: Trace) -> Table:
 
 
 NO_WRITE = Write("", Partition("", 0), opened=0)
+"""An empty batch that supplies the columns of a record which has not joined one."""
 
 
 def _record_row(account: Account, send: Send) -> Row:
@@ -121,7 +128,7 @@ def _record_row(account: Account, send: Send) -> Row:
     if write.outcome == "acknowledged":
         acknowledged_us = time_of(write.ended or 0)
     offsets = offsets_of(send, account.last)
-    is_secret = write.is_foreign and acknowledged_us is None and not write.error
+    is_error_unknown = write.is_foreign and acknowledged_us is None and not write.error
     return {
         "record": send.number,
         "producer": send.producer,
@@ -135,7 +142,7 @@ def _record_row(account: Account, send: Send) -> Row:
         "left_ms": time_of(write.attempts[0].left) / MS if write.attempts else None,
         "acknowledged_ms": _ms(acknowledged_us),
         "latency_ms": _age_ms(send, acknowledged_us),
-        "error": None if is_secret else send.error or write.error,
+        "error": None if is_error_unknown else send.error or write.error,
         "left_because": write.reason if write.attempts else "",
         "waited_for": write.waited_for if send.write else send.blocked_by,
         "attempts": len(write.attempts),
@@ -146,7 +153,7 @@ def _record_row(account: Account, send: Send) -> Row:
 
 
 def _offset_of(write: Write, index: int) -> int | None:
-    """The offset that the producer was told, or else that of its first copy."""
+    """A record's offset: the one that its producer was told, or else that of its first copy."""
     if write.outcome == "acknowledged" and write.offset is not None:
         return write.offset + index
     return write.offsets_in(write.kept[0]).start + index if write.kept else None
@@ -165,10 +172,13 @@ def _read_row(account: Account, read: Read) -> Row:
         readable_end = log.stable_at(read.moment)
     else:
         readable_end = log.high_watermark.at(read.moment)
+    group = read.group
+    if read.is_polled and not group:  # our own consumer is known to have none
+        group = ""
     return {
         "record": send.number if send else None,
         "consumer": read.consumer,
-        "group": (read.group or "") if read.is_polled else read.group,
+        "group": group,
         "topic": read.partition.topic,
         "partition": read.partition.index,
         "offset": read.offset,

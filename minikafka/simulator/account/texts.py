@@ -1,4 +1,4 @@
-"""A key or a value as the short text that pictures and printed tables show."""
+"""Turns a record's key or value into the short text that pictures and printed tables show."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from unicodedata import category, normalize
 from minikafka.support.escaping import escaped
 
 MOST_CHARACTERS = 20
-"""A longer key or value is shortened in the middle, because its end often tells it from others."""
-LONGEST_QUOTE = 100
+"""The length above which a key or a value is shortened."""
+LONGEST_QUOTE = 100  # characters
 
 JSON_ESCAPES = re.compile(r"\\\\|((?:\\u(?!00[0-7])[0-9a-fA-F]{4})+)")
-"""An escaped backslash, or letters outside ASCII as `json.dumps` writes them by default."""
+"""Matches an escaped backslash, or the escapes that `json.dumps` writes for non-ASCII letters."""
 
 
 def text_of(data: bytes | None) -> str | None:
@@ -33,6 +33,7 @@ def text_of(data: bytes | None) -> str | None:
 
 
 def shortened(text: str) -> str:
+    """A printable, short form of a text. It keeps the end, which often tells values apart."""
     text = without_json_escapes(text)
     if len(text) > MOST_CHARACTERS and text.startswith("{"):
         text = _without_names(text)
@@ -42,7 +43,7 @@ def shortened(text: str) -> str:
 
 
 def clipped(text: str) -> str:
-    """A client's own words, as a sentence can quote them."""
+    """A text from a client, made printable and cut at LONGEST_QUOTE, for use in a sentence."""
     return escaped(text if len(text) <= LONGEST_QUOTE else f"{text[: LONGEST_QUOTE - 1]}…")
 
 
@@ -55,9 +56,10 @@ def _letters_of(escapes: re.Match[str]) -> str:
 
 
 def _without_names(text: str) -> str:
-    """`{"who": "kim", "day": 2}` becomes `{kim, 2}`, because records usually share their names.
+    """A JSON object without its field names: `{"who": "kim", "day": 2}` becomes `{kim, 2}`.
 
-    An object without any text keeps its names, because they may be its data: `{"tea": 2}`.
+    Records usually share their names. But an object without any string value keeps them, because
+    they may be its data: `{"tea": 2}`.
     """
     try:
         fields = json.loads(text, parse_float=Decimal)

@@ -1,4 +1,4 @@
-"""Reads from a real client's timestamp when it was given a record.
+"""Estimates from a record's timestamp when a real client's program has sent the record.
 
 A program may choose any timestamp, so only a plausible one counts. The date runs ahead of virtual
 time (dates.py), and it jumps when the listener skips a stall. A date inside a stall becomes the
@@ -13,22 +13,31 @@ from minikafka.node import MS, NEVER
 from minikafka.trace import Call
 
 ROUNDING_US = 3 * MS
-"""A timestamp has only whole milliseconds, and so has the simulator's date."""
+"""How far a timestamp may be after its request, because timestamps and dates are rounded to ms."""
 BEFORE_CONNECTING_US = 1_000 * MS
+"""How long before a client's first connection its program may have sent a record."""
 LONGEST_WAIT_US = 300_000 * MS
-"""librdkafka's default for message.timeout.ms. Other clients give up sooner."""
+"""The longest time for which a record can plausibly wait in its producer.
+
+It is librdkafka's default for message.timeout.ms. Other clients give up sooner.
+"""
 
 
 class Timestamps:
+    """Converts the timestamps of real clients, which are dates, to the simulator's time."""
+
     def __init__(self, reports: list[Call]) -> None:
         self.connected_us = {each.node: each.time for each in reports if each.kind == "outside"}
-        """When each real client has first connected."""
+        """The time in µs at which each real client has first connected."""
         changes = [each for each in reports if each.kind == "date_set"]
-        self._times = [each.time for each in changes] + [NEVER]
-        self._dates = [each.time + each.what["ahead_us"] for each in changes]
+        self._times = [each.time for each in changes] + [NEVER]  # when the date was set
+        self._dates = [each.time + each.what["ahead_us"] for each in changes]  # to what, in µs
 
     def sent_us(self, client: str, timestamp_ms: int, left_us: int) -> int | None:
-        """None if the timestamp is not plausible for a request that has left at this time."""
+        """The time at which a program has sent a record, judged by the record's timestamp.
+
+        None if the timestamp is not plausible for a request that has left at `left_us`.
+        """
         known = bisect_right(self._times, left_us)
         place = bisect_right(self._dates, (timestamp_ms + 1) * MS, hi=known) - 1
         if place < 0:

@@ -1,6 +1,6 @@
-"""The running totals of a run's account, for the theatre's counters and for verdicts.
+"""Counts acknowledged, lost and duplicated records over time, for the theatre and for verdicts.
 
-account/fates.py defines "lost" and "written twice".
+fates.py defines "lost" and "written twice".
 """
 
 from __future__ import annotations
@@ -13,31 +13,35 @@ from minikafka.simulator.account.history import History
 from minikafka.trace import Trace
 
 Row = list[int]
-"""A time in µs, and the total from then on."""
+"""One step of a running total: a time in µs, and the total from then on."""
 Place = tuple[str, int, int]
-"""A partition, an offset and a leader epoch. They identify a record on all replicas."""
+"""What identifies a record on all replicas: its partition's name, offset and leader epoch."""
 ACKS_0_NOTE = "With acks=0, a record counts as acknowledged once it is sent."
 
 
 class Tally:
-    """The totals of one trace over time. The account has its own history, so none is needed."""
+    """The running totals of a run's acknowledged, lost and duplicated records.
+
+    The argument `history` is ignored, because the account has its own.
+    """
 
     def __init__(self, trace: Trace, history: History | None = None) -> None:
         account = account_of(trace)
         self._history = account.history
         writes = account.writes
         acknowledged = [write for write in writes.all if write.outcome == "acknowledged"]
-        self.sent = len(writes.sends)
+        self.sent = len(writes.sends)  # the number of records
         self.has_acks_0 = any(write.acks == 0 for write in acknowledged)
         self.acknowledged = self._totals((write.ended or 0, write.count) for write in acknowledged)
+
         self.lost = self._totals((loss.moment, loss.records) for loss in writes.losses)
-        """It falls if a later leader has the records again."""
+        """The running total of lost records. It falls if a later leader has them again."""
         self.lost_despite_response = self._totals(
             (write.first_lost, write.count)
             for write in acknowledged
             if write.first_lost and write.acks != 0
         )
-        """The records that any leader has lacked, without acks=0, which promises nothing."""
+        """The running total of acknowledged records that a leader ever lacked, except acks=0."""
         self.lost_records = [
             (self._history.time_of(write.lost), write.partition.name, offset, batch.epoch)
             for write in acknowledged
@@ -45,22 +49,27 @@ class Tally:
             for batch in write.appends[-1:]
             for offset in write.offsets_in(batch)
         ]
+        """The records that are lost in the end: the time in µs, partition, offset and epoch."""
+
         twice = [write for write in writes.all if write.is_written_twice]
         self.duplicates = self._totals(
             (batch.written, write.count) for write in twice for batch in write.kept[1:]
         )
-        """The extra copies of the records that are written twice."""
+        """The running total of the extra copies of records that the leader has more than once."""
         self.kept_duplicates = total(self.duplicates)
         self.repeats = sorted(
             (self._history.time_of(batch.written), write.partition.name, write.count)
             for write in writes.all
             for batch in write.repeats
         )
-        """Each time that a log has got records again, even if a later leader lacks that copy."""
+        """The time in µs, partition and record count of each duplicate batch, even a lost one."""
 
     @property
     def leaders(self) -> list[tuple[int, str, str]]:
-        """A time, a partition, and its new leader. A stand-alone broker begins with an append."""
+        """Each partition's new leaders, as a time in µs, the partition's name and the broker.
+
+        Internal topics are left out. A stand-alone broker leads from its first append.
+        """
         leaders = []
         known = set()
         for moment, (time, node, kind, _, what) in enumerate(self._history.trace):
@@ -83,17 +92,17 @@ class Tally:
 
 
 def total(rows: list[Row]) -> int:
-    """The total at the end of the run."""
+    """The value of a running total at the end of the run."""
     return rows[-1][1] if rows else 0
 
 
 def partition_of(what: dict[str, Any]) -> str:
-    """The partition that an event is about, such as "orders-0"."""
+    """The name of the partition that an event is about, such as "orders-0"."""
     return f"{what['topic']}-{what['partition']}"
 
 
 def not_committed(trace: Trace) -> set[Place]:
-    """The markers, and the records whose transaction is aborted or still open at the end."""
+    """Where the logs have transaction markers, or records in open or aborted transactions."""
     account = account_of(trace)
     places = set()
     for moment, batch in account.history.appended.items():

@@ -1,9 +1,11 @@
-"""What waits.py says about a consumer. The words follow its name."""
+"""The phrases with which waits.py explains why a consumer gets nothing. They follow its name."""
 
 from typing import NamedTuple
 
 
 class Words(NamedTuple):
+    """A phrase in the present and the past tense, as templates for `str.format`."""
+
     present: str
     past: str  # for a consumer that has stopped
 

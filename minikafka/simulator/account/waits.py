@@ -1,4 +1,4 @@
-"""Who still waits at the end of a run, and for what. It answers "why does my consumer get nothing?"
+"""Explains who still waits at the end of a run, and for what: "why does my consumer get nothing?"
 
 A consumer that has stopped is judged at that moment, so nothing later changes its answer. It counts
 only if it has got nothing, and no newer member of its group has read. A consumer that has read
@@ -29,8 +29,9 @@ if TYPE_CHECKING:
     from minikafka.simulator.account import Account
 
 JUST_US = 100 * MS
+"""How long a new consumer counts as not having had the time to fetch."""
 FOUND_NOTHING = ("empty", "commit", "latest", "aborted")
-"""The kinds of wait in which nothing is in a consumer's way."""
+"""The values of `Wait.kind` which mean that a consumer can fetch, but there is no record for it."""
 ENDINGS = {
     "": "stopped without a record",
     "disconnected": "disconnected without a record",
@@ -50,18 +51,20 @@ OBSTACLES = {
 
 
 class Wait(NamedTuple):
-    kind: str
+    """A sentence that says what a client or a program waits for, or which error it has got."""
+
+    kind: str  # such as "rebalance", "broker", "empty" or "error"; "record" for a producer
     sentence: str
     topic: str | None = None
     group: str | None = None
-    has_ended: bool = False
+    has_ended: bool = False  # the consumer has stopped, so the sentence is in the past tense
     client: str = ""
     until_us: int = NEVER  # the sentence is false from then on, even if the trace has not grown
     kill: int | None = None  # the moment of the kill that the sentence tells
 
 
 class Waits:
-    """Reads a run once."""
+    """Finds what a run's consumers, producers and programs still wait for at its end."""
 
     def __init__(self, account: Account) -> None:
         self.account = account
@@ -74,7 +77,10 @@ class Waits:
         self._sends = [send for send in sends if fate_of(send, account.last) == "waiting"]
 
     def at_end(self, sim: Any) -> list[Wait]:
-        """The newest consumer comes before the others, because its user has just tried it."""
+        """What each program and client still waits for, as sentences, the most useful first.
+
+        The newest consumer comes before the other clients, because its user has just tried it.
+        """
         consumers = [wait for wait in self._consumers if wait.has_ended or sim.now < wait.until_us]
         others = [*consumers[1:], *self._producers(sim.now)]
         others.sort(key=lambda wait: wait.has_ended or wait.kind in ("unused", *FOUND_NOTHING))
@@ -121,7 +127,7 @@ def _programs(sim: Any) -> Iterator[Wait]:
 
 
 def _state_of(send: Send, now: int) -> str:
-    """The words for a record that waits, with a place for the number of such records."""
+    """A phrase for what a producer's record waits for, or "". Its {} is for "3 records"."""
     write = send.write
     if write is None:
         obstacle = send.blocked_by
@@ -141,7 +147,10 @@ def _state_of(send: Send, now: int) -> str:
 
 
 class Case:
-    """Judges one client at the moment that `Clients` has reached."""
+    """Finds out why one client gets no records, at the moment that `Clients` has reached.
+
+    `wait` is the answer, or None. Most methods yield the reasons of one kind that apply.
+    """
 
     def __init__(self, waits: Waits, client: Client) -> None:
         self.client = client
@@ -168,7 +177,7 @@ class Case:
     def _say(
         self, kind: str, text: Words | str, topic: str | None = None, **fields: object
     ) -> Wait:
-        """The text follows the name. A string is the same in both tenses."""
+        """A `Wait` whose sentence is the client's name and then this text, in the right tense."""
         client = self.client
         if isinstance(text, Words):
             text = self._in_tense(text, **fields)
@@ -185,13 +194,18 @@ class Case:
 
     def _is_killed_next(self) -> bool:
         moment = self._now + 1
-        coming = [
-            (it.node, it.kind in KILLS) for it in self._waits.account.events[moment : moment + 1]
-        ]
-        return (self.client.name, True) in coming and moment in self._waits.strikes
+        events = self._waits.account.events
+        if moment >= len(events):
+            return False
+        event = events[moment]
+        is_own_kill = event.node == self.client.name and event.kind in KILLS
+        return is_own_kill and moment in self._waits.strikes
 
     def _reasons(self) -> Iterator[Wait]:
-        """The first one is the answer, so each may assume that those before it do not apply."""
+        """The reasons why the client gets no records, the best one first.
+
+        Only the first is used, so each may assume that those before it do not apply.
+        """
         client = self.client
         may_have_ended = client.has_ended or client.has_closed_fetch
         if self.has_read and (may_have_ended or client.name in self._clients.outages):
@@ -218,7 +232,7 @@ class Case:
             yield from self._before_first_fetch()
 
     def _unknown_client(self) -> Iterator[Wait]:
-        """Another library's client may be a consumer or a producer."""
+        """A sentence for each missing topic that another library's client has asked for."""
         is_foreign = is_library(self.client.name, self._waits.account.outside)
         for topic, size in self.client.sizes.items():
             if is_foreign and not size and self._is_missing(topic, 0):
@@ -226,6 +240,7 @@ class Case:
                 yield Wait("unknown", sentence, topic)
 
     def _unused(self) -> Iterator[Wait]:
+        """The reasons that lie in the program: it polls too late or never, or names no topic."""
         client = self.client
         if self._state == "slow":
             yield self._say("slow", words.SLOW)
@@ -243,7 +258,10 @@ class Case:
         return bool(found and (found.leader.at(self._now) or found.elected.at(self._now)))
 
     def _is_missing(self, topic: str, index: int) -> bool:
-        """A tiny broker reports no new topic, so the client must have been told so too."""
+        """Whether a partition is known not to exist.
+
+        A tiny broker reports no new topic, so then the client's metadata must lack it too.
+        """
         is_told = index >= self.client.sizes.get(topic, index + 1)
         is_reported = bool(self._history.topics) and self._exists((topic, 0))
         return (is_told or is_reported) and not self._exists((topic, index))
@@ -260,7 +278,7 @@ class Case:
                 yield self._say("missing", words.MISSING, topic, name=name)
 
     def _held_up(self) -> Iterator[Wait]:
-        """A rebalance waits for each member of the last generation."""
+        """The reasons why the client's JoinGroup has no answer yet, such as an awaited member."""
         if not self.client.joins:
             return
         yield from self._unreachable(self.client.coordinator)
@@ -274,7 +292,10 @@ class Case:
             yield self._say("rebalance", words.NEW_GROUP)
 
     def _awaited_event(self, who: str, deed: Words) -> str:
-        """A program that is in `poll` acts as soon as it hears of a rebalance."""
+        """The words for what a rebalance waits for: a member acts, or its session expires.
+
+        A program that is in `poll` acts as soon as it hears of a rebalance.
+        """
         other = self._clients.by_name[who]
         name = self._waits.name(who)
         outage = self._clients.outages.get(who)
@@ -316,7 +337,7 @@ class Case:
         yield self._say("rebalance", words.NO_PARTITION)
 
     def _keys(self) -> list[Key]:
-        """The partitions that it reads, or wants to read before it has ever had any."""
+        """The partitions that the client reads, or wants to read if it has never had any."""
         client = self.client
         partitions = self._history.partitions
         keys = list(client.offsets) if client.assigned is None else client.assigned
@@ -330,6 +351,7 @@ class Case:
         return keys
 
     def _blocked(self, key: Key) -> Iterator[Wait]:
+        """The reasons why the client cannot read one partition, such as an open transaction."""
         client = self.client
         partition = self._history.partitions[key]
         topic = partition.topic
@@ -376,7 +398,7 @@ class Case:
             yield wait._replace(until_us=until_us)
 
     def _found_nothing(self, keys: list[Key]) -> Iterator[Wait]:
-        """It applies only if no partition has a record that the consumer could have got."""
+        """The reasons why the client's fetches were empty, unless a partition had a record."""
         client = self.client
         waits = []
         for key in keys:
@@ -385,14 +407,13 @@ class Case:
             found = self._records_from(partition.log_at(self._now), offset)
             if found == "readable" or client.offsets[key] < offset:
                 return
+            log_start = partition.log_at(moment).start.at(moment)
             if found == "aborted":
                 why = f"read_committed skips the aborted records in {partition.name}"
                 waits.append(self._say("aborted", why, partition.topic))
             elif offset and partition.commits[client.group or ""].at(moment) == offset:
                 waits.append(self._say("commit", words.AT_COMMIT, partition.topic))
-            elif (
-                key in client.asked_ends and 0 <= partition.log_at(moment).start.at(moment) < offset
-            ):
+            elif key in client.asked_ends and 0 <= log_start < offset:
                 why = "it began at the end of the log"
                 if client.settings.get("auto_offset_reset") == "latest":
                     why += " (auto.offset.reset = latest)"
@@ -404,7 +425,7 @@ class Case:
             yield self._say("empty", text, topic, name=f"{topic}-{index}")
 
     def _records_from(self, log: Log, offset: int) -> str:
-        """Returns "readable" if the consumer may read one, or else "aborted", or "" for none."""
+        """What a log has for the client from this offset on: "readable", only "aborted", or ""."""
         found = ""
         while batch := log.batch_with(offset, self._now):
             if not batch.marker:

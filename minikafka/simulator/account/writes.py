@@ -32,14 +32,14 @@ from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 from minikafka.wire.types import uuid_text
 
 Carried = dict[Key, tuple[Write, Attempt]]
-"""The contents of one request."""
+"""The batches in one produce request, by partition, each with its attempt."""
 
 
 class Writes:
-    """All records and batches of a run, in the order of their sends."""
+    """All records (`sends`) and batches (`all`) of a run's producers, in the order sent."""
 
     def __init__(self, entries: Entries) -> None:
-        self.by_batch: dict[Batch, Write] = {}  # the first, if `writes_in` has several
+        self.by_batch: dict[Batch, Write] = {}  # the first write in each stored batch
         self._timestamps = Timestamps(entries.reports)
         self.outside = self._timestamps.connected_us.keys()  # the real clients
         self._history = entries.history
@@ -53,7 +53,8 @@ class Writes:
         self._endings: dict[tuple[Channel, int], tuple[int, EndTxnRequest]] = {}
         self._outside_batches: dict[Write, list[Record]] = {}
         self._hang_ups = HangUps(entries.reports)
-        self._shared: dict[Batch, list[Write]] = {}
+        self._shared: dict[Batch, list[Write]] = {}  # the stored batches that retries.py has split
+
         self._read(entries)
         self._join_retries()
         self.sends = [send for send in self._producers.sends if send not in self._producers.void]
@@ -61,20 +62,26 @@ class Writes:
             send.number = number
         self.all = list(dict.fromkeys(send.write for send in self.sends if send.write))
         acknowledge_earlier([write for write in self.all if write.producer in self.outside])
+
         self.by_partition: dict[Partition, list[Write]] = {}
         for write in self.all:
             self.by_partition.setdefault(write.partition, []).append(write)
-            if write.outcome == "waiting":
-                self._producers.note_obstacle(write)
-            if write.producer in self.outside and write.outcome != "acknowledged":
-                errors = (each.error for each in reversed(write.attempts) if each.known)
-                write.error = next(errors, "")
+            if write.outcome != "acknowledged":
+                self._explain(write)
         for partition, writes in self.by_partition.items():
             self._fates.decide(partition, writes)
         self.losses = sorted(self._fates.losses, key=lambda loss: loss.moment)
 
+    def _explain(self, write: Write) -> None:
+        """Note what an unacknowledged batch waits for, and a real client's latest error."""
+        if write.outcome == "waiting":
+            self._producers.note_obstacle(write)
+        if write.producer in self.outside:
+            errors = (each.error for each in reversed(write.attempts) if each.known)
+            write.error = next(errors, "")
+
     def send_at(self, batch: Batch | None, offset: int) -> Send | None:
-        """The record at this offset of a stored batch, unless a broker has written it itself."""
+        """The producer's record at this offset of a stored batch, or None if none is known."""
         if batch is None or batch not in self.by_batch:
             return None
         writes = self.writes_in(batch)
@@ -84,11 +91,17 @@ class Writes:
         return write.sends[index] if index < write.count else None
 
     def writes_in(self, batch: Batch) -> list[Write]:
-        """The writes in a stored batch, by offset. Only a real client's retry makes several."""
+        """The `Write`s whose records a stored batch holds, by offset.
+
+        There is usually one. Only a real client's retry makes several.
+        """
         return self._shared.get(batch) or ([self.by_batch[batch]] if batch in self.by_batch else [])
 
     def seen_us(self, send: Send) -> int:
-        """When the run first shows a record. A real client's timestamp may be much older."""
+        """The time in µs at which the trace first shows a record.
+
+        A real client's timestamp may be much older, so the time of its request counts instead.
+        """
         if send.write and (send.sent_us is None or send.producer in self.outside):
             return self._history.time_of(send.write.opened)
         return send.sent_us or 0
@@ -161,16 +174,19 @@ class Writes:
         return carried
 
     def _outside_write(self, moment: int, event: Event, key: Key, data: Any) -> Write | None:
+        """Create a `Write` for a real client's batch, even if it later proves to be a retry."""
         records = valid_records(data)
         if not records:
             return None
         stamps = [record.timestamp for record in records]
-        times = {it: self._timestamps.sent_us(event.node, it, event.time) for it in set(stamps)}
+        sent_us = self._timestamps.sent_us
+        times = {stamp: sent_us(event.node, stamp, event.time) for stamp in set(stamps)}
         write = self._open(moment, event.node, key, records, map(times.get, stamps))
         self._outside_batches[write] = records
         return write
 
     def _foreign_write(self, moment: int, producer: str, key: Key, data: Any) -> Write | None:
+        """The `Write` for another library's batch: a failed one that it retries, or a new one."""
         records = valid_records(data)
         if not records:
             return None
@@ -235,7 +251,7 @@ class Writes:
             self.on_left(moment, event)
 
     def on_left(self, moment: int, event: Event) -> None:
-        """The producer has a response. With acks=0, it only knows that the request has left."""
+        """Note that a producer has got its response, or that a request with acks=0 has left."""
         exchange = event.what.channel, event.what.correlation_id
         for write, attempt in self._exchanges.get(exchange, {}).values():
             attempt.known = moment
@@ -248,7 +264,10 @@ class Writes:
                     self._producers.finish(write, "acknowledged", moment)
 
     def _find_append(self, write: Write, attempt: Attempt) -> None:
-        """A broker of your own may append a batch later than in the turn of its request."""
+        """Link an acknowledged batch to its copy in the log by offset, if no append is known.
+
+        A learner's broker may append a batch later than in the turn of its request.
+        """
         log = write.partition.logs.get(attempt.broker)
         if attempt.written is None and attempt.offset is not None and log is not None:
             batch = log.batch_with(attempt.offset, attempt.answered or 0)
