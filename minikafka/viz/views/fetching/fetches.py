@@ -31,15 +31,15 @@ from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 
 OVERDUE_US = 500 * MS
-"""A fetch that has waited this much longer than fetch.max.wait.ms has got no answer."""
+"""How long after fetch.max.wait.ms a fetch without an answer counts as lost."""
 
 Exchange = tuple[Channel, int]  # with a correlation id
 Entries = dict[Key, Any]  # what a fetch asks of each partition
-Jump = TypedDict("Jump", {"time": int, "from": int, "to": int})
+Jump = TypedDict("Jump", {"time": int, "from": int, "to": int})  # from one offset to another
 
 
 class Piece(NamedTuple):
-    """A batch that a fetch reads. Consumers could read it from `time` on."""
+    """A batch that a fetch reads. `time` is when the batch became readable for consumers."""
 
     time: int
     size_bytes: int
@@ -50,12 +50,14 @@ class Piece(NamedTuple):
 
 @dataclass(eq=False)
 class Fetch:
+    """One fetch of a consumer, from its request to the polls that return its records."""
+
     consumer: str
     request: FetchRequest
     sent: int
     asked: Entries  # a session remembers them between requests
     settings: dict[str, Any]  # of its consumer, if that records its calls
-    habits: tuple[int, ...]  # the settings that a real client's first fetch shows after each start
+    seen_settings: tuple[int, ...]  # of a real client, as its first fetch after a start shows them
     broker: str = ""
     since: int = 0
     until: int | None = None
@@ -68,7 +70,7 @@ class Fetch:
     pieces: list[Piece] = field(default_factory=list)
     polls: Counter[int] = field(default_factory=Counter)  # the number of records at each time
     replaced: int | None = None  # from then on, the consumer may no longer have its records
-    ends: dict[Key, int] = field(default_factory=dict)
+    ends: dict[Key, int] = field(default_factory=dict)  # where each partition's batches end
 
     @property
     def records(self) -> int:
@@ -76,16 +78,17 @@ class Fetch:
 
     @property
     def sender(self) -> str:
-        """It tells its consumer from another one that takes the same name later."""
-        return f"{self.consumer} {self.settings} {self.habits}"
+        """The consumer's name and settings, because another consumer may take the name later."""
+        return f"{self.consumer} {self.settings} {self.seen_settings}"
 
     def replace(self, time: int) -> None:
+        """Note the first time at which the consumer may have dropped this fetch's records."""
         if self.replaced is None:
             self.replaced = time
 
 
 class Fetches:
-    """`found` has the consumers' fetches that have reached a broker by the end of the span."""
+    """Collects in `found` every consumer's fetches that reach a broker before the span ends."""
 
     def __init__(self, run: Run) -> None:
         self.found: list[Fetch] = []
@@ -97,11 +100,12 @@ class Fetches:
         self._latest: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # by consumer
         self._held: dict[str, dict[Key, Fetch]] = defaultdict(dict)  # the latest with records
         self._arrived: dict[int | None, Fetch] = {}  # by the moment of each response
-        self._habits: dict[str, tuple[int, ...]] = {}
+        self._seen_settings: dict[str, tuple[int, ...]] = {}
+
         for moment, event in enumerate(run.account.events):
             self._on_event(moment, event)
             if moment in run.account.hang_ups:
-                self._habits.pop(event.node, None)
+                self._seen_settings.pop(event.node, None)
         for fetch in self._open.values():
             self._add_waiting_records(fetch, run.last)
             fetch.reason = "waiting"
@@ -126,7 +130,10 @@ class Fetches:
             self._on_message(moment, event)
 
     def _why_closed(self, fetch: Fetch, event: Event) -> str:
-        """A real client may close a connection because its fetch is overdue."""
+        """The reason for a fetch whose consumer has closed the connection.
+
+        The fetch is "lost", unless a real client has hung up before the answer was overdue.
+        """
         is_due = event.time - fetch.sent > fetch.request.max_wait_ms * MS + OVERDUE_US
         if event.node not in self._account.outside or is_due:
             return "lost"
@@ -166,7 +173,7 @@ class Fetches:
         fetch.reason = reason
 
     def _on_revoked(self, event: Event) -> None:
-        """A consumer drops the records of the partitions that it gives up."""
+        """Note that a consumer drops the fetched records of the partitions that it gives up."""
         for fetch in [*self._open.values(), *self._held[event.node].values()]:
             names = {f"{topic}-{index}" for topic, index in fetch.ends or fetch.asked}
             if fetch.consumer == event.node and names.intersection(event.what["partitions"]):
@@ -178,31 +185,40 @@ class Fetches:
         if body.session_id and body.session_epoch < 0:  # the consumer is closing
             self._on_death(moment, consumer)
             return
+
         starts = self._starts.get(consumer, [])
         count = bisect_left(starts, moment, key=lambda call: call.after)
         settings = starts[count - 1].what if count else {}
-        asked = self._asked_by(request)
         if consumer in self._account.outside:
-            habits = body.min_bytes, body.max_wait_ms, body.isolation_level
-            self._habits.setdefault(consumer, habits)
-        fetch = Fetch(consumer, body, time, asked, settings, self._habits.get(consumer, ()))
+            seen = body.min_bytes, body.max_wait_ms, body.isolation_level
+            self._seen_settings.setdefault(consumer, seen)
+
+        asked = self._asked_by(request)
+        fetch = Fetch(consumer, body, time, asked, settings, self._seen_settings.get(consumer, ()))
         self._open[request.channel, request.correlation_id] = fetch
-        latest = self._latest[consumer]
+        self._update_earlier(fetch)
+
+    def _update_earlier(self, fetch: Fetch) -> None:
+        """Note in a consumer's earlier fetches where a new one replaces them or jumps elsewhere."""
+        latest = self._latest[fetch.consumer]
         for key, entry in fetch.asked.items():
-            held = self._held[consumer].get(key)
+            held = self._held[fetch.consumer].get(key)
             if held and held.ends.keys() <= fetch.asked.keys():
-                held.replace(time)
+                held.replace(fetch.sent)
             before = latest.get(key)
             latest[key] = fetch
             if before and before.back:
                 end = before.ends.get(key, before.asked[key].fetch_offset)
                 # Another library may fetch records again, although its program sees no jump.
-                is_seek = before.refused is None and bool(settings)
+                is_seek = before.refused is None and bool(fetch.settings)
                 if end != entry.fetch_offset and (is_seek or before.refused == end):
-                    before.jump = {"time": time, "from": end, "to": entry.fetch_offset}
+                    before.jump = {"time": fetch.sent, "from": end, "to": entry.fetch_offset}
 
     def _asked_by(self, request: Request) -> Entries:
-        """In a session, a request names only the partitions that have changed (KIP-227)."""
+        """What a fetch asks of each partition, including those that its session remembers.
+
+        In a session, a request names only the partitions that have changed (KIP-227).
+        """
         body = request.body
         session = self._sessions[request.channel.client, request.channel.server]
         if body.session_epoch <= 0:
@@ -225,6 +241,7 @@ class Fetches:
                 fetch.refused = fetch.asked[key].fetch_offset
             elif result.records and key in fetch.asked:
                 self._add_records(fetch, key, result, moment, request.max_bytes - size_bytes)
+
         fetch.until = event.time
         if code:
             fetch.error = ErrorCode.of(code).name
@@ -252,6 +269,7 @@ class Fetches:
             fetch.pieces.append(Piece(time, header.size_bytes, offsets[first:end], batch, label))
             fetch.ends[key] = header.next_offset
             used_bytes += header.size_bytes
+
         following = log.batch_with(fetch.ends.get(key, -1), moment)
         end = result.last_stable_offset if fetch.request.isolation_level else result.high_watermark
         if following and following.end <= end:
@@ -261,7 +279,7 @@ class Fetches:
                 fetch.limits["fetch_max_bytes"] = fetch.request.max_bytes
 
     def _add_waiting_records(self, fetch: Fetch, moment: int) -> None:
-        """A fetch without an answer has what its broker could have sent."""
+        """Give an unanswered fetch the batches that its broker could have sent at this moment."""
         if fetch.until is not None:
             return
         for key, entry in fetch.asked.items():
@@ -286,6 +304,7 @@ class Fetches:
         return "aborted" if write and write.transaction == "aborted" else ""
 
     def _readable_at(self, log: Log, batch: Batch, moment: int) -> int:
+        """The time at which the high watermark has passed a batch."""
         passed = bisect_left(range(moment), batch.end, batch.written, key=log.high_watermark.at)
         return self._history.time_of(passed)
 

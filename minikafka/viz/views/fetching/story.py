@@ -36,122 +36,151 @@ from minikafka.wire.messages.list_offsets import ListOffsetsRequest
 
 MOST_FETCHES = 64
 MOST_BUSY = 20
-"""With more fetches, or more that have records, only `ENLARGED` of them are drawn in detail."""
 ENLARGED = 8
+"""How many fetches are drawn if a route has over `MOST_FETCHES`, or over `MOST_BUSY` with data."""
 MOST_PIECES = 20
 MOST_POLLS = 20
 
 
 class Bar(TypedDict):
-    """One batch in a fetch, or several if it has too many."""
+    """One batch in a fetch, or several batches if the fetch has too many to draw."""
 
-    time: int
-    size: int
-    count: int
+    time: int  # from when consumers could read its last batch
+    size: int  # in bytes
+    count: int  # of records
     label: NotRequired[str]  # what it holds instead of records
-    records: NotRequired[list[Texts]]
+    records: NotRequired[list[Texts]]  # each key and value, if there are at most three
 
 
 class Poll(TypedDict):
     time: int
-    count: int
-    left: int
+    count: int  # of the fetch's records that this poll returns
+    left: int  # how many of them stay in the consumer
 
 
 class DrawnFetch(TypedDict):
     broker: str
-    since: int
-    until: int | None
-    back: int | None
-    reason: str
-    error: str
-    limit: str  # the setting that has kept records out
-    refused: int | None
-    jump: Jump | None
-    records: int
-    offset: int | None
+    since: int  # when it reached the broker
+    until: int | None  # when it was answered or given up; None while it waits
+    back: int | None  # when the response reached the consumer; None if it has not
+    reason: str  # why it has ended: a key of REASONS in fetching.js, or else "waiting"
+    error: str  # the name of the response's error, or ""
+    limit: str  # the byte limit that has kept records out, by its setting's name, or ""
+    refused: int | None  # the offset that was out of range, if any
+    jump: Jump | None  # set if the next fetch does not continue at this one's end
+    records: int  # how many it holds
+    offset: int | None  # that it asks for; None with several partitions, or in the built-in story
     bars: list[Bar]
-    polls: list[Poll] | None
+    polls: list[Poll] | None  # None if no response has come, or the consumer does not record polls
     done: int  # nothing happens to it after this time
 
 
 class Total(TypedDict):
-    """The numbers for all fetches, including those that are not drawn."""
+    """The sums for all fetches of a route, including the fetches that are not drawn."""
 
-    records: int
-    fetches: int
-    reasons: dict[str, int]
-    empty: int
-    lost: int
-    longest: int | None  # wait of a record at the broker
-    held: int  # the longest wait for a poll
-    unpolled: int
-    are_refetched: bool  # poll has returned all of those from other fetches
+    records: int  # how many have reached the consumer
+    fetches: int  # how many have come back
+    reasons: dict[str, int]  # how many have come back for each reason
+    empty: int  # how many have come back without a batch or an error
+    lost: int  # how many have got no answer
+    longest: int | None  # a record's longest wait at the broker, in µs; None if it is unknown
+    held: int  # a record's longest wait in the consumer for a poll, in µs
+    unpolled: int  # how many records no poll has returned from these fetches
+    are_refetched: bool  # poll has returned all those records from other fetches
 
 
 class DrawnKill(TypedDict):
     time: int
-    how: str
-    restart: int | None
+    how: str  # "was killed" or "lost power"
+    restart: int | None  # when the consumer has started again, if it has
 
 
 class Scene(TypedDict):
-    since: int
+    """What fetching.js draws. Times in the scene and its parts are in µs since the run began."""
+
+    since: int  # where the time axis begins
     until: int
-    brokers: list[str]  # of all fetches, in turn
-    client: str
-    has_other_brokers: bool
-    overall: int  # the consumer's records from all brokers
-    has_polls: bool
-    least: int  # fetch.min.bytes
-    wait: int  # fetch.max.wait.ms
-    start: int
+    brokers: list[str]  # those that the route has used, in turn
+    client: str  # the consumer's name
+    has_other_brokers: bool  # the consumer also has fetches outside this route
+    overall: int  # how many records it has got from all brokers; 0 without other brokers
+    has_polls: bool  # it records its polls, or the story is built in
+    least: int  # fetch.min.bytes, in bytes
+    wait: int  # fetch.max.wait.ms, in µs
+    start: int  # the offset at which reading began, or 0 if that is unknown
     fetches: list[DrawnFetch]
-    newest: DrawnFetch  # of all fetches
-    dots: list[int]  # when each batch arrives
-    strip: Strip | None  # if not all fetches are drawn
+    newest: DrawnFetch  # the route's last fetch, even if it is not among `fetches`
+    dots: list[int]  # when each batch becomes readable; a sample if there are many
+    strip: Strip | None  # the whole route in small; None if all its fetches are drawn
     outages: list[Outage]
     kills: list[DrawnKill]  # of this consumer
     killed: str  # the sentences about all kills that concern these partitions or their groups
     total: Total
-    waits: str
+    waits: str  # the sentences about who still waits when the run ends
 
 
 class Story:
-    """Raises Missing."""
+    """The fetches of one consumer that the picture draws. Raises `Missing` if the run has none."""
 
     def __init__(self, run: Run, client: str | None, *, is_built_in: bool) -> None:
         self.run = run
         self.is_built_in = is_built_in
-        every = Fetches(run).found
-        self.choice = Choice(run, client, "max_poll_records", {each.consumer for each in every})
+        self.all_fetches = Fetches(run).found
+        consumers = {fetch.consumer for fetch in self.all_fetches}
+        self.choice = Choice(run, client, "max_poll_records", consumers)
         self.clients = None if client is None else self.choice.nodes
-        keys = _chosen_keys(run, every)
-        senders = _by_sender(run, every, keys)
-        chosen = [fetches for fetches in senders if fetches[0].consumer in self.choice.nodes]
-        if not chosen:
-            who = "No consumer has" if client is None else f"{escaped(client)} has not"
-            where = "this part of the run" if every or run.has_span else "this run"
-            killed = self._kills_text(self._kills_near(set(), keys), None)
-            fact = paragraph(f"{who} fetched in {where}.", killed)
-            raise Missing(empty_text(run, "fetches", fact))
-        routes = [route for fetches in chosen for route in _routes(fetches, keys)]
-        route = max(routes, key=_interest)
+
+        keys = _chosen_keys(run, self.all_fetches)
+        senders = _by_sender(run, self.all_fetches, keys)
+        candidates = self._choose_consumers(senders, keys, client)
+        route = _choose_route(candidates, keys)
         self.first = route[0]
+        self.consumer_fetches = next(fetches for fetches in candidates if self.first in fetches)
         self.fetches = _without_next_fetch(run, route)
-        self.own = next(fetches for fetches in chosen if self.first in fetches)
-        others = set(self.own).difference(route)
-        self.other_keys = sorted({key for fetch in others for key in fetch.asked} & keys)
-        self.outages = list(_outages_on(run, self.fetches))
         self.keys = sorted({key for fetch in self.fetches for key in fetch.asked})
-        readers = {fetch.consumer for fetch in every if fetch.asked.keys() & self.keys}
-        self.kills = self._kills_near(readers & self.choice.nodes, set(self.keys))
-        self.own_kills = [self._draw_kill(it) for it in self.kills if self._has_struck(it, every)]
+
+        self.outages = list(_outages_on(run, self.fetches))
+        self.kills = self._kills_near(self._readers(), set(self.keys))
+        self.own_kills = [self._draw_kill(kill) for kill in self.kills if self._has_ended(kill)]
         self.drawn = _worth_drawing(self.fetches, self.outages, self.own_kills)
         self.request = self.drawn[0].request
-        rest = [fetches[0] for fetches in senders if fetches is not self.own]
-        self.other_starts = [it for it in rest if it.habits and it.consumer == self.first.consumer]
-        self.consumers = [it.consumer for it in (self.first, *rest) if it not in self.other_starts]
+
+        self._note_left_out(senders, route, keys)
+
+    def _choose_consumers(
+        self, senders: list[list[Fetch]], keys: set[Key], client: str | None
+    ) -> list[list[Fetch]]:
+        """The fetches of each consumer that `client=` allows. Raises `Missing` if none is left."""
+        chosen = [fetches for fetches in senders if fetches[0].consumer in self.choice.nodes]
+        if chosen:
+            return chosen
+        who = "No consumer has" if client is None else f"{escaped(client)} has not"
+        where = "this part of the run" if self.all_fetches or self.run.has_span else "this run"
+        killed = self._kills_text(self._kills_near(set(), keys), None)
+        fact = paragraph(f"{who} fetched in {where}.", killed)
+        raise Missing(empty_text(self.run, "fetches", fact))
+
+    def _readers(self) -> set[str]:
+        """The consumers that `client=` allows, and that have fetched a drawn partition."""
+        readers = {fetch.consumer for fetch in self.all_fetches if fetch.asked.keys() & self.keys}
+        return readers & self.choice.nodes
+
+    def _note_left_out(
+        self, senders: list[list[Fetch]], route: list[Fetch], keys: set[Key]
+    ) -> None:
+        """Find the partitions, restarts and consumers that the picture leaves out, for `notes`."""
+        off_route = set(self.consumer_fetches).difference(route)
+        self.other_keys = sorted({key for fetch in off_route for key in fetch.asked} & keys)
+        self.other_starts = []  # the first fetch after each start with other settings
+        self.consumers = [self.first.consumer]
+        for fetches in senders:
+            if fetches is self.consumer_fetches:
+                continue
+            first = fetches[0]
+            if first.seen_settings and first.consumer == self.first.consumer:
+                self.other_starts.append(first)
+            else:
+                self.consumers.append(first.consumer)
 
     def scene(self) -> Scene:
         fetches = [self._draw(fetch) for fetch in self.drawn]
@@ -169,7 +198,7 @@ class Story:
             brokers=_brokers_of(self.fetches),
             client=escaped(self.choice.names[self.first.consumer]),
             has_other_brokers=bool(self.other_keys),
-            overall=_total(self.run, self.own)["records"] if self.other_keys else 0,
+            overall=_total(self.run, self.consumer_fetches)["records"] if self.other_keys else 0,
             has_polls=bool(self.first.settings) or self.is_built_in,
             least=self.request.min_bytes,
             wait=self.request.max_wait_ms * MS,
@@ -186,7 +215,7 @@ class Story:
         )
 
     def settings(self) -> str:
-        """The settings that have had an effect on these fetches."""
+        """The line that names the consumer, its partitions, and the settings that had an effect."""
         given = self.first.settings
         shown = {
             "fetch_min_bytes": self.request.min_bytes,
@@ -194,6 +223,7 @@ class Story:
         }
         for fetch in self.fetches:
             shown |= fetch.limits
+
         most_records = max(fetch.records for fetch in self.drawn)
         matters = {
             "auto_offset_reset": _has_reset(self.fetches) or self._has_looked_up(),
@@ -203,6 +233,7 @@ class Story:
         for name, has_effect in matters.items():
             if has_effect and name in given:
                 shown[name] = given[name]
+
         names = [f"{topic}-{index}" for topic, index in self.keys]
         if len(names) > 3:
             names = [f"{names[0]} and {len(names) - 1} more"]
@@ -244,14 +275,14 @@ class Story:
         return escaped(f"Some of its fetches are left out.{advice}")
 
     def _start(self) -> int:
-        """The offset at which reading began, or 0 if these fetches do not show it."""
+        """The offset at which reading began, or 0 if the route's fetches do not show it."""
         key, *others = self.keys
         if others or self.run.since or self.first.refused is not None:
             return 0
         return int(self.first.asked[key].fetch_offset)
 
     def _has_looked_up(self) -> bool:
-        """Whether a broker has told the consumer to start after the offset 0."""
+        """Whether the consumer has begun after offset 0, and has asked a broker where to begin."""
         return self._start() > 0 and any(
             isinstance(event.what.body, ListOffsetsRequest)
             for _, event in self.run.events("sent")
@@ -263,20 +294,24 @@ class Story:
         return kills_to_tell(self.run.account, readers, topics, self.clients, self.run.before)
 
     def _kills_text(self, kills: list[Kill], clients: set[str] | None) -> str:
-        """It goes with the waits of these clients."""
+        """The sentences about the kills, except for kills that the clients' waits already tell."""
         kills = untold_kills(kills, waits_in(self.run, "fetches", clients)) if kills else []
         names = self.choice.names
         return escaped(kills_text(kills, lambda who: names.get(who, who), self.run.before))
 
-    def _has_struck(self, kill: Kill, every: list[Fetch]) -> bool:
+    def _has_ended(self, kill: Kill) -> bool:
         """Whether a kill has ended the drawn consumer, and not another one with its name."""
         if not kill.has_struck and self.choice.names.get(kill.node) != kill.victim:
             return False
         time = self.run.history.time_of(kill.moment)
-        earlier = [it for it in every if it.consumer == kill.node and it.sent <= time]
-        return (
-            time >= self.first.since and bool(earlier) and earlier[-1].sender == self.first.sender
-        )
+        earlier = [
+            fetch
+            for fetch in self.all_fetches
+            if fetch.consumer == kill.node and fetch.sent <= time
+        ]
+        if time < self.first.since or not earlier:
+            return False
+        return earlier[-1].sender == self.first.sender
 
     def _draw_kill(self, kill: Kill) -> DrawnKill:
         time_of = self.run.history.time_of
@@ -285,7 +320,7 @@ class Story:
 
     def _draw(self, fetch: Fetch) -> DrawnFetch:
         is_killed = fetch.reason == "closed" and any(
-            it["time"] == fetch.until for it in self.own_kills
+            kill["time"] == fetch.until for kill in self.own_kills
         )
         has_polls = fetch.settings and fetch.back is not None
         times = [fetch.back or fetch.until or self.run.until, *fetch.polls]
@@ -330,25 +365,39 @@ class Story:
         return bar
 
 
-def _chosen_keys(run: Run, every: list[Fetch]) -> set[Key]:
+def _chosen_keys(run: Run, fetches: list[Fetch]) -> set[Key]:
     if run.partitions:
         return {(partition.topic, partition.index) for partition in run.partitions}
     # The tiny Kafka's only copy of a log has no event until it gets a record.
-    return {key for fetch in every for key in fetch.asked if not key[0].startswith("__")}
+    return {key for fetch in fetches for key in fetch.asked if not key[0].startswith("__")}
 
 
-def _by_sender(run: Run, every: list[Fetch], keys: set[Key]) -> list[list[Fetch]]:
-    """The fetches in the chosen part, in a list for each consumer."""
+def _by_sender(run: Run, fetches: list[Fetch], keys: set[Key]) -> list[list[Fetch]]:
+    """The fetches in the chosen time and partitions, in a list for each consumer."""
     senders = defaultdict(list)
-    for fetch in every:
+    for fetch in fetches:
         last = max(fetch.polls, default=fetch.until or run.until)
         if last >= run.since and keys.intersection(fetch.asked):
             senders[fetch.sender].append(fetch)
     return list(senders.values())
 
 
+def _choose_route(senders: list[list[Fetch]], keys: set[Key]) -> list[Fetch]:
+    """The fetches to draw. An offset reset counts most, then a new broker, then the records."""
+
+    def interest(route: list[Fetch]) -> tuple[bool, bool, int]:
+        has_moved = len(_brokers_of(route)) > 1
+        return _has_reset(route), has_moved, sum(fetch.records for fetch in route)
+
+    routes = [route for fetches in senders for route in _routes(fetches, keys)]
+    return max(routes, key=interest)
+
+
 def _routes(fetches: list[Fetch], keys: set[Key]) -> Iterator[list[Fetch]]:
-    """Partitions that always have the same broker share a route."""
+    """For each partition, a consumer's fetches from whichever broker serves that partition.
+
+    Partitions that always have the same broker share one list.
+    """
     brokers: dict[Key, Timeline[str]] = {}
     for number, fetch in enumerate(fetches):
         for key in fetch.asked:
@@ -360,7 +409,7 @@ def _routes(fetches: list[Fetch], keys: set[Key]) -> Iterator[list[Fetch]]:
 
 
 def _without_next_fetch(run: Run, route: list[Fetch]) -> list[Fetch]:
-    """A consumer has nearly always just sent its next fetch to the same broker."""
+    """The fetches without the last one, if that is just the usual empty, unanswered fetch."""
     *earlier, newest = route
     is_idle = newest.reason in ("waiting", "closed", *HANG_UPS.values()) and not newest.pieces
     is_stuck = not newest.until and run.until - newest.since > newest.request.max_wait_ms * MS
@@ -373,7 +422,7 @@ def _brokers_of(fetches: list[Fetch]) -> list[str]:
 
 
 def _outages_on(run: Run, route: list[Fetch]) -> Iterator[Outage]:
-    """The outages that begin while the consumer uses their broker."""
+    """The outages of a broker that begin while the consumer fetches from that broker."""
     times = [fetch.since for fetch in route]
     for outage in outages(run, {fetch.broker for fetch in route}):
         latest = route[max(0, bisect(times, outage["since"]) - 1)]
@@ -385,11 +434,6 @@ def _has_reset(fetches: list[Fetch]) -> bool:
     return any(fetch.reason == "range" for fetch in fetches)
 
 
-def _interest(fetches: list[Fetch]) -> tuple[bool, bool, int]:
-    has_moved = len(_brokers_of(fetches)) > 1
-    return _has_reset(fetches), has_moved, sum(fetch.records for fetch in fetches)
-
-
 def _kind_of(fetch: Fetch) -> str:
     if fetch.error or fetch.reason == "lost":
         return "failed"
@@ -397,26 +441,29 @@ def _kind_of(fetch: Fetch) -> str:
 
 
 def _worth_drawing(fetches: list[Fetch], down: list[Outage], kills: list[DrawnKill]) -> list[Fetch]:
-    """All fetches if they fit, or those around a new leader, failure, outage, restart or record."""
-    failed = [number for number, fetch in enumerate(fetches) if _kind_of(fetch) == "failed"]
-    times = [fetch.since for fetch in fetches]
-    stalled = [bisect(times, each["since"]) - 1 for each in down if each["since"] >= times[0]]
+    """All fetches if they fit, or a few around a new leader, failure, outage, restart or record."""
     busy = [number for number, fetch in enumerate(fetches) if fetch.pieces]
     if len(fetches) <= MOST_FETCHES and len(busy) <= MOST_BUSY:
         return fetches
-    first = min(failed or stalled or busy, default=0) - 1
-    restarts = [bisect(times, kill["time"]) for kill in kills if kill["time"] < times[-1]]
-    if restarts and not failed and not stalled:
-        first = restarts[0] - ENLARGED // 2
+
+    times = [fetch.since for fetch in fetches]
     moved = [number for number, fetch in enumerate(fetches) if fetch.broker != fetches[0].broker]
+    failed = [number for number, fetch in enumerate(fetches) if _kind_of(fetch) == "failed"]
+    stalled = [bisect(times, each["since"]) - 1 for each in down if each["since"] >= times[0]]
+    restarts = [bisect(times, kill["time"]) for kill in kills if kill["time"] < times[-1]]
+
     if moved and not _has_reset(fetches):
         first = moved[0] - ENLARGED // 2
+    elif restarts and not failed and not stalled:
+        first = restarts[0] - ENLARGED // 2
+    else:
+        first = min(failed or stalled or busy, default=0) - 1
     first = max(0, min(first, len(fetches) - ENLARGED))
     return fetches[first : first + ENLARGED]
 
 
 def _polls(fetch: Fetch) -> list[Poll]:
-    """If there are too many, it keeps the last, and others at equal distances."""
+    """The polls that return a fetch's records, or an even sample that includes the last poll."""
     polls = []
     left = fetch.records
     for time, count in fetch.polls.items():
@@ -427,31 +474,33 @@ def _polls(fetch: Fetch) -> list[Poll]:
 
 
 def _total(run: Run, fetches: list[Fetch]) -> Total:
-    back = []
-    at_broker = []
-    in_consumer = []
+    returned = []
+    broker_waits = []
+    consumer_waits = []
     for fetch in fetches:
         if fetch.until is not None and fetch.back is not None:
-            back.append(fetch)
-            at_broker += [fetch.until - piece.time for piece in fetch.pieces if piece.offsets]
-            in_consumer += [time - fetch.back for time in fetch.polls]
+            returned.append(fetch)
+            broker_waits += [fetch.until - piece.time for piece in fetch.pieces if piece.offsets]
+            consumer_waits += [time - fetch.back for time in fetch.polls]
+
     first = fetches[0]
-    has_backlog = any(piece.time < first.since for fetch in back for piece in fetch.pieces)
-    records = sum(fetch.records for fetch in back)
-    pieces = [piece for fetch in back for piece in fetch.pieces]
-    different = {(piece.batch, offset) for piece in pieces for offset in piece.offsets}
+    pieces = [piece for fetch in returned for piece in fetch.pieces]
+    has_backlog = any(piece.time < first.since for piece in pieces)
+    records = sum(fetch.records for fetch in returned)
+    distinct = {(piece.batch, offset) for piece in pieces for offset in piece.offsets}
     if not first.settings:  # a library may drop records, and fetch them again
-        records = len(different)
+        records = len(distinct)
+
     reads = (read for read in run.account.reads.all if read.consumer == first.consumer)
-    polled = sum(fetch.polls.total() for fetch in back)
+    polled = sum(fetch.polls.total() for fetch in returned)
     return Total(
         records=records,
-        fetches=len(back),
-        reasons=dict(Counter(fetch.reason for fetch in back)),
-        empty=sum(not fetch.pieces and not fetch.error for fetch in back),
+        fetches=len(returned),
+        reasons=dict(Counter(fetch.reason for fetch in returned)),
+        empty=sum(not fetch.pieces and not fetch.error for fetch in returned),
         lost=sum(fetch.reason in ("lost", "closed") for fetch in fetches),
-        longest=None if has_backlog else max(at_broker, default=None),
-        held=max(in_consumer, default=0),
+        longest=None if has_backlog else max(broker_waits, default=None),
+        held=max(consumer_waits, default=0),
         unpolled=max(0, records - polled) if first.settings else 0,
-        are_refetched=different <= {(it.batch, it.offset) for it in reads},
+        are_refetched=distinct <= {(read.batch, read.offset) for read in reads},
     )

@@ -1,4 +1,4 @@
-"""A consumer's fetches: how long each waits at the broker, and why it returns."""
+"""The `Fetching` view: how long each fetch of a consumer waits, and why it returns."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from minikafka.viz.views.timing import ChosenArrivals, TimedView
 from minikafka.viz.views.view import Part
 
 VALUE_BYTES = 130
-"""Each record travels in a batch of its own, which then has 200 bytes."""
+"""The size of a value in the built-in story, so that a batch of one record has 200 bytes."""
 STOPS = {"fetch_min_bytes": [1, 400, 600, 800, 1_200], "fetch_max_wait_ms": [5, 10, 15, 20, 30]}
 
 
