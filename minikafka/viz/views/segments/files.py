@@ -28,7 +28,7 @@ from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_tex
 T = TypeVar("T")
 MOST_FILES = 4
 FEW_FILES = 3
-"""With more than `MOST_FILES`, the ruler shows all, and only so many get a row."""
+"""How many files get a row if the log has more than `MOST_FILES`. The ruler then shows all."""
 MOST_BOXES = 120
 MOST_ENTRIES = 20
 MOST_VALUES = 12
@@ -41,62 +41,67 @@ SETTINGS = (
 
 
 class File(TypedDict):
-    base: int
-    offsets: list[int]
-    places: list[int]
+    """One segment file at one step. A *place* is a position in the file, in bytes."""
+
+    base: int  # the offset in its name
+    offsets: list[int]  # where each box begins, and where the last ends; a box is usually a batch
+    places: list[int]  # of the same edges
     index: list[list[int]]  # each entry is an offset and a place
-    batches: int
-    entries: int
-    records: NotRequired[list[list[Texts]]]  # of each batch, if they are few
-    deleted: NotRequired[str]  # the reason
+    batches: int  # how many it has, even if `offsets` is only a sample
+    entries: int  # how many its index has, even if `index` is only a sample
+    records: NotRequired[list[list[Texts]]]  # the keys and values of each batch, if they are few
+    deleted: NotRequired[str]  # why it was deleted, such as "retention.ms"
     flushed: NotRequired[list[int]]  # an offset and a place, up to which it is on the disk
-    closed: NotRequired[str | None]  # the reason, or None for the active file
+    closed: NotRequired[str | None]  # why: "size", "time" or "other"; None for the active file
 
 
 class Cut(TypedDict):
-    """The end of the log has been removed."""
+    """The removal of a log's last batches by a truncation, a power failure or a recovery."""
 
-    cause: str
+    cause: str  # the subject of its sentence, such as "A truncation"
     offsets: list[int]  # the new end, and the old one
     base: int  # of the file that has the new end
-    place: int  # of the new end in that file
-    bytes: int
+    place: int  # the byte position of the new end in that file
+    bytes: int  # of the removed batches
     torn: list[int]  # of a batch that was partly on the disk: those bytes, and all its bytes
     wasInMemory: bool  # recovery has found none of these batches whole
-    isLost: bool  # all of these records are, in the sense of account/fates.py
+    isLost: bool  # all their records are lost, in the sense of account/fates.py
 
 
 class Step(TypedDict):
-    kind: str
+    kind: str  # "begin", "open", "delete", "crash", "cut" or "end"
     moment: int
     row: int  # of the file that the step is about
     files: list[File]
-    start: int
-    end: int
-    count: int  # of all files
-    expired: int  # the files that retention has deleted in the span
-    cut: Cut | None  # the latest
-    isOff: bool
-    death: str  # the one before the cut, or else the latest: "crashed", "killed" or ""
+    start: int  # the log start offset
+    end: int  # the log end offset
+    count: int  # of all files, including those without a row
+    expired: int  # how many files retention has deleted so far in the span
+    cut: Cut | None  # the latest so far, if any
+    isOff: bool  # the broker has lost power, and has not restarted
+    death: str  # how the broker died before the cut, or else last: "crashed", "killed" or ""
 
 
 class Search(TypedDict, total=False):
-    """Either an error, or a walk through the file `base` from the byte `start`."""
+    """The search for an offset: an error, or a walk through the file `base` from byte `start`."""
 
-    error: str
+    error: str  # a Kafka error's name, "NONE" at the log's end, or "COMPACTED"
     base: int
     start: int
-    entry: int | None  # the offset of the index entry for that byte
+    entry: int | None  # the offset of the index entry for that byte; None without an entry
     first: int  # the offset at that byte
-    walked: int  # the number of batches before the one from `found` to `end`
-    found: int
-    end: int
-    bytes: list[int]
-    whyNotDrawn: str
+    walked: int  # how many batches it passes
+    found: int  # the first offset of the batch that it finds
+    end: int  # the offset after that batch
+    bytes: list[int]  # the places at which that batch begins and ends
+    whyNotDrawn: str  # set if a learner's broker has searched in another way
 
 
 class Files:
-    """A partition's files on its last leader. Raises Missing."""
+    """A partition's segment files on its last leader, at each moment of a run.
+
+    Raises `Missing` if compaction has rewritten them before the chosen span.
+    """
 
     def __init__(self, run: Run, partition: Partition) -> None:
         self.run = run
@@ -107,18 +112,22 @@ class Files:
         hosts = run.sim.broker_hosts(cluster_of(self.broker) or None)
         self.host: Any = next(host for host in hosts if host.name == self.broker)
         self.is_tiny = hasattr(self.host.node, "parts")
+
         self.config = self._config()
-        self.limited_us = self.configured_us("segment")
-        self.retained_us = {name: self.configured_us(name) for name in RETENTIONS}
+        self.roll_changed_us = self.configured_us("segment")
+        self.retention_changed_us = {name: self.configured_us(name) for name in RETENTIONS}
+
         swaps = self._moments("segments_swapped")
         self.last = swaps[0] - 1 if swaps else run.last
         if self.last < run.before:
             raise Missing("Compaction has rewritten these files. Draw them with SegmentBrowser.")
         self.span = range(run.before + 1, self.last + 1)
+
         self.segments = [each for each in self.log.segments if each.opened <= self.last]
         self.kept = self._segments_at(self.last)
         self.gone = [each for each in self.segments if each.removed in self.span]
         self.copies = self._copies_by_file()
+
         self.cuts = list(filter(self._is_cut, self._possible_cuts()))
         self.crashes = self._moments("crashed")
         self.starts = self._moments("started")
@@ -128,7 +137,8 @@ class Files:
     @property
     def settings(self) -> str:
         values = {name: getattr(self.config, name) for name in SETTINGS}
-        changed = {name: it for name, it in values.items() if it != LogConfig.DEFAULTS[name]}
+        defaults = LogConfig.DEFAULTS
+        changed = {name: value for name, value in values.items() if value != defaults[name]}
         return settings_text(changed)
 
     @property
@@ -138,14 +148,14 @@ class Files:
 
     @property
     def record_count(self) -> int:
-        """A transaction's marker has an offset, but is no record."""
+        """How many records the log has in the end, without the markers of transactions."""
         start = self.log.start.at(self.last)
         batches = self.log.batches_at(self.last)
         markers = [batch for batch in batches if batch.marker and batch.base >= start]
         return self.log.end.at(self.last) - start - len(markers)
 
     def search(self, offset: int) -> Search:
-        """Pick the file by its name, jump to the last index entry up to the offset, and walk."""
+        """Find an offset as Kafka does: pick the file by its name, jump by the index, and walk."""
         if self.last < self.run.last:
             return Search(error="COMPACTED")
         end = self.log.end.at(self.last)
@@ -161,7 +171,11 @@ class Files:
         return self._file(self._segment_with(offset), self.last)
 
     def choose(self, offset: int | None) -> list[Segment]:
-        """The searched file, the active one, the cut one, the last deleted one, and the oldest."""
+        """The files that get a row in the picture.
+
+        It prefers the file with `offset`, then the active, the cut, the last deleted and the
+        oldest.
+        """
         offsets = [NOT_YET] if offset is None else [offset, NOT_YET]
         if self.cuts:
             offsets.append(self.log.end.at(self.cuts[-1]))
@@ -173,7 +187,7 @@ class Files:
         return sorted(chosen, key=attrgetter("opened"))
 
     def steps(self, segments: list[Segment]) -> Iterator[Step]:
-        """The log whenever one of these files begins, is deleted or is cut, and at the end."""
+        """The log's state at each step: a file begins or goes, a crash, a cut, and the end."""
         changes = {}
         if self.crashes:
             changes[self.crashes[-1]] = ("crash", 0)
@@ -217,7 +231,7 @@ class Files:
         return self.kept[following - 1]
 
     def _copies_by_file(self) -> dict[Segment, list[Copy]]:
-        """A batch goes into the newest file that no truncation has removed."""
+        """The batches of each file. A batch goes into the newest file that exists at its append."""
         copies = defaultdict(list)
         for copy in self.log.copies:
             place = bisect_right(self.segments, copy.appended, key=attrgetter("opened")) - 1
@@ -227,14 +241,17 @@ class Files:
         return copies
 
     def _beginning_of(self, segment: Segment) -> int:
-        """The first file, and one that is opened for a batch, appear with their first batch."""
+        """The moment at which the picture first shows a file.
+
+        The log's first file, and a file that is opened for a batch, appear with their first batch.
+        """
         for first in self.copies[segment][:1]:
             if segment.base == 0 or first.appended == segment.opened + 1:
                 return first.appended
         return segment.opened
 
     def copies_in(self, segment: Segment, moment: int) -> list[Copy]:
-        """A deleted file has what it had last."""
+        """The batches in a file at a moment. A deleted file keeps the batches that it had last."""
         seen = min(moment, segment.removed - 1)
         return [copy for copy in self.copies[segment] if copy.appended <= seen < copy.removed]
 
@@ -256,17 +273,21 @@ class Files:
             file["records"] = [list(map(texts_of, batch.records)) for batch in batches]
         if segment.removed <= moment:
             file["deleted"] = self.why_deleted(segment)
-        else:
-            later = [each for each in self._segments_at(moment) if each.opened > segment.opened]
-            file["closed"] = self._why_rolled(copies, later[0]) if later else None
-            is_at_risk = segment is self.kept[-1] or moment in self.crashes
-            if self.flushes and is_at_risk and not later:
-                safe = bisect_right(offsets, self.flushes.at(moment), lo=1) - 1
-                file["flushed"] = [offsets[safe], places[safe]]
+            return file
+
+        later = [each for each in self._segments_at(moment) if each.opened > segment.opened]
+        file["closed"] = self._why_rolled(copies, later[0]) if later else None
+        is_at_risk = segment is self.kept[-1] or moment in self.crashes
+        if self.flushes and is_at_risk and not later:
+            safe = bisect_right(offsets, self.flushes.at(moment), lo=1) - 1
+            file["flushed"] = [offsets[safe], places[safe]]
         return file
 
     def _index(self, copies: list[Copy], places: list[int]) -> list[list[int]]:
-        """The engine says which batches it indexes. A tiny broker has a fixed interval."""
+        """A file's index entries, each with an offset and a byte position.
+
+        The engine reports which batches it indexes. A tiny broker has a fixed interval.
+        """
         index = []
         last_place = 0
         for copy, place in zip(copies, places, strict=False):
@@ -279,15 +300,21 @@ class Files:
         return index
 
     def why_deleted(self, segment: Segment) -> str:
+        """Why a file was deleted. It is "retention before" if the limit has changed since."""
         event = self.events[segment.removed]
         reason = str(event.what.get("reason", "other"))
-        return "retention before" if event.time < self.retained_us.get(reason, 0) else reason
+        if event.time < self.retention_changed_us.get(reason, 0):
+            return "retention before"
+        return reason
 
     def _why_rolled(self, copies: list[Copy], following: Segment) -> str:
-        """The trace gives no reason, so name a limit only if the next batch has exceeded it."""
+        """Why a file was closed: "size", "time" or "other".
+
+        The trace gives no reason, so a limit is named only if the next batch has exceeded it.
+        """
         history = self.run.history
         batch = history.appended.get(following.opened + 1)
-        had_other_limits = history.time_of(following.opened) < self.limited_us
+        had_other_limits = history.time_of(following.opened) < self.roll_changed_us
         if batch is None or not copies or had_other_limits:
             return "other"
         if _size_of(copies) + batch.size_bytes > self.config.roll_bytes:
@@ -303,13 +330,16 @@ class Files:
 
     # --- cuts ---
     def _possible_cuts(self) -> list[int]:
-        """A tiny broker has no event for its recovery, so only the log's end shows the cut."""
+        """The moments at which the log may have lost its last batches.
+
+        A tiny broker has no event for its recovery, so every change of the log's end counts.
+        """
         if self.is_tiny:
             return [moment for moment, _ in self.log.end if moment <= self.run.last]
         return self._moments("recovered", "truncate")
 
     def _found_bytes(self, cut: int) -> int:
-        """What recovery has found behind the last intact batch."""
+        """How many bytes recovery has found after the last intact batch."""
         if not self.is_tiny or self.events[cut].kind == "truncate":
             return int(self.events[cut].what.get("truncated_bytes", 0))
         since = _latest(self.deaths, cut)
@@ -342,7 +372,7 @@ class Files:
         )
 
     def _flushes(self) -> Timeline[int] | None:
-        """How far the log is on the disk, or None if that does not matter.
+        """The offset up to which the log is on the disk at each moment; None if it does not matter.
 
         It matters if the topic asks for flushes, or if its only copy is on a broker that has died.
         """
@@ -368,7 +398,7 @@ class Files:
 
     # --- the broker ---
     def _moments(self, *kinds: str) -> list[int]:
-        """When this log, or its whole broker, has had such an event."""
+        """The moments of the events of these kinds that concern this log or its whole broker."""
         moments = []
         for moment, event in self.run.events_so_far(*kinds):
             if event.node != self.broker:
@@ -386,7 +416,7 @@ class Files:
         return replica.log.config if replica else LogConfig()
 
     def configured_us(self, word: str) -> int:
-        """Since when the settings with this word in their names are those in `config`."""
+        """The time of the last change to a setting with this word in its name, or 0 without one."""
         for event in reversed(self.run.trace.of("config_changed")):
             what = event.what
             applies = what["resource"] == self.partition.topic or what["config"].startswith("log.")
@@ -415,7 +445,7 @@ def walk(file: File, start: int, offset: int) -> Search:
 
 
 def _thinned(file: File) -> File:
-    """A large file gets several batches in each box, and only some of its index entries."""
+    """Reduce a large file to a sample of its batches' edges and of its index entries."""
     file["index"] = _sample(file["index"], MOST_ENTRIES)
     for edges in file["offsets"], file["places"]:
         edges[:-1] = _sample(edges[:-1], MOST_BOXES)
@@ -432,5 +462,6 @@ def _size_of(copies: list[Copy]) -> int:
 
 
 def _latest(moments: list[int], until: int) -> int:
+    """The last of these sorted moments that is not after `until`, or -1."""
     count = bisect_right(moments, until)
     return moments[count - 1] if count else -1

@@ -1,4 +1,4 @@
-"""All files of a log on one axis, which measures back from now or from the log's end.
+"""The ruler of `Segments`: a log's files on one axis, by age or by bytes from the log's end.
 
     ┄┄┄┄┄┄┄  ████│███  ████████  ██      │ retention.ms or retention.bytes
     2 hours      1 hour         now
@@ -19,28 +19,28 @@ from minikafka.viz.views.segments.files import MOST_FILES, RETENTIONS, Files
 
 MOST_BARS = 60
 NEAR = 0.1
-"""A limit matters when the log has come this part of the way to it."""
+"""The fraction of a retention limit that a log must reach before the limit is drawn."""
 
 
 class Bar(TypedDict):
-    """A file, or several if there are too many. Distances are in µs or in bytes."""
+    """A file on the ruler, or several files if there are too many."""
 
-    far: int
-    near: int
-    base: int
-    count: int
+    far: int  # where it begins: an age in µs, or the bytes from there to the log's end
+    near: int  # where it ends, in the same unit
+    base: int  # the offset in its first file's name
+    count: int  # of files
     isDeleted: bool
 
 
 class Ruler(TypedDict):
     unit: str  # "ms" or "bytes", as in the name of the setting
-    limit: int | None
+    limit: int | None  # of retention, in µs or bytes; None if it is not drawn
     bars: list[Bar]
-    backdated: int  # how old a batch has looked on its arrival, in µs, if that matters
+    backdated: int  # the largest age of a timestamp on its arrival, in µs; 0 if it does not matter
 
 
 class Rulers:
-    """`unit` is empty if the rows of the picture tell everything."""
+    """Makes the ruler of a log's files for any moment. `unit` is "" if no ruler is needed."""
 
     def __init__(self, files: Files) -> None:
         self._files = files
@@ -73,7 +73,9 @@ class Rulers:
             if reason in RETENTIONS:
                 return reason.removeprefix("retention.")
         limits = {unit: self._limit(unit, files.last) for unit in ("ms", "bytes")}
-        shares = {unit: self._share(unit, it) for unit, it in limits.items() if it is not None}
+        shares = {
+            unit: self._share(unit, limit) for unit, limit in limits.items() if limit is not None
+        }
         if shares:
             return max(shares, key=lambda unit: shares[unit])
         if files.has_rolled_by_time:
@@ -81,7 +83,7 @@ class Rulers:
         return "bytes" if len(files.kept + files.gone) > MOST_FILES else ""
 
     def _limit(self, unit: str, moment: int) -> int | None:
-        """None if there is no limit, or it does not matter, or it had another value then."""
+        """The retention limit, or None if it is off, far away, or had another value at the time."""
         config = self._files.config
         limit = config.retention_ms * MS if unit == "ms" else config.retention_bytes
         deletes = limit >= 0 and "delete" in config.cleanup_policy and not self._files.is_tiny
@@ -95,6 +97,7 @@ class Rulers:
         return limit if self._share(unit, limit) >= NEAR else None
 
     def _share(self, unit: str, limit: int) -> float:
+        """The fraction of a retention limit that the log has reached in the end."""
         return max(bar["far"] for bar in self._bars(unit, self._files.last)) / max(1, limit)
 
     def _bars(self, unit: str, moment: int) -> list[Bar]:
@@ -117,7 +120,7 @@ class Rulers:
         return bars[::-1]
 
     def _contents(self, moment: int) -> dict[Segment, list[Copy]]:
-        """The files that exist, and those that were deleted from the log's start in the span."""
+        """The batches of each file that exists, or that has left the log's start in the span."""
         files = self._files
         start = files.log.start.at(moment)
         contents = {}
@@ -132,17 +135,17 @@ class Rulers:
         return run.until if moment == run.last else run.history.time_of(moment)
 
     def _stamp_us(self, copy: Copy, moment: int) -> int:
-        """A batch's timestamp on the clock by which retention judges it at this moment."""
+        """A batch's timestamp in µs, converted to the run's clock as retention sees it then."""
         stamp_ms, rest_us = divmod(self._stamps[copy], MS)
         return self._files.run.history.on_clock(stamp_ms, moment) * MS + rest_us
 
     def _date_us(self, copy: Copy) -> int:
-        """Retention goes by a batch's largest timestamp, which its producer may have chosen."""
+        """The date by which retention judges a batch: its largest timestamp, or else its append."""
         batch = copy.batch
-        has_own = batch.data and self._files.config.message_timestamp_type == "CreateTime"
-        stamp_ms = read_header(batch.data).max_timestamp if has_own else -1
-        if stamp_ms >= 0:
-            return stamp_ms * MS
+        if batch.data and self._files.config.message_timestamp_type == "CreateTime":
+            stamp_ms = read_header(batch.data).max_timestamp
+            if stamp_ms >= 0:
+                return stamp_ms * MS
         history = self._files.run.history
         return history.time_of(batch.written) + history.calendar.at(batch.written).ahead_ms * MS
 

@@ -1,4 +1,4 @@
-"""Files fill and roll, and the broker finds an offset."""
+"""The `Segments` view: a log's files fill and roll, and the broker finds an offset in them."""
 
 from __future__ import annotations
 
@@ -36,22 +36,24 @@ from minikafka.wire.topics import partitions_of, with_partitions
 TOPIC = "orders"
 LOG = (TOPIC, 0)
 VALUE = b"." * 930
-"""Each record travels in a batch of its own, which then has 1,000 bytes."""
+"""The value of each record in the built-in story, so that a batch of one has 1,000 bytes."""
 SEGMENT_BYTES = 12_000
 FIRST_RECORDS = 23
 MOST_RECORDS = 36
 
 
 class Scene(TypedDict):
-    name: str
+    """What segments.js draws. files.py and ruler.py describe the parts."""
+
+    name: str  # of the partition
     broker: str
-    limit: int  # the size of a full file
+    limit: int  # the size of a full file, in bytes
     files: list[File]  # in the last step
     steps: list[Step]
     rulers: dict[str, Ruler]  # by the moment of each step, or empty
     searches: list[Search] | dict[str, Search]  # by offset
-    compacted: NotRequired[int]  # the records that the cleaner has removed after the last step
-    later: NotRequired[int]  # the offsets that the log has got since then
+    compacted: NotRequired[int]  # how many records the cleaner has removed after the last step
+    later: NotRequired[int]  # how many offsets the log has got since then
 
 
 class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
@@ -73,10 +75,10 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
 
     shown = ("log", "offset", "last")
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The files at each step and at the end, and the search for each offset that can be asked."""
+    """The `Scene`: the log's files at each step, and the searches for offsets."""
     offset = traitlets.Int(None, min=0, allow_none=True).tag(sync=True)
     last = traitlets.Enum(["find", "append", "no room"], "find").tag(sync=True)
-    """What the reader has done last."""
+    """The user's last action: a search, an append, or an append for which there was no room."""
     _kafka: Any = None  # the tiny Kafka that plays the built-in story
 
     def __init__(
@@ -94,7 +96,10 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         super().__init__(sim, part, title, kafka=kafka)
 
     def act(self, what: str) -> None:
-        """Append a record to the built-in story, if the picture has room. Raises ValueError."""
+        """Append a record to the built-in story, if the picture has room.
+
+        Raises ValueError if `what` is not "append", or if the view draws your own run.
+        """
         if not self.is_built_in:
             raise ValueError("a view never changes your run; send a record, and draw it again")
         if what != "append":
@@ -167,7 +172,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         }
 
     def _searches(self) -> list[Search] | dict[str, Search]:
-        """The built-in story stores all searches, so that its slider needs no kernel."""
+        """The search for `offset`. The built-in story has all, so its slider needs no kernel."""
         search = self._files.search if self._kafka is None else self._watch_search
         if self.is_built_in:
             return [search(offset) for offset in range(MOST_RECORDS)]
@@ -200,6 +205,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             (self._broker,) = kafka.cluster(sim, brokers=1, log_segment_bytes=SEGMENT_BYTES)
             self._shop = kafka.Producer(sim, sim.address(), TOPIC)
         assert isinstance(self._broker.files, MemoryFiles)
+
         self._disk = self._broker.files
         self._reader = Tasks("reader")
         self._host = sim.host(self._reader)
@@ -221,7 +227,10 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         self._count += 1
 
     def _position_of(self, segment: Any, offset: int) -> Any:
-        """A tiny broker also looks for the end of its response. Do not note those reads."""
+        """Call a tiny segment's `position_of`, and record its disk reads only for the search.
+
+        The broker also calls it to find the end of its response.
+        """
         reads = self._disk.reads
         if offset != self._sought:
             self._disk.reads = None
@@ -246,7 +255,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         return results[0]
 
     def _watch_search(self, offset: int) -> Search:
-        """Note where a tiny broker reads its disk during a fetch."""
+        """Fetch an offset from a tiny broker, and derive its search from its disk reads."""
         for segment in self._broker.node.partitions[LOG].log.segments:
             segment.position_of = partial(self._position_of, segment)
         self._sought = offset
@@ -254,6 +263,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         result = self._fetch(offset)
         reads = [(path, place) for path, place in self._disk.reads if path.endswith(".log")]
         self._disk.reads = None
+
         bases = [header.base_offset for _, header in batches(result.records or b"")]
         if not bases:
             return Search(error=ErrorCode(result.error_code).name)
@@ -279,7 +289,7 @@ def _notes(files: Files, drawn: list[File]) -> Iterator[str]:
 
 
 def _why_no_walk(reads: list[tuple[str, int]], file: File, offset: int) -> str:
-    """Why these reads are no walk to an offset in its file, or "". A learner may search anyhow."""
+    """Why a learner's disk reads cannot be drawn as a walk to an offset, or "" if they can."""
     if any(path != f"{TOPIC}-0/{file['base']:020}.log" for path, _ in reads):
         return "it reads other files too"
     positions = list(dict.fromkeys(position for _, position in reads))
@@ -292,7 +302,10 @@ def _why_no_walk(reads: list[tuple[str, int]], file: File, offset: int) -> str:
 
 
 def _most_eventful(run: Run) -> Partition:
-    """The partition with the most removed batches, or else the most files. Raises Missing."""
+    """The partition with the most removed batches, or else the most files.
+
+    Raises `Missing` if no leader has appended a record.
+    """
     ranks = {}
     for partition in run.partitions:
         leader = partition.leader.at(run.last)
