@@ -17,28 +17,32 @@ from minikafka.viz.views.run import first_moment, moment_of
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
 WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
-"""Members that only leave at the end of a program are not worth the last sentence."""
+"""The kinds of change that the summary explains. Leaving at the end of a program is not one."""
 
 
 class Move(NamedTuple):
-    """A partition's owners. A new partition has no old one."""
+    """A partition's old and new owner. The old one is "" if the partition has had none."""
 
     old: str
     new: str
 
 
 class Span(TypedDict):
-    """A time in which a partition was read, or in which it has lacked something."""
+    """A time in which one member has read a partition, or in which nobody has read it."""
 
-    since: int
+    since: int  # in µs since the run began, like `until`
     until: int
-    who: str
-    colour: int
-    lacks: str  # "reader", "owner", "poll" or ""
+    who: str  # the member that reads or fails to poll, or ""
+    colour: int  # the number of that member's colour
+    lacks: str  # what the partition has lacked: "reader", "owner", "poll", or "" if it was read
 
 
 class Plot:
-    """The last sentence is about the episodes in `told`, and `focus` is the latest of them."""
+    """The facts about one group that `Groups` tells: its rebalances, moves and repeated reads.
+
+    An *episode* is a list of changes, from a cause to the assignments that follow. The summary
+    explains the episodes in `told`, and `focus` is the latest of them.
+    """
 
     def __init__(self, logs: Logs, group: Group) -> None:
         run = logs.run
@@ -50,14 +54,9 @@ class Plot:
             each: Reading(self.logs, each, group.name, group.states)
             for each in self.partitions.values()
         }
+
         self.closed = self._closed()
-        """The moment at which the listener has ended the group's story, or else the last one."""
-        self.episodes = [
-            changes
-            for episode in group.episodes()
-            if (changes := [change for change in episode if change.moment <= self.closed])
-            if changes[-1].moment > run.before
-        ]
+        self.episodes = self._episodes_in_span()
         self.told = self._choose_episodes()
         self.focus: list[Change] = []
         self.before = run.last  # the moment before the focus
@@ -67,13 +66,9 @@ class Plot:
             self.before = self.focus[0].moment - 1
             self.since = self.told[0][0].moment
         self.moves = self.moves_between(self.before, run.last)
+
         self.reads = [reads for each in self.readings.values() for reads in each.reads.values()]
-        again = (it for reads in self.reads for it in polled(reads)[1:])
-        self.repeats = [
-            it for it in again if it.moment > run.before and it.consumer in group.states
-        ]
-        """Each read of a record that the group has read before."""
-        self.repeats.sort(key=moment_of)
+        self.repeats = self._repeats()
         pairs = (pair for reads in self.reads for pair in pairwise(reads))
         self.refetches = [later for first, later in pairs if self._is_refetch(first, later)]
         self.seeks = [
@@ -82,19 +77,37 @@ class Plot:
             if deed.kind == "seek" and deed.moment > run.before and deed.who in group.states
             if logs.is_in(group.name, deed.who, deed.moment)
         ]
+
         moments = group.rebalances()
         self.rebalances = [run.history.time_of(moment) for moment in moments if moment > run.before]
         self.holders = {name: group.holders(name) for name in group.owners}
 
     @property
     def protocol(self) -> str:
-        """Empty for an assignor that the user has written."""
+        """The rebalance protocol: "eager", "cooperative", "KIP-848", or "" if it is unknown."""
         if self.group.assignor in ("range", "roundrobin", "sticky"):
             return "eager"
         return {"": "KIP-848", "cooperative-sticky": "cooperative"}.get(self.group.assignor, "")
 
+    def _episodes_in_span(self) -> list[list[Change]]:
+        episodes = []
+        for episode in self.group.episodes():
+            changes = [change for change in episode if change.moment <= self.closed]
+            if changes and changes[-1].moment > self.run.before:
+                episodes.append(changes)
+        return episodes
+
+    def _repeats(self) -> list[Read]:
+        """The reads in the span of records that the group has read before, in order."""
+        repeats = []
+        for reads in self.reads:
+            for read in polled(reads)[1:]:
+                if read.moment > self.run.before and read.consumer in self.group.states:
+                    repeats.append(read)
+        return sorted(repeats, key=moment_of)
+
     def _is_refetch(self, first: Read, later: Read) -> bool:
-        """Whether a new real owner has fetched what an earlier one has left uncommitted."""
+        """Whether a real client has taken a partition, and fetched an uncommitted record again."""
         who = later.consumer
         if not {first.consumer, who} <= self.run.account.outside or later.moment <= self.run.before:
             return False
@@ -104,7 +117,11 @@ class Plot:
         return who != first.consumer or self.group.states[who].since(later.moment) > first.moment
 
     def _closed(self) -> int:
-        """If the listener has unplugged the last members, their removals are no news."""
+        """The moment at which the picture of the group ends, which is usually the span's last.
+
+        It ends earlier if the listener has disconnected the last members, because their removals
+        are then no news.
+        """
         changes = self.group.changes
         unplugged = [change.moment for change in changes if change.kind == "unplugged"]
         last = max(unplugged, default=-1)
@@ -115,12 +132,15 @@ class Plot:
 
     @property
     def until(self) -> int:
-        """The time at which the lanes end."""
+        """The time at which the picture's time axis ends, in µs."""
         run = self.run
         return run.until if self.closed == run.last else run.history.time_of(self.closed)
 
     def _choose_episodes(self) -> list[list[Change]]:
-        """The latest two that have changed a working group."""
+        """The one or two latest rebalances, each as a list of changes, that the summary explains.
+
+        The earlier of two counts only if the group was already reading before it.
+        """
         end = None
         for number, episode in enumerate(self.episodes, start=1):
             if any(change.kind in WORTH_TELLING for change in episode):
@@ -134,7 +154,7 @@ class Plot:
         return partition.commits[self.group.name].at(moment)
 
     def lag(self, partition: Partition, moment: int) -> int:
-        """The group lag counts only from a commit, as in kafka-consumer-groups.sh."""
+        """The high watermark minus the group's committed offset, or 0 without a commit."""
         offset = self.committed(partition, moment)
         end = partition.log_at(moment).high_watermark.at(moment)
         return 0 if offset == ABSENT else max(0, end - offset)
@@ -150,16 +170,17 @@ class Plot:
         return moves
 
     def has_paused(self, partition: str) -> bool:
-        """Whether reading has resumed in the episodes that are told."""
+        """Whether the reading of a partition has resumed in the time that the summary explains."""
         for (_, old), (moment, new) in pairwise(self.group.owners[partition]):
             if moment >= self.since and new.hold == "read" != old.hold:
                 return True
         return False
 
     def spans(self, partition: str) -> list[Span]:
-        """A member that the group has removed may have stopped reading earlier, or not at all.
+        """A partition's history, as the times in which it was read and the gaps between them.
 
-        Then it is only certain that the partition has lacked an owner.
+        A member that the group has removed may have stopped reading earlier, or not at all. Such a
+        gap therefore only says that the partition has lacked an owner.
         """
         spans: list[Span] = []
         end = self.until
@@ -192,7 +213,7 @@ class Plot:
         return [span for span in spans if span["since"] < span["until"] or span is spans[-1]]
 
     def unowned_since(self, partition: str) -> int | None:
-        """Since when a partition has waited for its first owner. None if it has not waited."""
+        """The moment since which a partition has waited for its first owner, if it has waited."""
         created = first_moment(self.partitions[partition].leader)
         formed = first_moment(self.group.generation, default=0)
         taken = first_moment(self.group.owners[partition])

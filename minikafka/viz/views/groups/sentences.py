@@ -19,7 +19,7 @@ from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
 from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
 
 MOST_WORDS = 23
-"""A longer summary does not count the pauses."""
+"""The most words of a summary that still gets the sentence "Reading paused in … partitions"."""
 MANY_REBALANCES = 4
 MOST_QUOTES = 2
 BY_KIND = {
@@ -47,7 +47,7 @@ BY_REASON = {
 
 
 class Sentences:
-    """Puts a plot into words. If the group has only one `topic`, they do not repeat its name."""
+    """Writes the sentences about a group. With only one topic, they omit the topic's name."""
 
     def __init__(self, plot: Plot) -> None:
         self.plot = plot
@@ -59,7 +59,7 @@ class Sentences:
         causes = {self._causes(episode)[0] for episode in plot.told}
         count = min(len(plot.rebalances), len(plot.episodes))
         self._is_storm = count >= MANY_REBALANCES or len(causes) < len(plot.told)
-        """There are many episodes, or those that are told would repeat each other."""
+        """Whether the summary only counts the rebalances, because they are many or alike."""
 
     # --- names and numbers ---
     def members(self, clients: Iterable[str]) -> str:
@@ -74,7 +74,7 @@ class Sentences:
         return f"{noun} {listed(numbers)}"
 
     def _records(self, repeats: list[Read]) -> str:
-        """After a seek, a member may also repeat committed records."""
+        """Words such as "3 uncommitted records", or "3 records" if one of them was committed."""
         count = count_records(repeats)
         for read in repeats:
             if read.offset < self.plot.committed(read.partition, read.moment):
@@ -83,6 +83,7 @@ class Sentences:
 
     # --- steps ---
     def sharing(self, moment: int) -> str:
+        """A sentence such as "A and B shared partitions 0 and 1", or "" if nobody reads."""
         readers = self.group.readers_at(moment)
         if not readers:
             return ""
@@ -91,7 +92,7 @@ class Sentences:
         return f"{self.members(clients)} {verb} {self.partitions(readers)}."
 
     def step(self, changes: list[Change]) -> str:
-        """The sentence for some changes of one kind."""
+        """The sentence for one step, which consists of the group's changes of one kind."""
         last = changes[-1]
         clients = {change.who for change in changes}
         who = self.members(clients)
@@ -104,8 +105,8 @@ class Sentences:
             case "revoke":
                 return f"For the rebalance, {who} gave up {self.partitions(owners)}."
             case "again":
-                own = [read for read in self.plot.repeats if read.consumer in clients]
-                return f"{who} read {self._records(own)} again."
+                repeats = [read for read in self.plot.repeats if read.consumer in clients]
+                return f"{who} read {self._records(repeats)} again."
             case "seek":
                 return self._seek(last.moment)
             case "removed" if self._is_back(last):
@@ -118,7 +119,7 @@ class Sentences:
         return paragraph(sentence, *self._quotes(changes, "gave the reason"))
 
     def _quotes(self, changes: Iterable[Change], verb: str, said: str = "") -> list[str]:
-        """Sentences with the members' own reasons for leaving, except for those already `said`."""
+        """Sentences that quote the members' reasons for leaving, unless `said` has them already."""
         givers = defaultdict(set)
         for change in changes:
             if reason := self.group.reasons.get(change.moment):
@@ -127,13 +128,16 @@ class Sentences:
         return [f"{self.members(givers[why])} {verb} “{why}”." for why in new[:MOST_QUOTES]]
 
     def _seek(self, moment: int) -> str:
-        """The seeks of the member that has made the latest one up to this moment."""
+        """The sentence about the seeks of the last member that has made one by this moment."""
         plot = self.plot
         seeks = [seek for seek in plot.seeks if seek.moment <= moment]
-        own = [seek for seek in seeks if seek.who == seeks[-1].who]
-        return LogSentences(plot.logs, [*plot.partitions.values()]).step(own) if own else ""
+        if not seeks:
+            return ""
+        of_last_member = [seek for seek in seeks if seek.who == seeks[-1].who]
+        return LogSentences(plot.logs, [*plot.partitions.values()]).step(of_last_member)
 
     def _is_back(self, removal: Change) -> bool:
+        """Whether a client has already joined again when the group removes its old member id."""
         state = self.group.states[removal.who]
         return state.at(removal.moment) not in ENDS
 
@@ -148,13 +152,16 @@ class Sentences:
 
     # --- the summary ---
     def summary(self) -> str:
+        """The last step's text: why the group has rebalanced, and how that has affected reading."""
         plot = self.plot
-        said = (
-            self._storm() if self._is_storm else self._episodes() or [self.sharing(plot.run.last)]
-        )
+        if self._is_storm:
+            said = self._storm()
+        else:
+            said = self._episodes() or [self.sharing(plot.run.last)]
         said += [self._last_leaves(said), self._longest_gap(said)]
-        changes = (it for it in self.group.changes if plot.run.before < it.moment <= plot.run.last)
+        changes = (change for change in self.group.changes if change.moment in plot.run.span)
         said += self._quotes(changes, "once left with the reason", paragraph(*said))
+
         said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
         if plot.repeats:
             said.append(self._repeats())
@@ -163,6 +170,7 @@ class Sentences:
         text = paragraph(*said, self._unread(), *self._state())
         if self._is_storm:
             return text
+
         count = sum(map(plot.has_paused, plot.partitions))
         total = len(plot.partitions)
         has_gap = any(map(self._gap, plot.told))
@@ -171,7 +179,7 @@ class Sentences:
         return paragraph(text, self._reason()) or "No member reads in this time."
 
     def _storm(self) -> list[str]:
-        """The number of rebalances, and the commonest way in which members have gone or come."""
+        """The sentences for many rebalances: their number, and their most common cause."""
         plot = self.plot
         changes = [change for episode in plot.episodes for change in episode]
         ends = [change for change in changes if change.kind in ENDS]
@@ -199,17 +207,18 @@ class Sentences:
         return said
 
     def _last_leaves(self, said: list[str]) -> str:
-        """The real members that have left for good, in the latest episode that is told or later."""
+        """The sentence about real clients that have left in the end, unless `said` has it."""
         plot = self.plot
         leaves = []
         for episode in plot.episodes:
-            own = [it for it in episode if it.kind == "left" and it.who in self._outside]
-            if own and episode[0].moment > plot.before:
-                is_told = any(sentence.endswith(self.step(own)) for sentence in said)
-                leaves += [] if is_told else own
+            left = [each for each in episode if each.kind == "left" and each.who in self._outside]
+            if left and episode[0].moment > plot.before:
+                is_told = any(sentence.endswith(self.step(left)) for sentence in said)
+                if not is_told:
+                    leaves += left
         states = self.group.states
-        leaves = [it for it in leaves if states[it.who].since(plot.run.last) == it.moment]
-        return f"In the end, {self.step(leaves)}" if leaves else ""
+        final = [each for each in leaves if states[each.who].since(plot.run.last) == each.moment]
+        return f"In the end, {self.step(final)}" if final else ""
 
     def _refetches(self) -> str:
         count = count_records(self.plot.refetches)
@@ -222,7 +231,7 @@ class Sentences:
         )
 
     def _gap(self, changes: list[Change]) -> str:
-        """For how long the partitions of a real client that has gone have waited for a reader."""
+        """The sentence on how long partitions had no reader after a real client had gone."""
         plot = self.plot
         time_of = plot.run.history.time_of
         gaps: dict[str, list[int]] = defaultdict(list)
@@ -244,20 +253,23 @@ class Sentences:
         return f"{subject} had no reader for {length}."
 
     def _longest_gap(self, said: list[str]) -> str:
-        """The legend has this figure, so a summary must not name only a shorter one."""
+        """The sentence on the longest time without a reader, if `said` names only shorter times.
+
+        The legend shows the longest time, so the summary would otherwise seem to contradict it.
+        """
         plot = self.plot
         gaps = [sentence for sentence in said if " had no reader for " in sentence]
         if not gaps:
             return ""
-        spans = (it for name in plot.partitions for it in plot.spans(name))
-        drawn = (it for it in spans if it["lacks"] and it["until"] >= plot.run.since)
-        longest = duration(max((it["until"] - it["since"] for it in drawn), default=0))
+        spans = (span for name in plot.partitions for span in plot.spans(name))
+        drawn = (span for span in spans if span["lacks"] and span["until"] >= plot.run.since)
+        longest = duration(max((span["until"] - span["since"] for span in drawn), default=0))
         if any(sentence.endswith(f" {longest}.") for sentence in gaps):
             return ""
         return f"The longest time without a reader was {longest}."
 
     def _late_start(self) -> str:
-        """The longest time for which an added partition has had no reader."""
+        """The sentence on the longest wait of an added partition for its first reader."""
         plot = self.plot
         if not any(change.kind == "grow" for episode in plot.told for change in episode):
             return ""
@@ -266,7 +278,7 @@ class Sentences:
         return f"A new partition had no reader for {duration(max(waits))}." if waits else ""
 
     def _pauses(self) -> str:
-        """Those since the group's last change."""
+        """The sentence about members that were paused, unnoticed, since the group's last change."""
         since = max(self.plot.run.before, *map(moment_of, self.group.changes))
         clients = {who for moment, who in self.plot.group.unnoticed_pauses() if moment > since}
         if not clients:
@@ -282,7 +294,7 @@ class Sentences:
         return f"The group missed {records_text(count)}." if count else ""
 
     def _state(self) -> list[str]:
-        """The skew and the lag of a large run."""
+        """The sentences about the partitions' skew and the group's lag. A small run has none."""
         run = self.plot.run
         partitions = self.plot.partitions.values()
         if sum(map(run.reach, partitions)) < LARGE:
@@ -291,7 +303,7 @@ class Sentences:
         return [skew_text(run, partitions), f"The group lag is {lag}." if lag else ""]
 
     def _causes(self, episode: list[Change]) -> list[str]:
-        """The most surprising cause, how the group has reacted, and who has joined meanwhile."""
+        """Sentences on a rebalance's main cause, the group's reaction, and who has joined."""
         causes = [change for change in episode if change.kind in CAUSES]
         main = min(causes, key=lambda change: CAUSES.index(change.kind))
         joins = self._joins(episode)
@@ -301,24 +313,27 @@ class Sentences:
         said = self.step(alike)
         if main.kind not in SILENCES or any(each.who != main.who for each in alike):
             return [said, joins]
+
+        removal = self._removal_after(main)
+        if removal is None:
+            held = self.group.owned_by(main.who, self.plot.run.last, "dead")
+            if self.plot.partitions.keys() & held:
+                return [said, "No other member has taken over yet.", joins]
+            return [said, joins]
+
         time_of = self.plot.run.history.time_of
-        for removal in self.group.changes:
-            if (
-                removal.kind != "removed"
-                or removal.who != main.who
-                or removal.moment <= main.moment
-            ):
-                continue
-            after = "within" if removal.why == AT_THE_LATEST else "after"
-            delay = f"{after} {duration(time_of(removal.moment) - time_of(main.moment))}"
-            if self._is_back(removal):
-                who = self.name(main.who)
-                return [said, f"It came back, and the group removed the old {who} {delay}."]
-            return [said, f"The group removed it {delay}.", joins]
-        held = self.group.owned_by(main.who, self.plot.run.last, "dead")
-        if self.plot.partitions.keys() & held:
-            return [said, "No other member has taken over yet.", joins]
-        return [said, joins]
+        after = "within" if removal.why == AT_THE_LATEST else "after"
+        delay = f"{after} {duration(time_of(removal.moment) - time_of(main.moment))}"
+        if self._is_back(removal):
+            who = self.name(main.who)
+            return [said, f"It came back, and the group removed the old {who} {delay}."]
+        return [said, f"The group removed it {delay}.", joins]
+
+    def _removal_after(self, end: Change) -> Change | None:
+        for change in self.group.changes:
+            if change.kind == "removed" and change.who == end.who and change.moment > end.moment:
+                return change
+        return None
 
     def _joins(self, episode: list[Change]) -> str:
         joined = clients_of(episode, ["join"]) & clients_of(episode, ["assign"])
@@ -352,7 +367,7 @@ class Sentences:
             by_member[self.name(read.consumer)].append(read)
         said = f"The group read {records} again"
         if 1 < len(by_member) <= MOST_READERS:
-            shares = (f"{who} read {count_records(own)}" for who, own in by_member.items())
+            shares = (f"{who} read {count_records(reads)}" for who, reads in by_member.items())
             return f"{said}: {listed(shares)}."
         lately = count_records(read for read in plot.repeats if read.moment >= plot.since)
         earlier = count_records(plot.repeats) - lately
@@ -363,25 +378,30 @@ class Sentences:
         return f"{said} earlier in the run."
 
     def error(self, waits: list[Wait]) -> str:
-        own = (wait for wait in waits if wait.group == self.group.name and wait.kind == "error")
-        return next((wait.sentence for wait in own), "")
+        for wait in waits:
+            if wait.group == self.group.name and wait.kind == "error":
+                return wait.sentence
+        return ""
 
     def waiting(self, waits: list[Wait]) -> str:
-        """Who still waits. In a group that reads, it is normal that a member finds nothing new."""
-        normal = ("empty", "commit", "latest") if self.plot.reads else ("empty",)
-        told = ("slow", "error", *normal)  # other sentences tell of the first two
-        own = [wait for wait in waits if wait.group == self.group.name and wait.kind not in told]
-        if not own:
+        """The sentence about a member that still waits at the end of the run, if one does."""
+        ignored = ["slow", "error", "empty"]  # other sentences tell of the first two
+        if self.plot.reads:  # then it is normal that a member finds nothing new
+            ignored += ["commit", "latest"]
+        waits = [
+            wait for wait in waits if wait.group == self.group.name and wait.kind not in ignored
+        ]
+        if not waits:
             return ""
-        first = min(own, key=lambda wait: (wait.has_ended, wait.kind != "rebalance"))
-        rest = first.sentence.removeprefix(self.name(first.client))
-        alike = [wait.client for wait in own if wait.sentence.endswith(rest)]
-        if len(alike) > 1 and "no partition" in rest:
-            return self.members(alike) + rest.replace("has no", "have no")
+        first = min(waits, key=lambda wait: (wait.has_ended, wait.kind != "rebalance"))
+        predicate = first.sentence.removeprefix(self.name(first.client))
+        alike = [wait.client for wait in waits if wait.sentence.endswith(predicate)]
+        if len(alike) > 1 and "no partition" in predicate:
+            return self.members(alike) + predicate.replace("has no", "have no")
         return first.sentence
 
     def _reason(self) -> str:
-        """Why a healthy member has lost partitions."""
+        """The sentence that says why a healthy member has lost partitions, if one has."""
         plot = self.plot
         counts = Counter(self.group.readers_at(plot.before).values())
         healthy = counts.keys() - clients_of(plot.focus, CAUSES)
@@ -399,7 +419,7 @@ class Sentences:
 
     # --- the small print ---
     def settings(self) -> str:
-        """The protocol, and the timeouts that have played a part."""
+        """The line that names the group's assignor or protocol, and the timeouts that mattered."""
         assignor = self.group.assignor
         if self.plot.protocol == "eager":
             said = [f"{assignor} assignor (eager)"]
@@ -424,7 +444,7 @@ class Sentences:
 
 
 def later(sentence: str) -> str:
-    """A name at the beginning of the sentence keeps its capital letter."""
+    """Put "Later, " before a sentence. A name at its beginning keeps its capital letter."""
     if sentence.startswith(("The ", "No ", "A member ")):
         sentence = sentence[0].lower() + sentence[1:]
     return f"Later, {sentence}"

@@ -35,24 +35,24 @@ from minikafka.viz.views.waiting import empty_text
 MOST_MEMBERS = 12
 
 Series = list[Change]  # the changes that one step tells
-Member = list[str | int]  # a name, a state, a number of partitions and a colour
+Member = list[str | int]  # a name, a state, how many partitions it reads, and a colour's number
 
 
 class OwnedRow(Row):
-    """A log with its latest owner."""
+    """A partition's log at one step, with its latest owner and the group's committed offset."""
 
-    owner: str
-    hold: str
-    committed: int
-    lag: int
-    verb: str
+    owner: str  # a member's name, or "" before the first assignment
+    hold: str  # "read", "dead" if the owner keeps it without reading, or "" if it has given it up
+    committed: int  # an offset, or ABSENT without a commit
+    lag: int  # the number of offsets from there to the high watermark
+    verb: str  # "read", or "fetched" if a member does not record its polls
 
 
 class Step(TypedDict):
     moment: int
     sentence: str
-    time: int
-    rows: list[OwnedRow]
+    time: int  # in µs since the run began
+    rows: list[OwnedRow]  # in the order of the film's `lanes`
     members: list[Member]
 
 
@@ -64,7 +64,7 @@ class Film(TypedDict):
 
 
 class Story:
-    """The story of the group with the most changes. Raises Missing."""
+    """Builds the `Film` of the group with the most changes. Raises `Missing` without a group."""
 
     def __init__(
         self, run: Run, waits: list[Wait], name: str | None = None, client: str | None = None
@@ -74,43 +74,57 @@ class Story:
         choice = Choice(self.logs, name, client)
         self.chosen = sorted(choice.clients or ()) if client else []
         self.waits = [wait for wait in waits if not client or wait.client in self.chosen]
-        names = {partition.name for partition in run.partitions}
-        known = sorted(run.account.groups.by_name.items())
-        groups = [it for key, it in known if key in choice.groups and names.intersection(it.owners)]
-        if not groups:
-            who = f"member of group {name}" if name else "group member"
-            raise Missing(empty_text(run, "groups", f"No {who} has a partition yet."))
+
+        groups = self._candidates(choice, name)
         self.group = max(groups, key=self._count_changes)
         starts_of(run, "group_id", self.group.states)  # it refuses members that share a name
         self.plot = Plot(self.logs, self.group)
         self.say = Sentences(self.plot)
+
         self.lanes = self._choose_lanes()
-        self.owners = {it.name for owner in self.group.owners.values() for _, it in owner}
+        self.owners = {who for owners in self.group.owners.values() for _, (who, _) in owners}
         self.members = self._choose_members()
         self.colours = {who: run.colours.of_reader(who) for who in self.members}
-        self.others = self.group.states.keys() - self.members
-        every = self._merge_changes()
-        chosen = self._choose_changes(every)
+        self.hidden_members = self.group.states.keys() - self.members
+
+        all_steps = self._merge_changes()
+        shown_steps = self._choose_changes(all_steps)
         self.film = Film(
             group=self.group.name,
             times=times_of(self.plot, [partition.name for partition in self.lanes]),
             lanes=[self.logs.lane(partition) for partition in self.lanes],
-            steps=list(self._steps(chosen)),
+            steps=list(self._steps(shown_steps)),
         )
-        note = left_out(
-            partition=len(self.plot.partitions) - len(self.lanes),
-            steps=len(every) - len(chosen),
-        )
-        others = choices_text("group", (each.name for each in groups if each is not self.group))
-        hidden = choices_text("client", map(self.logs.name, self.others))
-        self.note = paragraph(others, hidden, note, self.logs.note_on(self.group.states))
+        self.note = self._note(groups, skipped_steps=len(all_steps) - len(shown_steps))
 
     # --- what fits into the picture ---
+    def _candidates(self, choice: Choice, name: str | None) -> list[Group]:
+        """The chosen groups that have had a chosen partition. Raises `Missing` if none has."""
+        partitions = {partition.name for partition in self.run.partitions}
+        groups = [
+            group
+            for group_id, group in sorted(self.run.account.groups.by_name.items())
+            if group_id in choice.groups and partitions.intersection(group.owners)
+        ]
+        if not groups:
+            who = f"member of group {name}" if name else "group member"
+            raise Missing(empty_text(self.run, "groups", f"No {who} has a partition yet."))
+        return groups
+
+    def _note(self, groups: list[Group], skipped_steps: int) -> str:
+        """The sentences about the groups, members, partitions and steps that are left out."""
+        return paragraph(
+            choices_text("group", (group.name for group in groups if group is not self.group)),
+            choices_text("client", map(self.logs.name, self.hidden_members)),
+            left_out(partition=len(self.plot.partitions) - len(self.lanes), steps=skipped_steps),
+            self.logs.note_on(self.group.states),
+        )
+
     def _count_changes(self, group: Group) -> int:
         return sum(change.moment > self.run.before for change in group.changes)
 
     def _choose_lanes(self) -> list[Partition]:
-        """Prefer the partitions with repeats, then those that have moved, then the unread ones."""
+        """The partitions to draw: first those read twice, then the moved, then the unread ones."""
         plot = self.plot
         last = self.run.last
         repeated = {read.partition.name for read in plot.repeats + plot.refetches}
@@ -119,15 +133,15 @@ class Story:
         def rank(name: str) -> tuple[bool, ...]:
             return name not in repeated, name not in plot.moves, name in readers
 
-        owners = self.group.owners
-        own = [
-            it for it in plot.partitions if any(who in self.chosen for _, (who, _) in owners[it])
-        ]
-        chosen = sorted(own or plot.partitions, key=rank)[:MOST_PARTITIONS]
+        def had_chosen_owner(name: str) -> bool:
+            return any(owner.name in self.chosen for _, owner in self.group.owners[name])
+
+        candidates = list(filter(had_chosen_owner, plot.partitions)) or list(plot.partitions)
+        chosen = sorted(candidates, key=rank)[:MOST_PARTITIONS]
         return [partition for name, partition in plot.partitions.items() if name in chosen]
 
     def _choose_members(self) -> list[str]:
-        """Prefer the chosen member, the one that has begun the latest episode, and the owners."""
+        """The members to draw: the chosen one, the cause of the latest rebalance, then owners."""
         states = self.group.states
         involved = [change.who for change in self.plot.focus if change.who in states]
         latest = (self.group.owners[partition.name].last.name for partition in self.lanes)
@@ -138,14 +152,14 @@ class Story:
         return sorted(chosen, key=self._place_of)
 
     def _place_of(self, who: str) -> tuple[float, int]:
-        """A member stands beside its latest partitions, so that few lines cross."""
-        owners = [self.group.owners[partition.name] for partition in self.lanes]
-        now = [at for at, owner in enumerate(owners) if owner.last.name == who]
-        ever = [at for at, owner in enumerate(owners) if any(it.name == who for _, it in owner)]
-        return mean(now or ever or [len(owners)]), self.logs.order_of(who)
+        """The sort key that puts a member beside its latest partitions, so that few lines cross."""
+        lanes = list(enumerate(self.group.owners[partition.name] for partition in self.lanes))
+        now = [row for row, owners in lanes if owners.last.name == who]
+        ever = [row for row, owners in lanes if any(owner.name == who for _, owner in owners)]
+        return mean(now or ever or [len(lanes)]), self.logs.order_of(who)
 
     def _merge_changes(self) -> list[Series]:
-        """The changes in the span, in a list for each step."""
+        """The group's changes, seeks and repeated reads in the span, in a list for each step."""
         latest = {read.consumer: read.moment for read in self.plot.repeats}
         changes = [Change(moment, "again", who) for who, moment in latest.items()]
         changes += [Change(seek.moment, "seek", seek.who) for seek in self.plot.seeks]
@@ -186,19 +200,22 @@ class Story:
                 state = "paused"
                 owned = []
             members.append([self.logs.name(who), state, len(owned), self.colours[who]])
-        if self.others:  # they share a box, so that each partition has a line to its owner
-            count = sum(it.at(moment).name in self.others for it in self.group.owners.values())
-            members.append([f"{len(self.others)} more", "member" if count else "", count, 0])
+
+        hidden = self.hidden_members
+        if hidden:  # they share a box, so that each partition has a line to its owner
+            count = sum(owner.at(moment).name in hidden for owner in self.group.owners.values())
+            members.append([f"{len(hidden)} more", "member" if count else "", count, 0])
         time = self.plot.until if moment == self.run.last else self.run.history.time_of(moment)
         return Step(moment=moment, time=time, sentence=sentence, rows=rows, members=members)
 
     def _row(self, partition: Partition, moment: int) -> OwnedRow:
-        """A record has the colour of its latest reader."""
+        """A partition's log at a moment, with each record in the colour of its latest reader."""
         reading = self.plot.readings[partition]
         records = stored_in(partition, moment)
         looks = []
         for record in records:
-            readers = [self.colours.get(it.consumer, 0) for it in reading.reads_of(record, moment)]
+            reads = reading.reads_of(record, moment)
+            readers = [self.colours.get(read.consumer, 0) for read in reads]
             if readers:
                 looks.append(Look(readers[-1], record.state, former=readers[0]))
             else:
@@ -215,7 +232,7 @@ class Story:
 
 
 def _subject_of(change: Change) -> object:
-    """Several members join, give up or get partitions in one step."""
+    """The key by which consecutive changes merge into one step, such as several members' joins."""
     if change.kind in ("join", "rejoin", "revoke", "assign", "unplugged"):
         return change.kind
     return change.kind, change.who

@@ -1,7 +1,7 @@
-"""The lane of time in `Groups` (groups.time.js): who has had each partition, and when nobody has.
+"""The time chart of `Groups` (groups.time.js): who has read each partition, and when nobody has.
 
 orders-0  [A               ]|[A     ]
-orders-1  [B     ]///////////[A     ]       times are in µs
+orders-1  [B     ]///////////[A     ]       times are in µs since the run began
                  B killed
 """
 
@@ -20,18 +20,18 @@ MOST_EVENTS = 120
 
 class Event(TypedDict):
     time: int
-    kind: str
-    who: str
+    kind: str  # a key of EVENTS in groups.time.js
+    who: str  # the name of a member, a broker or a topic, or "listener"
 
 
 class Times(TypedDict):
     since: int
     until: int
-    protocol: str
-    rebalances: list[int]
-    earlier: int  # the number of rebalances that the lane has no room for
+    protocol: str  # see `Plot.protocol`
+    rebalances: list[int]  # their times
+    earlier: int  # the number of rebalances that the chart has no room for
     events: list[Event]
-    lanes: list[list[Span]]
+    lanes: list[list[Span]]  # one for each drawn partition
 
 
 def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
@@ -47,12 +47,14 @@ def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
         rebalances=plot.rebalances[-MOST_REBALANCES:],
         earlier=len(plot.rebalances[:-MOST_REBALANCES]),
         events=events[-MOST_EVENTS:],
-        lanes=[[it for it in plot.spans(name) if it["until"] >= since] for name in partitions],
+        lanes=[
+            [span for span in plot.spans(name) if span["until"] >= since] for name in partitions
+        ],
     )
 
 
 def _events(plot: Plot) -> Iterator[Event]:
-    """What has disturbed the group after its first assignment, and the deaths of brokers."""
+    """The events that the time chart marks: changes of the group, seeks, and brokers' faults."""
     run = plot.run
     has_begun = False
     for moment, kind, who, _, why in plot.group.changes:
@@ -65,12 +67,14 @@ def _events(plot: Plot) -> Iterator[Event]:
             elif kind == "removed" and plot.group.states[who].at(moment) not in ENDS:
                 name = f"old {name}"
             yield Event(time=run.history.time_of(moment), kind=reason, who=name)
+
     for moment, who in plot.group.unnoticed_pauses():
         yield Event(time=run.history.time_of(moment), kind="paused", who=plot.logs.name(who))
     for seek in plot.seeks:
         yield Event(
             time=run.history.time_of(seek.moment), kind="seek", who=plot.logs.name(seek.who)
         )
+
     brokers = {name for each in run.history.partitions.values() for name in each.logs}
     for moment, event in run.events("killed", "crashed", "paused", "stopped"):
         if event.node in brokers and moment not in run.account.idle_kills:

@@ -1,4 +1,4 @@
-"""Consumers come and go, and partitions change hands."""
+"""The `Groups` view: consumers join and leave a group, and its partitions get new owners."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ SCENES = {
     "kill C": 3,
     "kill D": 4,
 }
-"""What a button can do, and how many members the group has before that."""
+"""The scenes of the built-in story, each with the number of members at its beginning."""
 
 
 class Groups(StoryView, instrument=GroupView, files="groups"):
@@ -49,10 +49,11 @@ class Groups(StoryView, instrument=GroupView, files="groups"):
 
     shown = ("film", "scene")
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The group's name, its lanes and its steps."""
+    """What groups.js draws: the group's name, partitions and steps (`Film` in story.py)."""
     films: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The `film` of each scene. `scenes` has their stories for **more**."""
+    """The `film` of each built-in scene, by the scene's name."""
     scenes: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """What the instrument behind **more** draws for each built-in scene."""
     scene = traitlets.Enum([*SCENES], "join C").tag(sync=True)
 
     def __init__(
@@ -99,15 +100,15 @@ class Groups(StoryView, instrument=GroupView, files="groups"):
 
     @traitlets.observe("greeting")
     def _undo_acts(self, _: object = None) -> None:
-        """The view is on the screen again, and it does not draw the acts from behind **more**.
+        """Play the scene again when the view returns, if the user has changed the run in **more**.
 
-        A busy kernel may miss that `more` was false for a while, but it gets the new greeting.
+        It observes the greeting, because a busy kernel may miss that `more` was false for a while.
         """
         if self.is_built_in and self._made.request and self._made.run != self._scripts[self.scene]:
             self._on_scene()
 
     def _play_scene(self, scene: str) -> None:
-        """The instrument plays it, so that **more** shows the same run."""
+        """Play and draw a built-in scene. The instrument plays it, so **more** shows the same."""
         with self.hold_sync():
             (self.sim,) = self._open_instrument()._play([self._scripts[scene]])
             self._draw(Run(self.sim, since_ms=WARM_UP_MS))
@@ -127,7 +128,10 @@ class Groups(StoryView, instrument=GroupView, files="groups"):
 
 
 def _script(scene: str, kafka: Any) -> GroupRun:
-    """A member is killed while it works on a record, which it has therefore not committed."""
+    """The script of a built-in scene such as "kill B".
+
+    A member is killed while it works on a record, so it has not committed that record.
+    """
     what, member = scene.split()
     run = GroupRun((), SCENES[scene], partitions=3, seconds=10, records_per_s=1, kafka=kafka)
     at_ms = ACT_MS
