@@ -1,4 +1,4 @@
-"""The view of a failover: the leader fails, and the records survive or are lost."""
+"""The `Failover` view: the leader fails, and the records survive or are lost."""
 
 from __future__ import annotations
 
@@ -18,14 +18,17 @@ ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
 TIMES_MS = (4_000, 4_080, 4_600, 12_000)
 FAULT_MS = 4_160
-"""By then, the followers have the second order, but their next fetch has not reached the leader."""
+"""When the built-in story's leader fails.
+
+By then, the followers have the second order, but their next fetch has not reached the leader.
+"""
 FAULTS = ("cut off", "kill")
 NOT_IN_SPAN = "No replica has failed in this span. Choose a wider one."
 NO_FAILURE = "No replica has failed here. Call kill() on a broker, and then sim.run(…)."
 
 
 class Failover(ThreeLogs, files="failover"):
-    """The leader fails, and another broker takes over. With `acks=1`, records can be lost.
+    """How another broker takes over when the leader fails. With `acks=1`, records can be lost.
 
         Failover(acks="all", fault="kill")
 
@@ -57,13 +60,12 @@ class Failover(ThreeLogs, files="failover"):
         fault: str | None = None,
         title: str | None = None,
     ) -> None:
-        usual = (
-            "The leader fails. Which orders survive?" if sim is None else "Which records survive?"
-        )
+        if title is None and sim is None:
+            title = "The leader fails. Which orders survive?"
+        elif title is None:
+            title = "Which records survive?"
         part = Part(topic, partition, since_ms, until_ms)
-        super().__init__(
-            sim, part, usual if title is None else title, kafka=kafka, acks=acks, fault=fault
-        )
+        super().__init__(sim, part, title, kafka=kafka, acks=acks, fault=fault)
 
     def _play_story(self, kafka: Any, acks: int | str | None, fault: str | None) -> None:
         self.acks = 1 if acks is None else acks
@@ -85,7 +87,7 @@ class Failover(ThreeLogs, files="failover"):
         return chosen, chosen.unanswered_at(moment)
 
     def _failure(self, partitions: list[Replicas]) -> tuple[Replicas, int]:
-        """A partition with a new leader, a failed leader or a failed follower, and that moment."""
+        """The partition and moment of a new leader, or else of a leader's or follower's fault."""
         for replicas in partitions:
             changes = replicas.changes(replicas.partition.leader)
             if changes:
@@ -110,7 +112,7 @@ class Failover(ThreeLogs, files="failover"):
 
 
 def _plans(kafka: Any) -> dict[str, Plan]:
-    """The built-in story for each choice, such as "all:kill"."""
+    """The built-in story's run for each choice of `acks` and `fault`, by keys like "all:kill"."""
     plans = {}
     for name, acks in ACKS.items():
         story = partial(shop, kafka=kafka, acks=acks, delays_ms=DELAYS_MS, times_ms=TIMES_MS)

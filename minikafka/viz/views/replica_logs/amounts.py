@@ -1,4 +1,4 @@
-"""Whole logs and all their writes as a few numbers, so that a long run can be drawn to scale."""
+"""Summarises a partition's logs and writes in a few numbers, to draw a long run to scale."""
 
 from __future__ import annotations
 
@@ -16,18 +16,20 @@ if TYPE_CHECKING:
 
 
 class Fate(TypedDict):
+    """What has happened to a batch in one replica's log."""
+
     kind: str  # "repeated", "led" (written as the leader), "missed" (while out of sync), or ""
-    epoch: int
-    lost: int | None
-    until: int | None  # when it was cut from the end of the log
+    epoch: int  # the leader epoch in which it was written
+    lost: int | None  # the moment since which it is lost, if it is
+    until: int | None  # the moment at which it was cut from the log's end, if it was
 
 
 class Stretch(Fate):
-    """Neighbours in a log that have the same fate. It grows with the log's end."""
+    """Consecutive offsets of a log whose batches have the same `Fate`."""
 
-    base: int
-    end: int
-    since: int
+    base: int  # its first offset
+    end: int  # the offset after its last; the picture draws it only up to the log's end
+    since: int  # the moment of its first append
 
 
 class _Part(NamedTuple):
@@ -78,18 +80,20 @@ def _fate_of(replicas: Replicas, broker: str, copy: Copy, write: Write | None) -
 
 
 def status_of(replicas: Replicas, write: Write) -> Timeline[str]:
-    """What has become of a write. three_logs.producer.js has the words for each status."""
+    """A write's status over time, such as "waiting" or "lost" (see three_logs.producer.js)."""
     status = Timeline("")
     if not write.attempts:
         last = "failed" if write.outcome == "failed" else "unsent"
         status.set(write.ended or replicas.run.last, last)
         return status
+
     milestones = replicas.milestones[write]
     success = "acknowledged" if write.acks else "sent"
     if "refused" in milestones:
         success = "accepted"
     elif "recognised" in milestones or "redirected" in milestones:
         success = "retried"
+
     changes: list[tuple[int | None, str]] = [(write.attempts[0].left, "waiting")]
     for attempt in write.attempts:
         if attempt.error:
@@ -102,6 +106,7 @@ def status_of(replicas: Replicas, write: Write) -> Timeline[str]:
     changes.append((milestones.get("acknowledged"), success))
     changes.append((milestones.get("twice"), "twice"))
     changes.append((write.lost and replicas.settled(write.lost), "lost"))
+
     happened = [(moment, name) for moment, name in changes if moment]
     for moment, name in sorted(happened, key=itemgetter(0)):
         if status.last not in ("twice", "lost"):
@@ -110,7 +115,10 @@ def status_of(replicas: Replicas, write: Write) -> Timeline[str]:
 
 
 def counts_of(replicas: Replicas) -> dict[str, Timeline[int]]:
-    """How many records have each status. "acknowledged" and "sent" include every later fate."""
+    """How many records have each status over time.
+
+    A record still counts as "acknowledged" or "sent" if it gets another status later.
+    """
     changes = []
     for write in replicas.writes + replicas.unsent:
         old = ""
@@ -127,7 +135,7 @@ def counts_of(replicas: Replicas) -> dict[str, Timeline[int]]:
 
 
 def longest_wait(replicas: Replicas) -> Timeline[int]:
-    """The most µs that have passed between a write's departure and its acknowledgement."""
+    """The longest time so far from a write's first request to its acknowledgement, in µs."""
     time_of = replicas.run.history.time_of
     longest = Timeline(0)
     for moment, write in sorted(_acknowledgements(replicas), key=itemgetter(0)):

@@ -68,7 +68,7 @@ class SmallPrint:
             yield FAST_FAILOVER
 
     def _awaited_timeouts(self) -> Iterator[str]:
-        """The timeouts after which a broker may have left the ISR."""
+        """The names of the timeouts after which a broker may have left the ISR."""
         if self.is_fast or not self.replicas.changes(self.partition.isr):
             return
         if not self.replicas.changes(self.partition.leader):
@@ -86,7 +86,7 @@ class SmallPrint:
                 yield name, timeout_ms
 
     def of_topic(self, name: str) -> Any:
-        """A topic's own value comes first, then the cluster's, and then the broker's."""
+        """A setting's value for the drawn topic: its own, else the cluster's, else the broker's."""
         values = {}
         for event in self.run.trace.of("config_changed"):
             what = event.what
@@ -95,5 +95,5 @@ class SmallPrint:
         return values.get(self.partition.topic) or values.get("") or self._of_broker(name)
 
     def _of_broker(self, name: str) -> Any:
-        """None if a tiny broker lacks this setting."""
+        """A setting's value in the broker's config, or None if a tiny broker lacks that setting."""
         return getattr(self.config, name.replace(".", "_"), None)

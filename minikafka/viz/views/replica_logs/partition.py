@@ -1,6 +1,7 @@
 """One partition and its writes, from which `Replication` and `Failover` choose what they draw.
 
-The account says what has become of each write. A *milestone* is the moment at which it happened.
+A *write* is a producer's batch. Its *milestones* are the moments at which it was refused,
+acknowledged, lost and so on.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ class Replicas:
         self.milestones = {write: _milestones_of(write) for write in self.writes}
 
     def _keep_one_topic(self) -> None:
-        """A new topic can take a deleted one's name. Keep the last that has stored a record."""
+        """Narrow the span and the writes to one topic, if a topic of this name was deleted.
+
+        It keeps the last topic of this name that has stored a record.
+        """
         run = self.run
         appends = [write.appends[-1].written for write in self.writes if write.appends]
         stored = max([run.before, *appends])
@@ -63,7 +67,7 @@ class Replicas:
         return self.run.sim.cluster_hosts(cluster_of(broker))
 
     def having(self, milestone: Milestone) -> list[Write]:
-        """The writes to which this has happened in the span."""
+        """The writes that have reached a milestone, such as "lost", in the span."""
         return [
             write
             for write, milestones in self.milestones.items()
@@ -76,7 +80,10 @@ class Replicas:
         return [moment for moment in moments[1:] if moment in self.run.span]
 
     def settled(self, moment: int) -> int:
-        """The last moment of the same time. A loss is told after all that has happened with it."""
+        """The last moment that has the same time as `moment`.
+
+        The picture shows a loss only then, after all other events of that microsecond.
+        """
         history = self.run.history
         return history.moment_at(history.time_of(moment))
 
@@ -96,7 +103,11 @@ class Replicas:
         return self.writes[-1]
 
     def offset_of(self, write: Write, which: int) -> int:
-        """The offset of one of its appends, or else the end of the log when it first left."""
+        """The first offset of a write's append number `which`.
+
+        A write that was never appended gets the end that the longest log had when it was first
+        sent.
+        """
         if write.appends:
             return write.offsets_in(write.appends[which]).start
         left = departure_of(write)

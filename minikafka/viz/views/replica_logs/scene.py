@@ -1,8 +1,8 @@
-"""One partition on each of its replicas, as three_logs.js draws it.
+"""Builds the `Scene` that three_logs.js draws: one partition on each of its replicas.
 
 A short run has all its records here. A long one has its amounts, and a few records for the replay.
-Each "when" is a moment, because only moments say what came first, and a row begins with its moment.
-The scene's `times` give the time of each one, for durations and for movements.
+Each "when" is a *moment*, the number of an event, because only moments say what came first. The
+scene's `times` give the time of each. `Rows` list a value's changes, each as a moment and a value.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ if TYPE_CHECKING:
     from minikafka.viz.views.replica_logs.partition import Replicas
 
 MOST_OFFSETS = 8
-"""A run with more offsets or records is long."""
+"""The most offsets or records that are drawn one by one. With more, each log becomes a bar."""
 FOLLOWED_OFFSETS = 3  # of a long run
 SAMPLES = 24  # in which its logs grow during the replay
 MOST_REPLICAS = 5
 MOST_NAMED = 3
 CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermark")
-"""The events at which the end of a log can go. A tiny broker does not report its recovery."""
+"""The events at which a log can lose its last batches. A tiny broker reports no "recovered"."""
 
 T = TypeVar("T")
 Rows = list[tuple[int, T]]
@@ -43,37 +43,41 @@ Milestone = Literal["refused", "abandoned", "redirected", "recognised", "twice",
 
 
 class Milestones(TypedDict, total=False):
+    """The moments at which a producer's batch was refused, acknowledged, lost and so on."""
+
     refused: int  # too few replicas were in sync
     abandoned: int  # the producer has given up
     acknowledged: int
     redirected: int  # acknowledged, but not by the broker that got it first
     recognised: int  # acknowledged as a retry of what the leader already had
-    twice: int
+    twice: int  # a retry has written it a second time
     lost: int
     regained: int  # a leader lacked it then, but the last one has it
 
 
 class Group(TypedDict):
-    """The records that a sentence is about. Only the first few are named."""
+    """The records that a sentence is about: their number, and the first few keys and values."""
 
     count: int
     records: list[Texts]
 
 
 class Try(TypedDict, total=False):
-    to: str
-    error: str
+    """One attempt to send a batch. Each stage that the request has reached has its moment."""
+
+    to: str  # a broker
+    error: str  # the name of the response's error, or ""
     left: int
     arrived: int
     written: int
     answered: int
-    known: int
+    known: int  # the response has reached the producer
 
 
 class DrawnWrite(Group, Milestones):
-    acks: int | None
+    acks: int | None  # 0, 1, or -1 for "all"
     tries: list[Try]
-    status: Rows[str]
+    status: Rows[str]  # keys of STATUSES in three_logs.producer.js
 
 
 class Deletion(Group):
@@ -81,64 +85,64 @@ class Deletion(Group):
 
     moment: int
     broker: str
-    offset: int
-    is_truncation: bool
+    offset: int  # of the first of these records
+    is_truncation: bool  # otherwise the broker's disk has lost them
     is_old_copy: bool  # a retry has written them again
 
 
 class Cell(TypedDict):
-    """A record in one log. A follower's copy has `left` the leader `source`."""
+    """One record in one replica's log."""
 
     offset: int
     record: Texts
-    write: int | None
-    since: int
-    until: int | None
-    left: NotRequired[int]
-    source: NotRequired[str]
-    sequence: NotRequired[int]  # only if a leader has recognised a retry
+    write: int | None  # its index in the scene's `writes`, if it is there
+    since: int  # when it was appended
+    until: int | None  # when it was removed; None if it is still there
+    left: NotRequired[int]  # when a follower's copy has left the leader
+    source: NotRequired[str]  # that leader
+    sequence: NotRequired[int]  # its sequence number, only if a leader has recognised a retry
 
 
 class Scene(TypedDict):
-    """A write is named by its place in `writes`."""
+    """What three_logs.js draws. A *write* is a producer's batch, named by its index in `writes`."""
 
-    name: str
-    producer: str
+    name: str  # of the partition
+    producer: str  # of the `focus`
     place: str  # the name under which its links are cut: its own, or that of its process
-    producers: int
+    producers: int  # how many have written to the partition
     has_outside: NotRequired[bool]  # one of them is a real client
-    since_us: int
+    since_us: int  # the span's beginning, counted from the start of the run
     until_us: int
     before: int  # the moment before the span
     end: int  # the moment after it
-    is_long: bool
-    has_keys: bool  # that differ
-    reach: int  # the largest end that any log has had
-    focus: int
-    has_moved_on: bool  # from that write
+    is_long: bool  # the logs are drawn as bars; see MOST_OFFSETS
+    has_keys: bool  # the drawn records have different keys
+    reach: int  # the largest end offset that any log has had
+    focus: int  # the write that the picture follows
+    has_moved_on: bool  # a fault, a write or a new leader has come after the focus
     writes: list[DrawnWrite]
     listed: list[tuple[int, Texts]]  # the records in the producer's box, each with its write
-    totals: dict[str, Group]  # of the whole partition
-    losses: Rows[Group]
-    states: dict[str, Rows[str]]
+    totals: dict[str, Group]  # the partition's records with each `Milestone`, "kept" and "waiting"
+    losses: Rows[Group]  # the records that were lost at each moment
+    states: dict[str, Rows[str]]  # "there", "removed" or "unknown"; by broker, like the next six
     logs: dict[str, list[Cell]]
     racks: dict[str, str]
     stretches: dict[str, list[amounts.Stretch]]
-    starts: dict[str, Rows[int]]
-    ends: dict[str, Rows[int]]
-    high: dict[str, Rows[int]]
-    counts: dict[str, Rows[int]]  # of the records with each status
-    longest_wait: Rows[int]
+    starts: dict[str, Rows[int]]  # log start offsets
+    ends: dict[str, Rows[int]]  # log end offsets
+    high: dict[str, Rows[int]]  # high watermarks
+    counts: dict[str, Rows[int]]  # how many records have each status
+    longest_wait: Rows[int]  # for an acknowledgement so far, in µs
     deletions: list[Deletion]
     leaders: Rows[str]
-    vacant: int | None
-    unclean: list[int]
+    vacant: int | None  # since when the last leader has not led; None if it still leads
+    unclean: list[int]  # when a leader has taken over without all committed records
     isr: Rows[list[str]]
     minimum: NotRequired[int]  # min.insync.replicas in the end
     faults: list[Fault]
-    voters: list[str]
+    voters: list[str]  # the nodes of the controller quorum
     fetches: list[Fetch]
-    times: Rows[int]
+    times: Rows[int]  # the time of each moment, in µs since the run began
 
 
 class Excerpt:
@@ -159,6 +163,7 @@ class Excerpt:
         sent = sum(write.count for write in replicas.writes + replicas.unsent)
         self.is_long = max(self.reach, sent) > MOST_OFFSETS
         self.most = FOLLOWED_OFFSETS if self.is_long else MOST_OFFSETS
+
         first = self._first_shown(offset, self.reach)
         self.offsets = range(first, first + self.most + 1)  # a follower asks for the last one
         self.listed = self._listed()
@@ -169,17 +174,20 @@ class Excerpt:
         self.numbers = {write: number for number, write in enumerate(dict.fromkeys(writes))}
 
     def scene(self) -> Scene:
+        """Build the scene. Each part adds the moments that it mentions to `times`."""
         leaders = self._rows(self.partition.leader, since=self.life.start)
         brokers = [name for _, name in leaders]
         brokers = first_few([*brokers, *self.partition.logs], MOST_REPLICAS)
         logs = {name: self.partition.logs[name] for name in sorted(brokers)}
         nodes = {host.name for host in self.replicas.hosts}
+
         deletions: list[Deletion] = []
         for log in logs.values():
             deletions += self._deletions(log)
             self._time_commits(log)
         keys = {send.key and bytes(send.key) for write in self.numbers for send in write.sends}
         counts = amounts.counts_of(self.replicas)
+
         scene = Scene(
             name=self.partition.name,
             producer=self.focus.producer,
@@ -223,13 +231,16 @@ class Excerpt:
         return scene
 
     def _first_shown(self, place: int, count: int) -> int:
-        """Up to two earlier records are shown too, if the chosen write leaves room for them."""
+        """The first of `count` records to draw, if the followed write begins at `place`.
+
+        Up to two earlier records are shown too, if that write leaves room for them.
+        """
         room = max(0, self.most - self.focus.count)
         first = place - min(2, room)
         return max(0, min(first, count - self.most))
 
     def _timed(self, moment: int) -> int:
-        """Add a moment to the scene's `times`."""
+        """Add a moment to the scene's `times`, and return the moment."""
         self.times[moment] = self.history.time_of(moment)
         return moment
 
@@ -241,7 +252,7 @@ class Excerpt:
         ]
 
     def _sampled(self, timeline: Timeline[int]) -> Rows[int]:
-        """Its values at the moments that a replay can show."""
+        """A timeline's changes, reduced to the moments that the replay can show."""
         sampled = Timeline(0)
         for moment in self._shown_moments:
             sampled.set(moment, max(0, timeline.at(moment)))
@@ -258,17 +269,18 @@ class Excerpt:
 
     # --- the writes ---
     def _listed(self) -> list[tuple[Write, Send]]:
-        own: list[tuple[Write, Send]] = []
+        """The records that the picture lists in the producer's box, each with its write."""
+        records: list[tuple[Write, Send]] = []
         for write in self.replicas.writes:
             if write is self.focus:
-                place = len(own)
+                place = len(records)
             if write.producer == self.focus.producer:
-                own += [(write, send) for send in write.sends]
-        first = self._first_shown(place, len(own))
-        return own[first : first + self.most]
+                records += [(write, send) for send in write.sends]
+        first = self._first_shown(place, len(records))
+        return records[first : first + self.most]
 
     def _write(self, write: Write) -> DrawnWrite:
-        """Of several tries in a row that one broker refuses in the same way, one is enough."""
+        """A write as it is drawn. Consecutive tries with the same broker and error become one."""
         milestones = self.replicas.milestones[write].copy()
         if write.lost:
             milestones["lost"] = self.replicas.settled(write.lost)
@@ -299,7 +311,7 @@ class Excerpt:
         return {name: _group_of(writes[name]) for name in writes}
 
     def _losses(self) -> Iterator[tuple[int, Group]]:
-        """The loss of each drawn write, together with all that were lost at the same time."""
+        """Each moment at which a drawn write was lost, with all the records that were lost then."""
         lost = defaultdict(list)
         for write in self.replicas.writes:
             if write.lost:
@@ -345,7 +357,10 @@ class Excerpt:
         return cell
 
     def _states(self, broker: str) -> Rows[str]:
-        """A log is "there", "removed", or "unknown": after a power failure, until it is read."""
+        """The states of a broker's log over time: "there", "removed" or "unknown".
+
+        A log is unknown from a power failure until the broker has read it again.
+        """
         state = Timeline("")
         for moment, event in self.run.events_so_far(*CUTTING, "crashed", "replica_removed"):
             if event.node != broker:
@@ -359,7 +374,7 @@ class Excerpt:
         return self._rows(state)
 
     def _time_commits(self, log: Log) -> None:
-        """Add the moments at which the high watermark passes the chosen offsets."""
+        """Add to `times` the moments at which a log's high watermark passes the drawn offsets."""
         near = Timeline(-2)  # not even an absent log has this offset
         for moment, offset in log.high_watermark:
             offset = max(offset, self.offsets.start - 1)
@@ -389,7 +404,7 @@ class Excerpt:
 
     # --- the cluster ---
     def _is_unclean(self, moment: int) -> bool:
-        """Whether this new leader was out of sync, and lacks committed records."""
+        """Whether the new leader at a moment was out of sync, and lacks committed records."""
         partition = self.partition
         old = partition.leader.at(moment - 1)
         new = partition.leader.at(moment)
@@ -399,7 +414,11 @@ class Excerpt:
         return partition.logs[new].end.at(moment) < committed
 
     def _isr(self) -> Iterator[tuple[int, list[str]]]:
-        """A leader reports a smaller ISR after the commit that this has allowed. Tell it before."""
+        """The changes of the ISR, each with the moment at which the picture shows it.
+
+        A leader reports a smaller ISR only after the commit that it has allowed. So a change gets
+        the moment of its cause, if both have the same time.
+        """
         takeovers = set(self.partition.takeovers)
         for moment, isr in self.partition.isr:
             event = self.events[moment]
@@ -409,7 +428,7 @@ class Excerpt:
             yield moment, isr
 
     def _faults(self, nodes: set[str]) -> Iterator[Fault]:
-        """The faults and the repairs. A node's first start is neither."""
+        """The faults and repairs of nodes and links. A node's first start is left out."""
         lives: dict[str, int] = {}
         events = self.run.events_so_far("cut", "healed", *LIFE)
         for moment, event in together(self.run.trace, events):

@@ -35,9 +35,9 @@ from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
 TIMEOUT_MS = 3_000
-"""The shop waits this long for a response, and the controller for a heartbeat."""
+"""The request timeout of the built-in story's producer, and the session timeout of its brokers."""
 SEED = 3
-"""With this seed, broker 2 leads, so the leader stands between its followers."""
+"""The built-in story's seed. With it, broker 2 leads, so it is drawn between its followers."""
 TINY_SEED = 7
 
 Choice = tuple[Replicas, Write]
@@ -46,17 +46,25 @@ Choice = tuple[Replicas, Write]
 def shop(
     sim: Simulator, kafka: Any, acks: int, delays_ms: Sequence[int], times_ms: Sequence[int]
 ) -> None:
-    """The first order finds the leader. The others leave at `times_ms`, except the last time,
-    which ends the run. A message to or from each follower takes its time in `delays_ms`."""
+    """Play the built-in story, in which a producer writes a few orders to three replicas.
+
+    The first order finds the leader. The later orders leave at `times_ms`, whose last time ends the
+    run. `delays_ms` has the latency between the leader and each follower.
+    """
     configs: Any = {"default_replication_factor": 3, "broker_session_timeout_ms": TIMEOUT_MS}
-    own: Any = {"client_id": "shop", "acks": acks, "linger_ms": 0, "request_timeout_ms": TIMEOUT_MS}
+    producer_configs: Any = {
+        "client_id": "shop",
+        "acks": acks,
+        "linger_ms": 0,
+        "request_timeout_ms": TIMEOUT_MS,
+    }
     if kafka is None:
         sim.cluster(3, fast_failover_enable=False, broker_heartbeat_interval_ms=500, **configs)
-        producer = sim.producer(**own)
+        producer = sim.producer(**producer_configs)
         send = partial(producer.send, "orders")
     else:
         kafka.cluster(sim, 3, **configs)
-        producer = kafka.Producer(sim, sim.address(), "orders", **own)
+        producer = kafka.Producer(sim, sim.address(), "orders", **producer_configs)
         send = producer.send
     send(ORDERS[0].encode())
     producer.flush()
@@ -68,6 +76,7 @@ def shop(
         link = Link(latency_us=delay_ms * MS)
         sim.network.set_link(leader, follower, link)
         sim.network.set_link(follower, leader, link)
+
     *sending_ms, end_ms = times_ms
     for order, at_ms in zip(ORDERS[1:], sending_ms, strict=False):
         sim.run(max(0, at_ms - sim.now / MS))
@@ -76,21 +85,21 @@ def shop(
 
 
 class Plan(NamedTuple):
-    """The run for one of the reader's choices."""
+    """The program and the faults of the built-in story, for one position of the controls."""
 
     story: Story
     acts: Sequence[str] = ()
 
 
 class _Repertory(Theatre):
-    """A theatre that can change its story."""
+    """The `Theatre` behind **more**, extended so that it can switch to another story."""
 
     def __init__(self, story: Story, seed: int) -> None:
         super().__init__(story, seed=seed, view="replicas")
         self._roots = {story: (self._sides, self._run)}
 
     def stage(self, story: Story, acts: Sequence[str]) -> None:
-        """Show this run, in place of the runs that are there."""
+        """Play a story with these acts, and show that run in place of all earlier runs."""
         if story not in self._roots:
             sides = [Forks(story, self._take.seed)]
             self._roots[story] = sides, Fork.played(sides, ())
@@ -103,7 +112,10 @@ class ThreeLogs(StoryView, instrument=Theatre):
     """A view of one partition's replicas. A subclass chooses the partition and the records."""
 
     runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """For each choice, what is drawn and the traits of its theatre. Your own run is under ""."""
+    """The `Scene` for each position of the built-in story's controls, or under "" for your run.
+
+    A built-in scene also has "theatre", the traits with which **more** shows the same run.
+    """
     _which_append: ClassVar[int]  # is drawn, if a write has several
 
     @property
@@ -112,7 +124,7 @@ class ThreeLogs(StoryView, instrument=Theatre):
         return self._made.sim if self.is_built_in else self._drawn.sim
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
-        """The partition and the write that are most worth seeing. Raises Missing."""
+        """The partition and the write to draw. Raises `Missing` if none suits this view."""
         raise NotImplementedError
 
     def _read(self, run: Run) -> dict[str, Any]:
@@ -123,14 +135,17 @@ class ThreeLogs(StoryView, instrument=Theatre):
         led = [each for each in written if each.partition.leader.at(each.run.last)]
         if not led:
             raise Missing(f"No broker has led {written[0].partition.name} yet. Call sim.run(…).")
+
         chosen, focus = self._choose(led)
         clusters = set(map(cluster_of, chosen.partition.logs))
         if len(clusters) > 1:
             raise Missing("Two clusters have a topic of this name. Give each topic its own name.")
+
         offset = chosen.offset_of(focus, self._which_append)
         scene = Excerpt(chosen, focus, offset).scene()
         small_print = SmallPrint(chosen, focus, scene)
         scene["minimum"] = int(small_print.of_topic("min.insync.replicas") or 1)
+
         notes = list(small_print.notes())
         written.remove(chosen)
         lost = 0
@@ -159,7 +174,7 @@ class ThreeLogs(StoryView, instrument=Theatre):
         self.runs = runs
 
     def _stage(self, choice: str, at_ms: int) -> None:
-        """The theatre follows the reader's choice."""
+        """Make the instrument behind **more** show the chosen built-in run at this time."""
         if self.is_built_in and self.runs:
             self._made.stage(*self._plans[choice])
             self._made.at_ms = at_ms

@@ -1,4 +1,4 @@
-"""The view of replication: a record is copied, committed and acknowledged."""
+"""The `Replication` view: a record is copied to the followers, committed and acknowledged."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
 
 
 class Replication(ThreeLogs, files="replication"):
-    """The followers fetch a record. Then the high watermark moves, and the leader acknowledges.
+    """How the followers fetch a record, the high watermark moves, and the leader acknowledges.
 
         Replication(delay_ms=200)
 
@@ -48,11 +48,10 @@ class Replication(ThreeLogs, files="replication"):
         delay_ms: int | None = None,
         title: str | None = None,
     ) -> None:
-        usual = "When is an order safe?" if sim is None else "When is a record safe?"
+        if title is None:
+            title = "When is an order safe?" if sim is None else "When is a record safe?"
         part = Part(topic, partition, since_ms, until_ms)
-        super().__init__(
-            sim, part, usual if title is None else title, kafka=kafka, delay_ms=delay_ms
-        )
+        super().__init__(sim, part, title, kafka=kafka, delay_ms=delay_ms)
 
     def _play_story(self, kafka: Any, delay_ms: int | None) -> None:
         self.delay_ms = DELAYS_MS[0] if delay_ms is None else delay_ms
@@ -70,7 +69,10 @@ class Replication(ThreeLogs, files="replication"):
         return f"Replication(offset {self.offset}, delay_ms={self.delay_ms})"
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
-        """A write that went wrong, or one at which the ISR changed, or the last. Raises Missing."""
+        """The write to draw: a lost or refused one, one at a change of the ISR, or the last.
+
+        Raises `Missing` if nothing was sent in the span.
+        """
         ranked = sorted(partitions, key=_size_of, reverse=True)
         for milestone in "lost", "refused":
             for replicas in ranked:
