@@ -26,13 +26,13 @@ RETURNS = ("started", "resumed", "process_started", "process_resumed")
 
 
 class Fault(NamedTuple):
-    since: int
+    since: int  # in µs since the run began, like `until`
     until: int
-    words: str
+    words: str  # its label, such as "broker 1 killed"
 
 
 def spoken(node: str) -> str:
-    """`broker-1` becomes `broker 1`."""
+    """A node's name as a sentence has it: `broker-1` becomes `broker 1`."""
     return SERVER.sub(r"\1 \2", node)
 
 
@@ -41,7 +41,7 @@ def faults_of(run: Run) -> list[Fault]:
 
 
 def _disconnections(run: Run) -> Iterator[Fault]:
-    """A real client's disconnection is a fault only if it has not left its group before."""
+    """The times in which a real client was disconnected without having left its group."""
     time_of = run.history.time_of
     names = short_names(run.account)
     for group in run.account.groups.by_name.values():
@@ -53,7 +53,10 @@ def _disconnections(run: Run) -> Iterator[Fault]:
 
 
 def _outages(run: Run) -> Iterator[Fault]:
-    """A program stands for its clients. A client that is closed is no fault."""
+    """The times in which a node or a program was down or paused.
+
+    A program's clients are not listed separately, and a client that is closed is no fault.
+    """
     current: dict[str, Fault] = {}
     in_programs = set()
     for moment, (time, node, kind, _, what) in run.events_so_far(*WORDS, *RETURNS):
@@ -70,13 +73,13 @@ def _outages(run: Run) -> Iterator[Fault]:
 
 
 def _cuts(run: Run) -> Iterator[Fault]:
-    """The links that are cut and healed together are one fault. A mistyped name cuts nothing."""
+    """The times in which links were cut. Links that are cut and healed together are one fault."""
     known = {event.node for event in run.trace.of("started", "process_started")}
     current: dict[tuple[str, str], int] = {}
     spans: dict[tuple[int, int], set[frozenset[str]]] = defaultdict(set)
     for _, (time, node, kind, _, what) in together(run.trace, run.events_so_far("cut", "healed")):
         link = node, what["to"]
-        if not known.issuperset(link):
+        if not known.issuperset(link):  # a mistyped name cuts nothing
             continue
         if kind == "cut":
             current.setdefault(link, time)
@@ -84,6 +87,7 @@ def _cuts(run: Run) -> Iterator[Fault]:
             spans[current.pop(link), time].add(frozenset(link))
     for link, since in current.items():
         spans[since, run.until].add(frozenset(link))
+
     for (since, until), links in spans.items():
         match sorted(map(spoken, frozenset.intersection(*links))):
             case [one, other]:

@@ -1,4 +1,4 @@
-"""What is worth a closer look in a run, with the call that draws it.
+"""The overview's findings: sentences on what stands out in a run, each with a view that draws it.
 
 What still blocks the run comes first, and then the worst of what has happened.
 """
@@ -29,7 +29,7 @@ from minikafka.viz.views.run import counted, duration, moment_of
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
-"""A skew or a lag of fewer records is usual."""
+"""The least number of records for which a skew, a lag or an uncommitted backlog is reported."""
 SLOW_US = 1_000_000
 
 
@@ -39,6 +39,7 @@ class Finding(NamedTuple):
 
 
 def call_of(view: str, **arguments: str | int | None) -> str:
+    """The source text of a view's call, such as `Offsets(sim, topic="orders")`."""
     parts = ["sim"]
     for name, value in arguments.items():
         if value is not None:
@@ -51,7 +52,7 @@ def records_were(count: int, kind: str = "record") -> str:
 
 
 class Findings:
-    """Iterating gives them in order. A call has only the arguments that this run needs."""
+    """Finds what stands out in a run. Iterating gives each `Finding`, the most important first."""
 
     def __init__(self, logs: Logs, readers: list[Reader], sends: list[Send]) -> None:
         self.run = run = logs.run
@@ -67,7 +68,7 @@ class Findings:
             self.topics[partition.topic].append(partition)
 
     def __iter__(self) -> Iterator[Finding]:
-        """Each kind has its turn before any kind has a second one."""
+        """The first finding of every kind, then the second of every kind, and then the third."""
         kinds = [
             self._quorum(),
             self._vacancies(),
@@ -97,7 +98,7 @@ class Findings:
                 yield finding._replace(call="") if has_nothing else finding
 
     def plain(self) -> Iterator[Finding]:
-        """For a run in which nothing stands out."""
+        """The findings for a run in which nothing stands out: how much was written and read."""
         writes = {send.write for send in self.sends if send.write and send.write.kept}
         if writes:
             records = records_were(sum(write.count for write in writes))
@@ -153,7 +154,7 @@ class Findings:
 
     def _slow_sends(self) -> Iterator[Finding]:
         writes = self.run.account.writes
-        waits = [(0, "", True)]
+        waits = [(0, "", True)]  # a duration in µs, a producer, and whether it asks for acks
         for send in self.fates["stored"]:
             write = send.write
             is_timed = send.sent_us is not None or send.producer in writes.outside
@@ -216,7 +217,11 @@ class Findings:
             yield Finding(sentence, call_of("Offsets"))
 
     def _waits(self, *, is_usual: bool) -> Iterator[Finding]:
-        """A busy producer usually has some records on their way when the run ends."""
+        """The findings about clients that still wait at the end, for usual or unusual reasons.
+
+        It is usual that a consumer finds nothing new, or that a busy producer has records in
+        flight.
+        """
         began = map(self.run.account.writes.seen_us, self.fates["waiting"])
         is_stuck = any(time < self.run.until - SLOW_US for time in began)
         for wait in waits_in(self.run, "logs"):
@@ -245,7 +250,10 @@ class Findings:
                 yield self._about_reader(reader, words)
 
     def _repeats(self) -> Iterator[Finding]:
-        """After an abort, reading the input again is what exactly once requires."""
+        """A finding for each group or consumer that has read records again.
+
+        It says so if aborts explain them all, because exactly-once processing must then read again.
+        """
         aborts = sorted(send.write.opened for send in self.sends if send.write and is_undone(send))
         for reader in self.readers:
             repeats = [reads for each in reader.cursors for reads in repeats_in(reader.reads[each])]
@@ -289,7 +297,7 @@ class Findings:
             yield Finding("The controllers have no leader.", call_of("Election"))
 
     def _vacancies(self) -> Iterator[Finding]:
-        """The partition that has had no leader for the longest time."""
+        """The finding about the partition that still has no leader, and has lacked one longest."""
         outages = self.outages.by_partition
         partitions = [each for each in self.run.partitions if self._is_vacant(each)]
         if partitions:
@@ -307,7 +315,7 @@ class Findings:
         return self.outages.lacks_leader(partition, self.run.last)
 
     def _failovers(self) -> Iterator[Finding]:
-        """The longest outage that has ended."""
+        """The finding about the longest outage that has ended, or else about new leaders."""
         outages = [
             (until - since, partition)
             for partition in self.run.partitions
@@ -345,14 +353,17 @@ class Findings:
 
     # --- calls ---
     def _if_needed(self, topic: str | None) -> str | None:
+        """The topic for a view's call, or None if the call needs no `topic=`."""
         return topic if topic in self.topics and len(self.topics) > 1 else None
 
     def _in(self, view: str, partition: Partition) -> str:
+        """The call that shows one partition in a view."""
         has_others = len(self.topics.get(partition.topic, ())) > 1
         index = partition.index if has_others else None
         return call_of(view, topic=self._if_needed(partition.topic), partition=index)
 
     def _at(self, view: str, sends: list[Send]) -> str:
+        """The call that shows these records in a view, with their partition if they share one."""
         first, *others = partitions_of(sends)
         return call_of(view) if others else self._in(view, first)
 
@@ -360,7 +371,7 @@ class Findings:
         return call_of("Groups", group=name if len(self.run.account.groups.by_name) > 1 else None)
 
     def _batching(self, node: str = "") -> str:
-        """`Batching` needs a producer that records its sends, or the timestamps of a real one."""
+        """The call of `Batching` for a producer, or of `Offsets` if its send times are unknown."""
         producers = {send.producer for send in self.sends if send.settings is not None}
         producers |= self.run.account.writes.outside & {send.producer for send in self.sends}
         if not producers or (node and node not in producers):
@@ -382,7 +393,7 @@ class Findings:
 
 
 def is_undone(send: Send) -> bool:
-    """Whether it belongs to a transaction that was aborted, or whose producer has died."""
+    """Whether a record is in a transaction that was aborted, or whose producer has died."""
     write = send.write
     if write is None or not (write.transaction or (send.settings or {}).get("transactional_id")):
         return False
@@ -395,12 +406,12 @@ def partitions_of(sends: list[Send]) -> Counter[Partition]:
 
 
 def has_moved(partition: Partition) -> bool:
-    """Whether one leader has followed another. A deleted partition has none."""
+    """Whether a partition has changed from one leader to another. A deletion is no such change."""
     return any(old and new for (_, old), (_, new) in pairwise(partition.leader))
 
 
 def out_of_sync(partition: Partition) -> list[str]:
-    """A broker from which the partition has been moved away has no log any more."""
+    """The brokers that have a log of this partition in the end, but are not in its ISR."""
     isr = partition.isr.last if partition.leader.last else []  # it may have been deleted
     holders = [broker for broker in partition.replicas if partition.logs[broker].end.last >= 0]
     return [broker for broker in holders if isr and broker not in isr]

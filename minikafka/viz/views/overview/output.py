@@ -8,7 +8,7 @@ from minikafka import viz
 from minikafka.simulator.simulator import Simulator
 
 MOST_EVENTS = 500_000
-"""Reading a longer trace takes many seconds, so the reader has to ask for it."""
+"""The longest trace that a notebook draws by itself, because a longer one takes many seconds."""
 
 
 def is_drawn(sim: Simulator) -> bool:
@@ -16,7 +16,7 @@ def is_drawn(sim: Simulator) -> bool:
 
 
 def forms_of(sim: Simulator) -> dict[str, Any]:
-    """The overview by MIME type. The plain text always begins with the simulator's line."""
+    """A simulator's notebook output, by MIME type. The plain text always begins with its repr."""
     forms: dict[str, Any] = {}
     text = repr(sim)
     if is_drawn(sim):
@@ -27,7 +27,10 @@ def forms_of(sim: Simulator) -> dict[str, Any]:
 
 
 def display(sim: Simulator) -> None:
-    """Only JupyterLab needs two outputs (widgets/base.py). Elsewhere, IPython asks `forms_of`."""
+    """Show a simulator's overview in JupyterLab, which needs two outputs (widgets/base.py).
+
+    Elsewhere it raises NotImplementedError, so that IPython uses `forms_of`.
+    """
     if is_drawn(sim):
         from minikafka.viz.widgets.cells import is_jupyterlab
 

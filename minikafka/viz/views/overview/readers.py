@@ -28,7 +28,7 @@ END = NOT_YET - 1
 
 
 class Reader:
-    """A group, or a consumer that has none."""
+    """The positions, reads and lag of a consumer group, or of a consumer without a group."""
 
     def __init__(self, logs: Logs, group: str | None, node: str) -> None:
         self._logs = logs
@@ -41,7 +41,11 @@ class Reader:
         self.reads: dict[Partition, list[Read]] = defaultdict(list)
 
     def follow(self, partition: Partition, moment: int, node: str, cursor: Cursor) -> None:
-        """The first position also holds before, because its records have waited for the reader."""
+        """Record a consumer's new position in a partition.
+
+        The first position also holds for all earlier moments, because its records were waiting
+        then.
+        """
         timeline = self.cursors.setdefault(partition, Timeline((node, cursor)))
         if not cursor.ended or timeline.last[0] == node:
             timeline.set(moment, (node, cursor))
@@ -51,7 +55,10 @@ class Reader:
         return self._logs.verb_of(*self.consumers_of([*self.cursors]))
 
     def position(self, partition: Partition, moment: int) -> int:
-        """ABSENT if it is unknown, or if a consumer without a group has been closed."""
+        """The offset from which the lag in a partition counts.
+
+        It is ABSENT if it is unknown, or if a consumer without a group has been closed.
+        """
         node, cursor = self.cursors[partition].at(moment)
         if not cursor.ended and node not in self._logs.unrecorded:
             return cursor.next
@@ -68,12 +75,12 @@ class Reader:
         return max(0, log.high_watermark.at(moment) - max(position, log.start.at(moment)))
 
     def missed_in(self, partition: Partition, records: list[Stored]) -> Counter[str]:
-        """How many of the log's records `Offsets` marks as skipped or expired."""
+        """How many of a log's records this reader has missed, by reason: "skipped" or "expired"."""
         reading = Reading(self._logs, partition, self.group, self.consumers_of([partition]))
         return reading.count_missed(records, self._run.last)
 
     def consumers_of(self, partitions: list[Partition]) -> list[str]:
-        """In the order in which they have begun to read."""
+        """The consumers that have read these partitions, in the order in which they began."""
         moves = []
         for partition in self.cursors.keys() & partitions:
             timeline = self.cursors[partition]
@@ -82,7 +89,7 @@ class Reader:
 
     @cached_property
     def lag(self) -> Timeline[int]:
-        """The sum over its partitions."""
+        """The reader's lag over time, summed over its partitions."""
         changes: Counter[int] = Counter()
         for partition in self.cursors:
             before = 0
@@ -101,7 +108,10 @@ class Reader:
         return max(self.lag, key=itemgetter(1), default=(self.began, 0))
 
     def _moments_of(self, partition: Partition) -> list[int]:
-        """When the lag may have changed. Without a group, it ends with its consumer."""
+        """The moments at which the lag in a partition may have changed.
+
+        Without a group, they end when the consumer ends.
+        """
         cursors = self.cursors[partition]
         last = self._run.last
         if not self.group and cursors.last[1].ended:
@@ -115,7 +125,7 @@ class Reader:
 
 
 def batches_with_records(log: Log, offsets: Iterable[int]) -> Iterator[Batch]:
-    """The batch at each of these offsets in the end, unless it is a marker or was compacted."""
+    """The batch at each of these offsets in the end, without markers and compacted records."""
     for offset in offsets:
         batch = log.batch_with(offset, END)
         if batch and not batch.marker and not log.is_compacted(batch, offset, END):
@@ -123,7 +133,7 @@ def batches_with_records(log: Log, offsets: Iterable[int]) -> Iterator[Batch]:
 
 
 def readers_of(logs: Logs) -> list[Reader]:
-    """The reader that is furthest behind comes first."""
+    """A run's groups and its consumers without a group, with the largest lag first."""
     run = logs.run
     readers: dict[tuple[str | None, str], Reader] = {}
     starts: dict[str, Timeline[int]] = defaultdict(lambda: Timeline(0))
@@ -143,17 +153,22 @@ def readers_of(logs: Logs) -> list[Reader]:
             reader = reader_of(node, moment, partition)
             reader.began = min(reader.began, starts[node].at(moment))
             reader.follow(partition, moment, node, cursor)
+
     for reader in readers.values():
         if group := run.account.groups.by_name.get(reader.group or ""):
             for partition in run.partitions:
                 if partition.name in group.owners:  # its owner may never have begun to read
                     reader.cursors.setdefault(partition, Timeline(("", Cursor(ended=STOPPED))))
+
     for poll in run.account.reads.polls:
         read = poll[0]
         if read.partition in logs.cursors:
             reader_of(read.consumer, read.moment, read.partition).reads[read.partition] += poll
-    for reader in readers.values():
+
+    for reader in readers.values():  # without recorded polls, the lag begins with a commit
         if logs.unrecorded.issuperset(reader.consumers_of(run.partitions)):
             commits = (first_moment(each.commits[reader.group or ""]) for each in reader.cursors)
             reader.began = max(reader.began, min(commits, default=NOT_YET))
-    return sorted(readers.values(), key=lambda it: (-it.lag.last, not it.group, -it.peak[1]))
+    return sorted(
+        readers.values(), key=lambda reader: (-reader.lag.last, not reader.group, -reader.peak[1])
+    )

@@ -1,4 +1,8 @@
-"""What overview.js draws: a bar for each partition, and a curve for each reader."""
+"""What overview.js draws: a bar for each partition, and a curve for each reader.
+
+A *reader* is a group, or a consumer without one. Times are in µs since the run began. A colour is a
+consumer's number in `Colours`, or 0 for none.
+"""
 
 from __future__ import annotations
 
@@ -19,89 +23,104 @@ MOST_TOPICS = 5
 MOST_PARTITIONS = 60
 MOST_READERS = 3
 SAMPLES = 240
-LATE = 0.1  # of the run
+LATE = 0.1  # the first reader is late if it begins after this fraction of the run
 
 
 class Strip(TypedDict):
-    """What one reader has read of a partition."""
+    """What one group, or one consumer without a group, has read of a partition."""
 
-    position: int  # ABSENT while nobody reads
-    colour: int
-    lag: int
-    repeats: int
-    spans: list[tuple[int, int, int]]  # two offsets, and the colour of their consumer
+    position: int  # the next offset to read; ABSENT while nobody reads
+    colour: int  # of the latest consumer
+    lag: int  # in offsets
+    repeats: int  # how many records it has read more than once
+    spans: list[tuple[int, int, int]]  # a first offset, an end, and the colour of their consumer
 
 
 class Bar(TypedDict):
-    index: int
+    index: int  # the partition's number
     leader: str  # empty if it has no working one
-    start: int
-    end: int
-    records: int
-    lost: int
-    twice: int
-    aborted: list[tuple[int, int]]  # ranges of offsets
+    start: int  # the log start offset
+    end: int  # the log end offset
+    records: int  # how many the log has, without markers and compacted ones
+    lost: int  # how many records were lost
+    twice: int  # how many records a retry has written again
+    aborted: list[tuple[int, int]]  # the first offset and the end of each aborted batch
     strips: list[Strip]
 
 
 class Topic(TypedDict):
     name: str
-    verb: str
-    readers: list[tuple[str, int]]  # with their colours
+    verb: str  # "read", or "fetched" if a consumer does not record its polls
+    readers: list[tuple[str, int]]  # the legend: names of consumers, with their colours
     bars: list[Bar]
 
 
 class Curve(TypedDict):
     name: str
     colour: int
-    points: list[tuple[int, int]]  # a time and a value
+    points: list[tuple[int, int]]  # a time, and a number of offsets
 
 
 class Scene(TypedDict):
     since: int
     until: int
     topics: list[Topic]
-    measure: str
+    measure: str  # what the curves show: "lag", or "log end" if no lag is known
     curves: list[Curve]
     prelude: list[Curve]  # how the logs have grown, if the first reader has come late
     faults: list[Fault]
-    rebalances: list[int]
+    rebalances: list[int]  # their times
 
 
 def scene_of(findings: Findings) -> tuple[Scene, str]:
-    """Also returns the note about what is left out."""
+    """The overview's scene, and the note on how many partitions and readers it leaves out."""
     run = findings.run
     readers = findings.readers[:MOST_READERS]
     existing = [each for each in run.partitions if _end_of(each, run.last) >= 0]
-    by_size = sorted(existing, key=lambda each: -_end_of(each, run.last))
-    names = first_few((each.topic for each in by_size), MOST_TOPICS)
-    chosen = [each for each in by_size if each.topic in names][:MOST_PARTITIONS]
-    in_order = [each for each in existing if each in chosen]
-    topics = [list(alike) for _, alike in groupby(in_order, attrgetter("topic"))]
+    chosen = _choose_partitions(existing, run.last)
+    topics = [list(alike) for _, alike in groupby(chosen, attrgetter("topic"))]
     faults = faults_of(run)
-    rebalances: list[int] = []
-    for reader in readers:
-        if group := run.account.groups.by_name.get(reader.group or ""):
-            rebalances += map(run.history.time_of, group.rebalances())
+    rebalances = _rebalances_of(run, readers)
+
     measured = [reader for reader in readers if reader.began <= run.last]
     began = min((run.history.time_of(reader.began) for reader in measured), default=0)
-    first_sent = min([began, *(it.sent_us for it in findings.sends if it.sent_us is not None)])
+    sent = [send.sent_us for send in findings.sends if send.sent_us is not None]
+    first_sent = min([began, *sent])
     is_late = began - first_sent > (run.until - first_sent) * LATE
-    since = min([first_sent if is_late else began, *rebalances, *(it.since for it in faults)])
+
+    since = min([first_sent if is_late else began, *rebalances, *(each.since for each in faults)])
     times = [since + (run.until - since) * step // SAMPLES for step in range(SAMPLES + 1)]
     samples = [(time, run.history.moment_at(time)) for time in times]
+    early_samples = [(time, moment) for time, moment in samples if time <= began]
+
     scene = Scene(
         since=since,
         until=run.until,
         topics=[_topic(findings, partitions, readers) for partitions in topics],
         measure="lag" if measured else "log end",
         curves=[_lag(run, reader, samples) for reader in measured] or [_growth(run, samples)],
-        prelude=[_growth(run, [it for it in samples if it[0] <= began])] if is_late else [],
+        prelude=[_growth(run, early_samples)] if is_late else [],
         faults=faults,
-        rebalances=sorted(rebalances),
+        rebalances=rebalances,
     )
     hidden = len(findings.readers) - len(readers)
     return scene, left_out(partition=len(existing) - len(chosen), reader=hidden)
+
+
+def _choose_partitions(partitions: list[Partition], last: int) -> list[Partition]:
+    """The longest partitions that fit into the picture, in their original order."""
+    by_size = sorted(partitions, key=lambda each: -_end_of(each, last))
+    topics = first_few((each.topic for each in by_size), MOST_TOPICS)
+    chosen = [each for each in by_size if each.topic in topics][:MOST_PARTITIONS]
+    return [each for each in partitions if each in chosen]
+
+
+def _rebalances_of(run: Run, readers: list[Reader]) -> list[int]:
+    times: list[int] = []
+    for reader in readers:
+        if group := run.account.groups.by_name.get(reader.group or ""):
+            times += map(run.history.time_of, group.rebalances())
+    return sorted(times)
 
 
 def _end_of(partition: Partition, moment: int) -> int:
@@ -109,7 +128,7 @@ def _end_of(partition: Partition, moment: int) -> int:
 
 
 def _topic(findings: Findings, partitions: list[Partition], readers: list[Reader]) -> Topic:
-    """Consumers that have the same colour share an entry in the legend."""
+    """A topic's bars and legend. Consumers with the same colour share an entry in the legend."""
     names: dict[int, list[str]] = defaultdict(list)
     for reader in readers:
         for node in reader.consumers_of(partitions):
@@ -140,7 +159,11 @@ def _bar(findings: Findings, partition: Partition, readers: list[Reader]) -> Bar
         lost=partitions_of(findings.fates["lost"])[partition],
         twice=partitions_of(findings.fates["written twice"])[partition],
         aborted=[(max(each.base, log.start.last), each.end) for each in aborted],
-        strips=[_strip(it, partition, last, colours) for it in readers if partition in it.cursors],
+        strips=[
+            _strip(reader, partition, last, colours)
+            for reader in readers
+            if partition in reader.cursors
+        ],
     )
 
 
@@ -171,12 +194,12 @@ def _strip(reader: Reader, partition: Partition, last: int, colours: Colours) ->
 
 
 def _continues(log: Log, end: int, begin: int) -> bool:
-    """Offsets without a record, such as markers, do not interrupt a span."""
+    """Whether the offset `begin` follows `end` with no record between. Markers do not count."""
     return end <= begin and not any(batches_with_records(log, range(end, begin)))
 
 
 def _lag(run: Run, reader: Reader, samples: list[tuple[int, int]]) -> Curve:
-    """A sample is a time with its moment. They could miss the peak, so it is added."""
+    """The curve of a reader's lag at these pairs of a time and a moment, and at its peak."""
     peak, _ = reader.peak
     samples = sorted([*samples, (run.history.time_of(peak), peak)])
     points = [(time, reader.lag.at(moment)) for time, moment in samples if moment >= reader.began]
@@ -186,6 +209,7 @@ def _lag(run: Run, reader: Reader, samples: list[tuple[int, int]]) -> Curve:
 
 
 def _growth(run: Run, samples: list[tuple[int, int]]) -> Curve:
+    """The curve of the sum of all partitions' end offsets."""
     points = []
     for time, moment in samples:
         ends = [max(0, _end_of(partition, moment)) for partition in run.partitions]

@@ -1,4 +1,4 @@
-"""The overview. It has the frame of a view, but no steps and no instrument."""
+"""The `Overview` of a whole run. Unlike the other views, it has no steps and no **more**."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from minikafka.viz.views.view import View
 
 MOST_FINDINGS = 3
 OF_CONNECT = ("connect-configs", "connect-offsets", "connect-status")
-"""Connect's own topics are left out, like those of the brokers."""
+"""Kafka Connect's internal topics, which the overview leaves out like those of the brokers."""
 
 
 class Overview(View, files="overview"):
@@ -37,7 +37,7 @@ class Overview(View, files="overview"):
     invitation = ""
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     findings: traitlets.List[list[str]] = traitlets.List().tag(sync=True)
-    """Pairs of a sentence and a call. The call is empty if no view would show more."""
+    """Each finding's sentence, and the call of the view that draws it, or "" if none does."""
 
     def __init__(self, sim: Simulator, *, title: str = "") -> None:
         run = Run(sim)
