@@ -1,6 +1,6 @@
 """The account of a run: what has happened to its records, logs and groups, read from its trace.
 
-      trace ─► history.py: logs, leaders, commits ─┬─► writes.py ─► fates.py ─┬─► tables.py
+      trace ─► history.py: logs, leaders, offsets ─┬─► writes.py ─► fates.py ─┬─► tables.py
                                                    ├─► reads.py ──────────────┘
                                                    ├─► groups.py, clients.py ─► waits.py
                                                    └─► outages.py
@@ -13,7 +13,8 @@ somebody first asks for it, and is then shared, so nobody may change it.
 
 A *moment* is the index of an event in the trace, and a *time* is in µs. *Another library* is a
 client that is not minikafka's, so only its messages are known. A *real client* is such a client
-that runs outside the simulator, and connects through `sim.listen()`.
+that runs outside the simulator, and connects through `sim.listen()`. A *tiny* broker or client
+is from the small Kafka in minikafka/tiny, which a learner may have changed.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from minikafka.trace import Trace
 
 
 class Account(Entries):
-    """The writes, groups, reads and waiting clients of a run, up to the moment `last`."""
+    """What a run's producers, consumers and consumer groups have done up to the moment `last`."""
 
     @cached_property
     def writes(self) -> Writes:
@@ -52,7 +53,10 @@ class Account(Entries):
 
 @exclusive
 def account_of(trace: Trace, until: int | None = None) -> Account:
-    """The account of a whole run, or up to a time in µs. It is cached until the trace grows."""
+    """What has happened in a run, optionally only up to a time in µs.
+
+    The account of the whole run is cached until the trace grows.
+    """
     account: Account | None = trace.account
     if account is None or not account.is_complete:
         account = Account(History(trace))

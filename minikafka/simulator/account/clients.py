@@ -30,10 +30,10 @@ class Client:
     name: str = ""
     process: str | None = None  # its program
     began: int = 0  # the moment of its start
-    settings: dict[str, Any] = field(default_factory=dict)  # of a consumer that records its calls
+    settings: dict[str, Any] = field(default_factory=dict)  # its configs, if it is our own consumer
     group: str | None = None
-    coordinator: str = ""  # the broker's name
-    phase: str = ""  # of our own consumer's membership
+    coordinator: str = ""  # the name of the broker that coordinates its group
+    phase: str = ""  # its state in the group, such as "STABLE", if it is our own consumer
     topics: list[str] | None = None  # its subscription
     assigned: list[Key] | None = None  # None if it has not reported an assignment
     paused: set[Key] = field(default_factory=set)
@@ -44,15 +44,17 @@ class Client:
     """The moment and the offset of the client's first fetch from each partition."""
     offsets: dict[Key, int] = field(default_factory=dict)  # in its latest fetches
     asked_ends: set[Key] = field(default_factory=set)  # it has asked for their latest offsets
-    errors: dict[str, set[int]] = field(default_factory=dict)  # in an API's latest response
+    errors: dict[str, set[int]] = field(default_factory=dict)
+    """The error codes in its latest Heartbeat and OffsetFetch responses, by API."""
     joins: set[Channel] = field(default_factory=set)  # on which a JoinGroup waits
     channel: Channel | None = None  # of its latest Fetch or JoinGroup
     nodes: int = 0  # how many running nodes have this name
     has_polled: bool = False
-    has_matched: bool = False  # its pattern against the topics
-    has_asked: bool = False  # for offsets, which may be all that its program wants
+    has_matched: bool = False  # it has matched its subscription's pattern against the topics
+    has_asked: bool = False  # it has looked up or committed offsets, which may be its only purpose
     has_ended: bool = False
-    has_closed_fetch: bool = False  # a real consumer may end while a producer keeps its node
+    has_closed_fetch: bool = False
+    """Whether a real client has closed its `channel`. A producer on its node may still go on."""
     hang_up: str = ""  # a value of HANG_UPS, while a real client has no connection
     is_shared: bool = False  # the trace cannot tell it from another client of this name
 

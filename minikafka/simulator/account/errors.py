@@ -5,7 +5,7 @@
       a coordinator's answer    the same request succeeds for that group or transactional id
 
 An error such as PRODUCER_FENCED concerns only its receiver, so another's success does not count.
-The wire does not show what a client makes of an error, so nothing here says that it has given up.
+The wire does not show how a client handles an error, so nothing here says that it has given up.
 """
 
 from __future__ import annotations
@@ -86,8 +86,8 @@ class Refusals:
     def __init__(self, entries: Entries) -> None:
         self._entries = entries
         self._unsettled: dict[object, Refusal] = {}
-        self._since_us: dict[object, int] = {}  # the first error since the last success
-        self._leavers: set[str] = set()  # member ids
+        self._since_us: dict[object, int] = {}  # the time of the first error since a success
+        self._leavers: set[str] = set()  # the member ids that have asked to leave
         self._is_healthy = True  # no server has had a fault so far
         if entries.outside:
             self._read(entries.events)
@@ -150,7 +150,7 @@ class Refusals:
         return error.name in REBALANCING
 
     def _is_committed(self, moment: int, request: Any) -> bool:
-        """Whether a commit only repeats the offsets that its group has already."""
+        """Whether an offset commit only repeats the offsets that its group has committed."""
         partitions = self._entries.history.partitions
         return all(
             key in partitions
@@ -162,7 +162,7 @@ class Refusals:
 def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struct]]:
     """The parts of a response that succeed or fail separately, with subject and partition.
 
-    A commit has one for each partition. In any other response, the partition is None.
+    An offset commit has one for each partition. In any other response, the partition is None.
     """
     for subject, answer in _answers(request, response):
         if request.NAME not in COMMIT_APIS:

@@ -100,7 +100,7 @@ class Fates:
     def end_transaction(
         self, moment: int, broker: str, producer_id: int, *, is_commit: bool
     ) -> None:
-        """Note a commit or an abort that the coordinator has confirmed. Its markers come later."""
+        """Note the end of a transaction that its coordinator has confirmed. Markers come later."""
         endings = self._endings[cluster_of(broker), producer_id]
         insort(endings, (moment, "commit" if is_commit else "abort"))
 
@@ -270,5 +270,5 @@ def _copies_in(log: Log, batches: list[Batch], moment: int) -> list[Batch]:
 
 
 def _has(log: Log, batch: Batch, moment: int) -> bool:
-    """Whether a log has this batch, or lacks it only because it was deleted on purpose."""
+    """Whether a log has this batch, or had it until retention, compaction or DeleteRecords."""
     return log.batch_with(batch.base, moment) is batch

@@ -45,7 +45,7 @@ class Groups:
         self._requests: dict[object, Any] = {}  # by channel and correlation id
         self._members: dict[str, dict[str, Member]] = defaultdict(dict)  # by client and group
         self._by_id: dict[str, Member] = {}  # until the coordinator removes the id
-        self._generations: dict[Group, list[str]] = {}  # the member ids in the latest one
+        self._generations: dict[Group, list[str]] = {}  # the member ids of the latest generation
         self._awaited: dict[str, dict[str, str]] = defaultdict(dict)  # names, by group and id
         self._processes: dict[str, str] = {}  # by node
         self._cuts: dict[tuple[str, str], int] = {}  # since when a link is cut
@@ -243,7 +243,7 @@ class Groups:
                 member.end(moment, "slow", why="static")
 
     def _is_refused(self, moment: int) -> bool:
-        """Whether a consumer has lost its membership through a response, and not by a late poll."""
+        """Whether a broker's response has ended a consumer's membership, and not a late poll."""
         events = self._history.trace.events
         cause = events[moment].cause
         body = getattr(events[cause].what, "body", None)
@@ -270,7 +270,7 @@ class Groups:
                 member.end(moment, how)
 
     def _on_topic_changed(self, moment: int, group: Group, kind: str, what: dict[str, Any]) -> None:
-        """Note that a group's topic was deleted or has grown, unless that is known already."""
+        """Note that a group's topic was deleted or has new partitions, unless that is known."""
         topic = what["topic"]
         if f"{topic}-0" not in group.owners:
             return
@@ -307,7 +307,7 @@ class Groups:
         member.remove(moment, member_id, why)
 
     def _note_fault(self, member: Member, coordinator: str) -> None:
-        """Date a removed member's end back to the pause or network cut that explains it, if any."""
+        """If a pause or a network cut explains a removal, end the membership where that began."""
         is_paused = self._is_paused[member.name]
         paused = is_paused.since(NOT_YET) if is_paused.last else 0
         cut = self._cut_since(member, coordinator)
@@ -339,7 +339,7 @@ class Outcomes:
 
     def __init__(self, entries: Entries) -> None:
         self.void_removals: set[tuple[int, str]] = set()  # without an effect: moment and member id
-        self.leavers: dict[str, str] = {}  # who has asked to take each member id out
+        self.leavers: dict[str, str] = {}  # the client that has asked to leave, by member id
         self.last_uses: dict[str, int] = {}  # the moment of each member id's last request
         self.exits: set[tuple[str, int]] = set()  # the programs that have ended, and their times
         coordinators: dict[str, str] = {}  # by member id

@@ -1,4 +1,4 @@
-"""Reads the logs, leaders, positions and commits of a run from its trace.
+"""Reads each partition's logs, leaders, consumer positions and committed offsets from a trace.
 
       history = account_of(sim.trace).history
       partition = history.partitions["orders", 0]
@@ -91,7 +91,7 @@ class Partition:
         self.logs.update((broker, Log()) for broker in self.replicas)
         self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
-        self.has_restarted = Timeline(False)  # whether `leader` has, since it began to lead
+        self.has_restarted = Timeline(False)  # `leader` has restarted since it began to lead
         self.takeovers: list[int] = []
         """The moments at which a leader has begun to serve, or the only replica has restarted."""
         self.deletions: list[int] = []  # the moments at which a topic of this name was deleted
@@ -103,9 +103,9 @@ class Partition:
         """Each group's committed offset in this partition."""
 
     def vacant_since(self, moment: int) -> int | None:
-        """The moment since which the last leader has not led, after its restart or an election.
+        """The moment at which the partition's last leader lost that role, by restart or election.
 
-        None if it leads at this moment. An only replica needs no election, so it always leads.
+        None if it still has the role, even if it is down. An only replica never loses it.
         """
         moments = []
         if self.elected.at(moment) != self.leader.at(moment):
@@ -118,7 +118,8 @@ class Partition:
         """The leader's log at this moment. Its offsets are ABSENT if the partition does not exist.
 
         A leader that has restarted may lack records that its followers still have. Until the next
-        election, the most recent log takes its place, because even one outside the ISR may win.
+        election, the log with the highest last epoch and end offset takes its place, because even
+        a replica outside the ISR may win.
         """
         log = self.logs[self.leader.at(moment)]
         if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
@@ -137,11 +138,11 @@ LOG_EVENTS = {
     *("truncate", "recovered", "replica_removed"),
     *("cleaning_started", "record_discarded", "segments_swapped"),
 }
-"""The kinds of event that change one replica's log, and that `Log.apply` reads."""
+"""The kinds of event that go directly to `Log.apply`. Others, such as appends, have handlers."""
 
 
 class History:
-    """The logs, leaders, positions and commits of all partitions, at every moment of a run.
+    """Each partition's logs, leaders, consumer positions and committed offsets, at every moment.
 
     The constructor reads the trace once. The method `_on_<kind>` handles each kind of entry.
     """
@@ -149,7 +150,7 @@ class History:
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
         self.partitions: dict[Key, Partition] = {}
-        self.namesakes: dict[tuple[str, Key], Partition] = {}  # by cluster
+        self.namesakes: dict[tuple[str, Key], Partition] = {}  # by cluster and key
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
@@ -159,12 +160,12 @@ class History:
         self._deleted: set[str] = set()  # topic ids
         self._dead: set[str] = set()  # the nodes that are down
         self._stale: set[Log] = set()  # their files belong to a deleted topic
-        self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's ids, by topic
+        self._known: dict[str, dict[str, str]] = defaultdict(dict)  # each broker's topic ids
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
 
-        # Commits and positions. A *shard* is a partition of __consumer_offsets.
+        # Committed offsets and positions. A *shard* is a partition of __consumer_offsets.
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
         self._coordinators: set[str] = set()  # the brokers that report their commits
         self._shard_epochs: dict[object, int] = {}  # the epoch in which each was last loaded
@@ -326,7 +327,7 @@ class History:
     _on_crashed = _on_stopped = _on_killed
 
     def _abandon(self, moment: int, log: Log) -> None:
-        """Delete a dead broker's log, because it will never report that its topic is deleted."""
+        """Mark a dead broker's log of a deleted topic as gone, because it cannot report that."""
         if log.end.last != ABSENT:
             log.apply(moment, "topic_deleted", {})
             self._stale.add(log)
@@ -362,7 +363,7 @@ class History:
             self._on_isr_changed(moment, node, what)
 
     def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
-        """Note that a broker which already took itself for the leader leads in a new epoch.
+        """Note that a broker which already acted as a partition's leader leads in a new epoch.
 
         If it never heard of its successor, it emits no "leads" event, so one is added to `implied`.
         """
@@ -387,7 +388,7 @@ class History:
     def _on_high_watermark(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Treat a restarted tiny broker's first high watermark as the recovery of its log.
 
-        Without replication, a tiny broker reports no recovery, but commits all that it has.
+        Without replication, it reports no recovery, but its high watermark is the end of its log.
         """
         if self.topics or self.replicas:
             return
@@ -469,7 +470,7 @@ class History:
         """The arrival of the produce request that an append belongs to, if there is one.
 
         It is usually the append's cause. In a transaction, the leader first asks the coordinator,
-        so the append names its batch.
+        so the request is found by the batch's producer id, epoch and sequence number.
         """
         events = self.trace.events
         _, node, _, cause, what = events[append]
@@ -524,7 +525,7 @@ class History:
         self.partition_at(key, node).commits.add(group).set(moment, offset)
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
-        """Remember transactional batches and commit requests, which later events refer to."""
+        """Remember transactional batches and OffsetCommit requests, which later events refer to."""
         body = getattr(message, "body", None)
         if isinstance(body, ProduceRequest) and body.transactional_id:
             for key, data in self.produced(body).items():

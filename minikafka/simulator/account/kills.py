@@ -13,7 +13,7 @@ KILLS = {"killed": "was killed", "crashed": "lost power"}
 
 
 class Kill(NamedTuple):
-    """The kill or crash of one client, alone or with its program."""
+    """The kill or crash of one node, alone or with its program."""
 
     moment: int
     node: str
@@ -22,13 +22,14 @@ class Kill(NamedTuple):
     began: int  # the moment of the victim's kill, which all nodes of a program share
     group: str | None = None  # the node's latest group.id, if that is known
     has_struck: bool = True  # false if its program had closed the node, or had not made it yet
-    restart: int | None = None  # the moment at which the program or such a consumer starts again
+    restart: int | None = None  # the moment at which the program, or else the node, starts again
 
 
 def kills_in(entries: Entries) -> list[Kill]:
-    """All kills of consumers and programs, in the order of the run.
+    """The kills and crashes of nodes in the order of the run, including those of brokers.
 
     A killed program has a `Kill` for each of its nodes. One that ends or fails was not killed.
+    A node that is killed alone is left out if its configs show that it is not a consumer.
     """
     settings = _settings_by_start(entries)
     kills: dict[tuple[str, int], Kill] = {}  # by node and `began`
@@ -75,7 +76,10 @@ def kills_in(entries: Entries) -> list[Kill]:
 
 
 def strikes_in(entries: Entries) -> dict[int, str]:
-    """The moments at which a running client was killed, each with "was killed" or "lost power"."""
+    """The moments at which a running node was killed, each with "was killed" or "lost power".
+
+    It leaves out the same nodes as `kills_in`.
+    """
     return {kill.moment: kill.how for kill in kills_in(entries) if kill.has_struck}
 
 

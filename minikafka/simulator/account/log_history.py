@@ -2,7 +2,7 @@
 
       Log ─► a Copy for each append ─► the Batch, which all replicas share
 
-Nothing is ever forgotten. A copy or a segment only gets the moment at which it was removed.
+A removed copy or segment stays here, and only gets the moment at which it was removed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _end_of = attrgetter("batch.end")
 NOT_YET = sys.maxsize
 """The moment of something that has not happened when the trace ends."""
 ABSENT = -1
-"""The value in place of an offset if a log does not exist, or there is no position or commit."""
+"""The value that stands for no offset: of a missing log, position or committed offset."""
 
 
 class Timeline(Generic[T]):
@@ -64,7 +64,7 @@ class Timeline(Generic[T]):
 
 @dataclass(eq=False)
 class Batch:
-    """A batch that a leader has appended. Its followers' logs have the same object."""
+    """A batch that a partition's leader has appended. Its followers' logs have the same object."""
 
     base: int  # the offset of its first record
     end: int  # the offset after its last record
@@ -74,7 +74,7 @@ class Batch:
     sent: int = NO_CAUSE  # the moment at which its produce request left
     data: Any = None  # its bytes in that request. A retry carries the same object
     marker: str = ""  # "commit" or "abort", if it ends a transaction
-    transaction: int | None = None  # its producer's id, if it is in one
+    transaction: int | None = None  # its producer's id, if it is in a transaction
     is_outdated: bool = False  # its topic was deleted, but its broker had not heard of that yet
 
     @cached_property
@@ -153,7 +153,7 @@ class Log:
         return markers[place].batch.marker
 
     def stable_at(self, moment: int) -> int:
-        """The last stable offset: the high watermark, or where an open transaction begins."""
+        """The last stable offset: the high watermark, or the first open transaction below it."""
         first_open = max(self._first_open.at(moment), self.start.at(moment))
         return min(first_open, self.high_watermark.at(moment))
 
@@ -308,7 +308,7 @@ class Log:
             markers.set(moment, markers.last[:count])
 
     def _remove_files(self, moment: int, start: int, end: int = NOT_YET) -> None:
-        """Mark the segments as removed whose base offsets are in this range."""
+        """Mark a segment as removed if its base offset is at least `start` and below `end`."""
         places = slice(self._files_below(start), self._files_below(end))
         for file in self._files[places]:
             file.removed = moment

@@ -5,8 +5,9 @@
 An episode begins with a cause, when the group is at rest. Its last assignment ends it. A dead
 member still owns its partitions until the group removes it, but nobody reads them.
 
-A member has the name of its client's node, and a partition has a name such as "orders-0". The
-consumers of one script share a node, so they count as one member, which has all their partitions.
+A member has the name of its client's node, and a partition has a name such as "orders-0". In
+one program, another library's consumers share a node, so they count as one member, which has all
+their partitions.
 """
 
 from __future__ import annotations
@@ -64,10 +65,13 @@ class Group:
         self.owners: dict[str, Timeline[Owner]] = {}  # by partition name
         self.changes: list[Change] = []  # of the kinds "revoke", "assign" and CAUSES
         self.details: list[Change] = []
-        """Each "joining", "heartbeat", "exit" and "removal" of a member, even without an effect."""
+        """Each "joining", "heartbeat", "exit" and "removal" of a member, even without an effect.
+
+        An "old removal" concerns an earlier member id of a real client that has joined again.
+        """
 
     def episodes(self) -> list[list[Change]]:
-        """The group's changes, with one list for each rebalance, from cause to last assignment."""
+        """The group's changes, split into lists that each lead from a cause to the assignments."""
         episodes: list[list[Change]] = []
         for change in sorted(self.changes, key=lambda change: change.moment):
             if not episodes or (episodes[-1][-1].kind == "assign" and self._is_cause(change)):
@@ -122,7 +126,7 @@ class Member:
     """One client's membership in a group. Its methods note each change in that `Group`.
 
     groups.py calls these methods in the order of the run. A *share* is the list of partitions of
-    one member id, because the consumers of one script have several ids under one name.
+    one member id, because another library's consumers may have several ids under one name.
     """
 
     def __init__(self, group: Group, name: str) -> None:
@@ -152,7 +156,7 @@ class Member:
         self._note(moment, "join")
 
     def rejoin(self, moment: int, member_id: str) -> None:
-        """Note that a real client joins afresh, so it gives up all of its earlier partitions."""
+        """Note that a real client joins as a new member, so it gives up all its partitions."""
         self.id = member_id
         self.shares.clear()
         self.granted = []
@@ -199,7 +203,7 @@ class Member:
         self.assign(moment, [name for name in partitions if name not in old])
 
     def maybe_drop_share(self, moment: int, member_id: str) -> bool:
-        """Remove one of a script's member ids if another one stays. Returns whether it did."""
+        """Remove one of the client's member ids if another one stays. Returns whether it did."""
         if not self.is_present or member_id not in self.shares or len(self.shares) == 1:
             return False
         self.set_share(moment, member_id, [])

@@ -68,7 +68,8 @@ class Outages:
     def lacks_leader(self, partition: Partition, moment: int) -> bool:
         """Whether a partition has no working leader at this moment.
 
-        Only the latest faults are kept, so other files may ask only about the run's last moment.
+        One that does not exist, or has not had a leader yet, does not count. Only the latest faults
+        are kept, so other files may ask only about the run's last moment.
         """
         leader = partition.leader.at(moment)
         if self._states.get(leader, "started") != "started":
@@ -82,7 +83,7 @@ class Outages:
         return partition.has_restarted.at(moment) or self._is_isolated(leader)
 
     def _is_isolated(self, leader: str) -> bool:
-        """Whether a leader is cut off, in at least one direction, from the rest of its cluster."""
+        """Whether a broker's link to each other server of its cluster is cut, one way or both."""
         others = [
             each for each in self.servers - {leader} if cluster_of(each) == cluster_of(leader)
         ]

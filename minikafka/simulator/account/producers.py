@@ -33,7 +33,7 @@ class Obstacles:
         self._changes.append((time, obstacle, self._totals_at(time)))
 
     def longest(self, since: int, until: int) -> str:
-        """The obstacle that has lasted longest between two times in µs, or "" for none."""
+        """What has held batches back longest between two times in µs, except "linger", or ""."""
         if until <= since:
             return ""
         durations = self._totals_at(until) - self._totals_at(since)
@@ -62,7 +62,7 @@ class Producers:
         self._history = history
         self._settings: dict[str, dict[str, Any]] = {}
         self._named: dict[int | None, Write] = {}  # by the batch's name in the trace
-        self._blocked: dict[str, dict[int | None, Send]] = defaultdict(dict)  # by their tickets
+        self._blocked: dict[str, dict[int | None, Send]] = defaultdict(dict)  # by node and ticket
         self._obstacles: dict[tuple[str, Partition], Obstacles] = defaultdict(Obstacles)
         self._latest_of_user: dict[object, Send] = {}
         self._splitting: list[Send] = []  # the records of a split batch that are in no half yet
@@ -124,7 +124,8 @@ class Producers:
     def _wait_of_user(self, arrival: tuple[float, int], now: int) -> int:
         """How many µs a user of `sim.arrivals` has waited before this call of `send`.
 
-        A user waits for earlier users, in their own earlier sends, and from a failed send on.
+        This includes the wait for earlier users, the time in this user's earlier sends, and the
+        time since one of those has failed.
         """
         previous = self._latest_of_user.get(arrival)
         if previous is None:

@@ -63,7 +63,7 @@ class Library:
     def __init__(self) -> None:
         self.offsets: dict[Channel, dict[Key, int]] = defaultdict(dict)  # of each latest fetch
         self.groups: dict[Channel, str] = {}  # the group that each open connection has named
-        self.looked_up: set[tuple[str, Key]] = set()  # the commits that it has asked for
+        self.looked_up: set[tuple[str, Key]] = set()  # the groups and partitions in OffsetFetch
         self.interrupted: set[Channel] = set()  # it has sent JoinGroup since their latest fetch
         self.doubts: dict[Key, Doubt] = {}
 

@@ -4,8 +4,8 @@
       request 2   tea                the writes are  tea (1, 2),  cake (1, 3)  and  soup (3)
       request 3       cake soup
 
-writes.py first takes each batch in each request for a write of its own. This file replaces those
-that share records with the runs of records that have always travelled together.
+writes.py first treats each batch in each request as a separate write. This file splits those that
+share records, so that each write has only records that were together in all their requests.
 
 A record is a retry if it has the producer id, epoch and sequence number of an equal one. Otherwise,
 it must have the timestamp, key, value and headers of a record whose request has failed. Each failed
@@ -31,7 +31,7 @@ from minikafka.trace import Call, Event
 from minikafka.wire.messages.metadata import MetadataResponse
 
 CLOSING_US = 1_000 * MS
-"""How late a busy `sim.listen()` may notice a closed connection: four of its longest rounds."""
+"""How late a busy `sim.listen()` may notice a closed connection: 4 × its LONGEST_STEP_US."""
 SLOW_US = 100 * MS
 """The wait after which a client may give up a request. We assume that no timeout is shorter."""
 
@@ -56,13 +56,13 @@ class HangUps:
     """Finds the connections that a real client may have closed with a response unread.
 
     Such a connection has had a slow or unanswered request. Or the listener has stalled while it was
-    open, which hides how long the client has waited. Or a broker has left the client's metadata,
-    because librdkafka then closes even a healthy connection.
+    open, which hides how long the client has waited. Or the client's metadata has lost a
+    broker, because librdkafka then closes even a healthy connection.
     """
 
     def __init__(self, reports: list[Call]) -> None:
         self.hasty: dict[Channel, int] = {}  # the moment at which each such connection was closed
-        self.opened_us: dict[Channel, int] = {}  # of all connections
+        self.opened_us: dict[Channel, int] = {}  # the time of each connection's first request
         dates = pairwise(each for each in reports if each.kind == "date_set")
         jumps = [(new.time, new.what["ahead_us"] - old.what["ahead_us"]) for old, new in dates]
         self._stalls_us = [time for time, jump_us in jumps if jump_us >= SLOW_US] + [NEVER]
@@ -195,7 +195,7 @@ class Retries:
         return self._history.time_of(moment) - self._history.time_of(after) <= CLOSING_US
 
     def runs(self) -> Iterator[Write]:
-        """Split the batches that share records into runs of records that always stayed together."""
+        """Split the batches that share records into parts whose records always stayed together."""
         for write in self._regrouped:
             sends = [send for send in write.sends if send not in self.copies]
             for _, group in groupby(sends, self._journey_of):

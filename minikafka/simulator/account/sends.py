@@ -2,8 +2,8 @@
 
       Send … Send ─► Write ─► an Attempt for each request ─► a history's Batch for each append
 
-A field that ends in `_us` is a time in µs. Any other "when" is a moment, which is an index into the
-trace. Both are None if the thing has not happened, or if another library does not reveal it.
+A field that ends in `_us` is in µs. Any other "when" is a moment, which is an index into the trace.
+Both are None if the thing has not happened, or if another library does not reveal it.
 """
 
 from __future__ import annotations
@@ -49,8 +49,9 @@ class Write:
     """What has kept a batch from leaving after it was ready, or "" if nothing has.
 
     One of "leader" (none is known), "broker" (it cannot be reached), "connection" (a new one),
-    "producer id", "quota", "requests in flight" and "earlier batch". A batch that is not ready
-    yet has "linger". None if its producer does not report this.
+    "producer id", "quota", "requests in flight" and "earlier batch". Of several, it is the longest,
+    or the latest if the batch has never left. A batch that is not ready yet has "linger". None if
+    its producer does not report this.
     """
     acks: int | None = None
     data: Any = None  # its bytes in the latest request
@@ -59,10 +60,10 @@ class Write:
     positions: dict[Batch, int] = field(default_factory=dict)
     """How many other records precede these in each stored batch, if a retry has regrouped them."""
     outcome: str | None = "waiting"
-    """The batch's result as its producer knows it: "acknowledged", "failed" or "waiting".
+    """The batch's result as its producer knows it, or None if the trace does not show that.
 
-    It is "dropped" if the producer has died. None if a request of another library has failed,
-    because the library may retry or give up.
+    One of "waiting", "acknowledged", "failed", and "dropped" if the producer has died. It is None
+    after a request of another library has failed, because the library may retry or give up.
     """
     ended: int | None = None  # when it got that outcome
     error: str = ""  # the name of its error; for a real client, a broker's latest answer
@@ -95,7 +96,7 @@ class Write:
 
     @property
     def is_binding(self) -> bool:
-        """Whether Kafka promises to keep this batch: it is in no open or aborted transaction."""
+        """Whether this batch is in no open or aborted transaction, so it can count as lost."""
         return self.transaction in ("", "committed")
 
     @property

@@ -24,7 +24,7 @@ from minikafka.trace import Trace
 
 Row = dict[str, Any]
 WIDTH = 110
-"""The width of a printed table in characters. Columns that do not fit continue below."""
+"""The greatest width of a printed table in characters. Columns that do not fit continue below."""
 END_ROWS = 10
 """How many rows a long table prints from its beginning, and from its end."""
 DATA_COLUMNS = "key", "value"

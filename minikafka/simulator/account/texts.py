@@ -33,7 +33,11 @@ def text_of(data: bytes | None) -> str | None:
 
 
 def shortened(text: str) -> str:
-    """A printable, short form of a text. It keeps the end, which often tells values apart."""
+    """A text made printable, with its middle cut out if it is longer than MOST_CHARACTERS.
+
+    The end stays, because values often differ there. A long JSON object may first lose its field
+    names.
+    """
     text = without_json_escapes(text)
     if len(text) > MOST_CHARACTERS and text.startswith("{"):
         text = _without_names(text)

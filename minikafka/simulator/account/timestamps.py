@@ -1,4 +1,4 @@
-"""Estimates from a record's timestamp when a real client's program has sent the record.
+"""Estimates from a record's timestamp when a real client's program has called `send`.
 
 A program may choose any timestamp, so only a plausible one counts. The date runs ahead of virtual
 time (dates.py), and it jumps when the listener skips a stall. A date inside a stall becomes the
@@ -15,7 +15,7 @@ from minikafka.trace import Call
 ROUNDING_US = 3 * MS
 """How far a timestamp may be after its request, because timestamps and dates are rounded to ms."""
 BEFORE_CONNECTING_US = 1_000 * MS
-"""How long before a client's first connection its program may have sent a record."""
+"""How long before a client's first connection its program may have called `send`."""
 LONGEST_WAIT_US = 300_000 * MS
 """The longest time for which a record can plausibly wait in its producer.
 
@@ -34,7 +34,7 @@ class Timestamps:
         self._dates = [each.time + each.what["ahead_us"] for each in changes]  # to what, in µs
 
     def sent_us(self, client: str, timestamp_ms: int, left_us: int) -> int | None:
-        """The time at which a program has sent a record, judged by the record's timestamp.
+        """The time at which a program gave a record to its producer, judged by its timestamp.
 
         None if the timestamp is not plausible for a request that has left at `left_us`.
         """

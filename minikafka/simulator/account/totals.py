@@ -49,7 +49,7 @@ class Tally:
             for batch in write.appends[-1:]
             for offset in write.offsets_in(batch)
         ]
-        """The records that are lost in the end: the time in µs, partition, offset and epoch."""
+        """The time in µs, partition, offset and epoch of each once stored record that is lost."""
 
         twice = [write for write in writes.all if write.is_written_twice]
         self.duplicates = self._totals(

@@ -1,4 +1,4 @@
-"""The phrases with which waits.py explains why a consumer gets nothing. They follow its name."""
+"""The phrases with which waits.py explains why a consumer gets nothing. Most follow its name."""
 
 from typing import NamedTuple
 

@@ -60,7 +60,7 @@ class Wait(NamedTuple):
     has_ended: bool = False  # the consumer has stopped, so the sentence is in the past tense
     client: str = ""
     until_us: int = NEVER  # the sentence is false from then on, even if the trace has not grown
-    kill: int | None = None  # the moment of the kill that the sentence tells
+    kill: int | None = None  # the moment of the kill that the sentence mentions
 
 
 class Waits:
@@ -77,9 +77,9 @@ class Waits:
         self._sends = [send for send in sends if fate_of(send, account.last) == "waiting"]
 
     def at_end(self, sim: Any) -> list[Wait]:
-        """What each program and client still waits for, as sentences, the most useful first.
+        """Sentences about what programs and clients still wait for, and real clients' errors.
 
-        The newest consumer comes before the other clients, because its user has just tried it.
+        The programs come first, and then the newest consumer, because its user has just tried it.
         """
         consumers = [wait for wait in self._consumers if wait.has_ended or sim.now < wait.until_us]
         others = [*consumers[1:], *self._producers(sim.now)]
@@ -177,7 +177,10 @@ class Case:
     def _say(
         self, kind: str, text: Words | str, topic: str | None = None, **fields: object
     ) -> Wait:
-        """A `Wait` whose sentence is the client's name and then this text, in the right tense."""
+        """A `Wait` whose sentence begins with the client's name and ends with this text.
+
+        Between them, it may say that the client got nothing, or how the client has ended.
+        """
         client = self.client
         if isinstance(text, Words):
             text = self._in_tense(text, **fields)
@@ -202,7 +205,7 @@ class Case:
         return is_own_kill and moment in self._waits.strikes
 
     def _reasons(self) -> Iterator[Wait]:
-        """The reasons why the client gets no records, the best one first.
+        """The reasons why the client gets no records, in order of priority.
 
         Only the first is used, so each may assume that those before it do not apply.
         """

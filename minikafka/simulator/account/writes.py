@@ -1,4 +1,4 @@
-"""Follows each batch from its producer into the logs. This is the only reader of produce requests.
+"""Follows each batch from its producer, through its produce requests, into the logs.
 
 A request carries the same bytes object from the producer to the leader's append, so that object
 identifies a batch, even if another one has equal records.
@@ -266,7 +266,7 @@ class Writes:
     def _find_append(self, write: Write, attempt: Attempt) -> None:
         """Link an acknowledged batch to its copy in the log by offset, if no append is known.
 
-        A learner's broker may append a batch later than in the turn of its request.
+        A learner's broker may append a batch in a later step than the one that handles its request.
         """
         log = write.partition.logs.get(attempt.broker)
         if attempt.written is None and attempt.offset is not None and log is not None:
