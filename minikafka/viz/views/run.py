@@ -191,7 +191,8 @@ def _unit_of(us: float) -> tuple[str, float]:
 def settings_text(settings: Mapping[str, Any]) -> str:
     """Settings as text, such as "linger.ms = 20, request.timeout.ms = 3 s (Kafka: 30 s)".
 
-    No value is rounded.
+    Kafka's default follows only a timeout that is in KAFKA_MS and is shorter than that default. No
+    value is rounded.
     """
     parts = []
     for key, value in settings.items():
@@ -214,7 +215,10 @@ def _is_round(ms: int) -> bool:
 
 
 def listed(names: Iterable[str], noun: str = "") -> str:
-    """Different names as text, such as `A, B and C`. With a noun, more than three are counted."""
+    """Different names as text, such as `A, B and C`, or `4 members` if there is a `noun`.
+
+    The noun is used only for more than three names.
+    """
     *others, last = dict.fromkeys(names)
     if not others:
         return last

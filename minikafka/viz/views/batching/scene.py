@@ -44,7 +44,7 @@ class Try(TypedDict):
     request: int  # the id of the event that sent it, which all batches of a request share
     broker: str
     left: int  # when the request was sent
-    ended: int | None  # when the response came or the connection broke; None if not in time
+    ended: int | None  # when it was answered or broke; None unless that was before the batch's end
     error: str  # the error's name, "no answer", or ""
 
 
@@ -181,9 +181,9 @@ def _dots(
 def _omitted(
     run: Run, writes: list[Write], drawn: list[Write], since: int, until: int
 ) -> Iterator[list[Write]]:
-    """The undrawn batches that wait in a drawn partition in this time, as lists of neighbours.
+    """The undrawn batches that wait in the producer in this time, in lists of consecutive ones.
 
-    There can be many, because one slow batch makes the time axis long.
+    Only the drawn partitions count. One slow batch makes the time axis long, so there can be many.
     """
     for lane in lanes_of(drawn):
         waiting = [
@@ -231,7 +231,7 @@ def ended_us(run: Run, write: Write) -> int:
 def _strip(run: Run, writes: list[Write], since: int, until: int) -> Strip:
     """The overview of all batches of a large run, each marked as sent, unsent or in trouble.
 
-    A batch stands where it leaves, because a burst opens all its batches in the same µs.
+    A mark has the time of the first request, because a burst opens all its batches in the same µs.
     """
     marks = []
     for write in writes:
@@ -333,7 +333,10 @@ def _linger_us(write: Write) -> int:
 
 
 def _has_fixed_settings(write: Write) -> bool:
-    """Whether a batch's producer cannot change its settings. A tiny one can, at any time."""
+    """Whether a batch is from the engine's producer, whose settings cannot change.
+
+    A program may change the settings of a tiny producer at any time.
+    """
     return "bootstrap_servers" in (write.sends[0].settings or {})
 
 

@@ -121,7 +121,11 @@ class Batching(TimedView, files="batching"):
 
 
 def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
-    """The batches to draw, in a few partitions: those at the first trouble, or else the first."""
+    """The batches to draw, which are from at most MOST_LANES partitions.
+
+    If there are too many, it takes those around the first `send` that has blocked or failed, or
+    else around the first batch with an error or a long wait, or else the first ones.
+    """
     troubled = [write for write in sender.writes if is_in_trouble(write)]
     troubled = troubled or _unusually_slow(run, sender.writes)
     partitions = [write.partition for write in troubled] + lanes_of(sender.writes)

@@ -39,7 +39,7 @@ Route = TypedDict("Route", {"from": str, "to": str})
 
 
 class Ballot(Route, total=False):
-    """A request for a vote, or a leader's announcement, with its response.
+    """A Raft request with its response: for a vote, or to announce a term's beginning or end.
 
     Times are in µs since the run began. A key is missing if its event has not happened. `answered`
     and the keys after `known` are only for votes and pre-votes.
@@ -76,11 +76,14 @@ class Turn(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The time that the picture of an election covers, in µs since the run began."""
+    """When an election begins and ends, and how many other elections the run has.
+
+    Times are in µs since the run began. The picture goes on for up to AFTERMATH_US after `until`.
+    """
 
     since: int  # the start of the election
     until: int  # the voters' last change
-    others: int = 0  # the number of other elections, without the one that starts the cluster
+    others: int = 0  # without the election that starts the cluster
 
 
 class Quorum:
@@ -220,7 +223,7 @@ class Quorum:
         return any(won < time <= until for time, *_ in self.whole.quorum[winner])
 
     def _reigns(self) -> Iterator[tuple[int, int, str]]:
-        """From when and until when each winner has led, with its name.
+        """From when and until when each elected controller has led the quorum, with its name.
 
         A winner leads until it fails, takes another role, or is replaced.
         """

@@ -16,7 +16,7 @@ from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run, duration
 from minikafka.viz.views.view import Part, StoryView, refuse
 
-OPENING_MS = 2_900  # the built-in story opens just before its leader is killed
+OPENING_MS = 2_900  # the built-in story opens just before the quorum's leader is killed
 CRASH_MS = 3_000
 NO_PARTITION = (
     "has no meaning here, because the controllers elect one leader for the whole cluster; "
@@ -120,7 +120,7 @@ class Election(StoryView, instrument=Theatre, files="election"):
 
 
 def _kill_leader(theatre: Any) -> None:
-    """Kill the built-in story's leader at CRASH_MS. A learner's Kafka may have none by then."""
+    """Kill the controller quorum's leader at CRASH_MS, unless a learner's Kafka has none yet."""
     for event in reversed(theatre.sim.trace.of("quorum_role")):
         if event.time < CRASH_MS * MS and event.what["role"] == "Leader":
             theatre.act(f"{CRASH_MS} ms: kill {event.node}")

@@ -1,4 +1,4 @@
-"""The `Failover` view: the leader fails, and the records survive or are lost."""
+"""The `Failover` view: a partition's leader fails, and its records survive or are lost."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ACKS = {"1": 1, "all": -1}
 DELAYS_MS = (100, 100)
 TIMES_MS = (4_000, 4_080, 4_600, 12_000)
 FAULT_MS = 4_160
-"""When the built-in story's leader fails.
+"""When the partition's leader fails in the built-in story.
 
 By then, the followers have the second order, but their next fetch has not reached the leader.
 """
@@ -87,7 +87,10 @@ class Failover(ThreeLogs, files="failover"):
         return chosen, chosen.unanswered_at(moment)
 
     def _failure(self, partitions: list[Replicas]) -> tuple[Replicas, int]:
-        """The partition and moment of a new leader, or else of a leader's or follower's fault."""
+        """The partition to draw if no record was lost or repeated, and the moment of its failover.
+
+        Without a new leader, it takes the first fault of a leader, or else of a follower.
+        """
         for replicas in partitions:
             changes = replicas.changes(replicas.partition.leader)
             if changes:

@@ -31,7 +31,7 @@ from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
 
 OVERDUE_US = 500 * MS
-"""How long after fetch.max.wait.ms a fetch without an answer counts as lost."""
+"""How long after fetch.max.wait.ms a fetch counts as lost, if a real client then disconnects."""
 
 Exchange = tuple[Channel, int]  # with a correlation id
 Entries = dict[Key, Any]  # what a fetch asks of each partition
@@ -78,7 +78,7 @@ class Fetch:
 
     @property
     def sender(self) -> str:
-        """The consumer's name and settings, because another consumer may take the name later."""
+        """A key for the fetch's consumer. It has the settings, because a name may be used again."""
         return f"{self.consumer} {self.settings} {self.seen_settings}"
 
     def replace(self, time: int) -> None:
@@ -130,9 +130,9 @@ class Fetches:
             self._on_message(moment, event)
 
     def _why_closed(self, fetch: Fetch, event: Event) -> str:
-        """The reason for a fetch whose consumer has closed the connection.
+        """The label for why a fetch has ended, after its consumer has closed the connection.
 
-        The fetch is "lost", unless a real client has hung up before the answer was overdue.
+        It is "lost", unless a real client has disconnected before the answer was overdue.
         """
         is_due = event.time - fetch.sent > fetch.request.max_wait_ms * MS + OVERDUE_US
         if event.node not in self._account.outside or is_due:
@@ -199,7 +199,10 @@ class Fetches:
         self._update_earlier(fetch)
 
     def _update_earlier(self, fetch: Fetch) -> None:
-        """Note in a consumer's earlier fetches where a new one replaces them or jumps elsewhere."""
+        """Note in a consumer's earlier fetches what a new fetch reveals.
+
+        The consumer may have dropped their records, or may have jumped to another offset.
+        """
         latest = self._latest[fetch.consumer]
         for key, entry in fetch.asked.items():
             held = self._held[fetch.consumer].get(key)

@@ -76,7 +76,10 @@ class DrawnFetch(TypedDict):
 
 
 class Total(TypedDict):
-    """The sums for all fetches of a route, including the fetches that are not drawn."""
+    """The figures for the summary sentence, which count undrawn fetches too.
+
+    They cover one consumer's fetches from whichever broker serves the chosen partition.
+    """
 
     records: int  # how many have reached the consumer
     fetches: int  # how many have come back
@@ -100,18 +103,18 @@ class Scene(TypedDict):
 
     since: int  # where the time axis begins
     until: int
-    brokers: list[str]  # those that the route has used, in turn
+    brokers: list[str]  # those that have served the chosen partition, in turn
     client: str  # the consumer's name
-    has_other_brokers: bool  # the consumer also has fetches outside this route
+    has_other_brokers: bool  # the consumer also fetches other partitions from other brokers
     overall: int  # how many records it has got from all brokers; 0 without other brokers
     has_polls: bool  # it records its polls, or the story is built in
     least: int  # fetch.min.bytes, in bytes
     wait: int  # fetch.max.wait.ms, in µs
-    start: int  # the offset at which reading began, or 0 if that is unknown
+    start: int  # the offset at which reading began, or 0; see `Story._start`
     fetches: list[DrawnFetch]
-    newest: DrawnFetch  # the route's last fetch, even if it is not among `fetches`
+    newest: DrawnFetch  # the last fetch from those brokers, even if it is not among `fetches`
     dots: list[int]  # when each batch becomes readable; a sample if there are many
-    strip: Strip | None  # the whole route in small; None if all its fetches are drawn
+    strip: Strip | None  # an overview of all fetches from those brokers; None if all are drawn
     outages: list[Outage]
     kills: list[DrawnKill]  # of this consumer
     killed: str  # the sentences about all kills that concern these partitions or their groups
@@ -275,7 +278,11 @@ class Story:
         return escaped(f"Some of its fetches are left out.{advice}")
 
     def _start(self) -> int:
-        """The offset at which reading began, or 0 if the route's fetches do not show it."""
+        """The offset at which the consumer began to read, which its first fetch asks for.
+
+        It is 0 if the fetches cover several partitions, if the span begins after the run does, or
+        if that offset was out of range.
+        """
         key, *others = self.keys
         if others or self.run.since or self.first.refused is not None:
             return 0
@@ -294,7 +301,7 @@ class Story:
         return kills_to_tell(self.run.account, readers, topics, self.clients, self.run.before)
 
     def _kills_text(self, kills: list[Kill], clients: set[str] | None) -> str:
-        """The sentences about the kills, except for kills that the clients' waits already tell."""
+        """The sentences about killed consumers, unless those about waiting clients say the same."""
         kills = untold_kills(kills, waits_in(self.run, "fetches", clients)) if kills else []
         names = self.choice.names
         return escaped(kills_text(kills, lambda who: names.get(who, who), self.run.before))
@@ -441,7 +448,10 @@ def _kind_of(fetch: Fetch) -> str:
 
 
 def _worth_drawing(fetches: list[Fetch], down: list[Outage], kills: list[DrawnKill]) -> list[Fetch]:
-    """All fetches if they fit, or a few around a new leader, failure, outage, restart or record."""
+    """The fetches to draw: all if they fit, and otherwise ENLARGED consecutive ones.
+
+    Those are around the first change of broker, failure, outage, restart or record.
+    """
     busy = [number for number, fetch in enumerate(fetches) if fetch.pieces]
     if len(fetches) <= MOST_FETCHES and len(busy) <= MOST_BUSY:
         return fetches

@@ -17,7 +17,10 @@ from minikafka.viz.views.run import first_moment, moment_of
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
 WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
-"""The kinds of change that the summary explains. Leaving at the end of a program is not one."""
+"""The kinds of change that make the summary prefer a rebalance to later ones without them.
+
+So it skips members that only leave at the end of a program.
+"""
 
 
 class Move(NamedTuple):
@@ -119,8 +122,8 @@ class Plot:
     def _closed(self) -> int:
         """The moment at which the picture of the group ends, which is usually the span's last.
 
-        It ends earlier if the listener has disconnected the last members, because their removals
-        are then no news.
+        It ends earlier if the listener has disconnected the last members, because the group is
+        then certain to remove them.
         """
         changes = self.group.changes
         unplugged = [change.moment for change in changes if change.kind == "unplugged"]

@@ -59,7 +59,10 @@ class Sentences:
         causes = {self._causes(episode)[0] for episode in plot.told}
         count = min(len(plot.rebalances), len(plot.episodes))
         self._is_storm = count >= MANY_REBALANCES or len(causes) < len(plot.told)
-        """Whether the summary only counts the rebalances, because they are many or alike."""
+        """Whether the summary describes all rebalances together, instead of the latest one or two.
+
+        It does so if there are many, or if those two have the same cause.
+        """
 
     # --- names and numbers ---
     def members(self, clients: Iterable[str]) -> str:
@@ -74,7 +77,10 @@ class Sentences:
         return f"{noun} {listed(numbers)}"
 
     def _records(self, repeats: list[Read]) -> str:
-        """Words such as "3 uncommitted records", or "3 records" if one of them was committed."""
+        """Words for records that were read again, such as "3 uncommitted records".
+
+        They omit "uncommitted" if the group's committed offset was already past one of them.
+        """
         count = count_records(repeats)
         for read in repeats:
             if read.offset < self.plot.committed(read.partition, read.moment):
@@ -179,7 +185,10 @@ class Sentences:
         return paragraph(text, self._reason()) or "No member reads in this time."
 
     def _storm(self) -> list[str]:
-        """The sentences for many rebalances: their number, and their most common cause."""
+        """The sentences about all rebalances together: their number and their most common cause.
+
+        The last one says how long partitions had no reader after a real client had gone.
+        """
         plot = self.plot
         changes = [change for episode in plot.episodes for change in episode]
         ends = [change for change in changes if change.kind in ENDS]

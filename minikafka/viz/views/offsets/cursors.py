@@ -34,7 +34,7 @@ OUTSIDE_ENDINGS = ENDINGS | {"revoke": "gave up the partition", "left": "left it
 
 
 class Deed(NamedTuple):
-    """Something that has happened to a partition, such as a write, a read, a commit or a loss.
+    """Something that has happened to a partition, such as a write, a read or an offset commit.
 
     It usually concerns the offsets from `first` up to `end`. A reader that jumps goes from `first`
     to `end`, and a commit has its offset in `end`.

@@ -57,7 +57,11 @@ def equals_in(account: Account) -> dict[Sent, Sent]:
 
 
 def _records(account: Account) -> Iterator[Sent]:
-    """The records to search for duplicates: those that have a value, and that a log has kept."""
+    """The records to search for duplicates, among those that a log has kept.
+
+    It leaves out records without a value, those in an open or aborted transaction or a deleted
+    topic, and those of a producer that commits offsets in its transactions.
+    """
     exactly_once = set()
     for event in account.events:
         if event.kind == "sent" and isinstance(event.what.body, TxnOffsetCommitRequest):
@@ -119,7 +123,7 @@ def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tupl
 
 
 def _commit_times(account: Account) -> dict[str, list[int]]:
-    """The times in µs at which each consumer has asked for a commit that has succeeded."""
+    """The times in µs at which each consumer has sent an offset commit that has succeeded."""
     asked = {}
     times = defaultdict(list)
     for time, _, kind, _, what in account.events:

@@ -15,7 +15,11 @@ from minikafka.viz.views.run import Run, first_moment, moment_of
 
 
 def deeds_of(run: Run, partitions: list[Partition], equals: Iterable[Sent]) -> Iterator[Deed]:
-    """All changes to the logs, unsorted: writes, duplicates, commits, losses and deletions."""
+    """A `Deed` for everything that has happened to the partitions, except for reads and seeks.
+
+    They are unsorted, and cover writes, duplicates, lost and removed records, groups' offset
+    commits, added partitions, keys that have changed their partition, and deleted topics.
+    """
     writes = [*_writes(run), *_writes_of_brokers(run)]
     writes.sort(key=moment_of)
     yield from writes
@@ -39,7 +43,7 @@ def _append(kind: str, who: str, partition: Partition, batch: Batch, write: Writ
 
 
 def _writes(run: Run) -> Iterator[Deed]:
-    """A "write" `Deed` for each batch that the log keeps, or that its producer takes for written.
+    """A "write" `Deed` for each batch that the log keeps, or that was lost after it seemed written.
 
     A batch that never reaches the log also gets a "miss", and one that is there twice a "repeat".
     """

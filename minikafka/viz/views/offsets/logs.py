@@ -232,7 +232,10 @@ def record_of(batch: Batch | None, offset: int) -> Texts:
 
 
 def chosen_steps(kinds: Sequence[object], wanted: Sequence[int] = ()) -> list[int]:
-    """The indexes of the steps to replay: the `wanted`, the first of each kind, then the last."""
+    """The sorted indexes of the steps to replay, of which there are at most MOST_STEPS.
+
+    It prefers the `wanted`, then the first step of each kind, and then the latest steps.
+    """
     firsts: dict[object, int] = {}
     for number, kind in enumerate(kinds):
         firsts.setdefault(kind, number)

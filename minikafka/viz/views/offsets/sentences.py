@@ -127,7 +127,7 @@ class Sentences:
     def summary(
         self, deeds: list[Deed], notable: list[Deed], readers: set[str], kills: list[Kill]
     ) -> str:
-        """The text that sums up a run: the totals, then kills and surprises in order of time."""
+        """The text that sums up a run: the totals, then kills and `notable` events by time."""
         said = list(self._totals(deeds))
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
@@ -146,7 +146,7 @@ class Sentences:
         return paragraph(*said)
 
     def _facts_that_fit(self, notable: list[Deed], said: list[str]) -> dict[str, int]:
-        """A sentence and its moment for each kind of surprise, as far as the summary has room."""
+        """A sentence and its moment for each kind of `Deed`, as far as the summary has room."""
         has_moved_keys = any(deed.kind == "rekey" for deed in notable)
         facts: dict[str, int] = {}
         for kind, latest_first in groupby(notable, key=lambda deed: deed.kind):
@@ -234,7 +234,7 @@ def skew_text(run: Run, partitions: Collection[Partition]) -> str:
 
 
 def unfinished_text(logs: Logs, partitions: Collection[Partition], readers: Collection[str]) -> str:
-    """The sentence that a consumer has committed records that it has not passed on, or ""."""
+    """The sentence about consumed records that never reached the program's output topic, or ""."""
     counts: Counter[tuple[str, str]] = Counter()
     for moment, read, output in logs.unfinished.values():
         if read.partition in partitions and read.consumer in readers and moment > logs.run.before:

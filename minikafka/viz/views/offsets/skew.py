@@ -1,4 +1,4 @@
-"""Whether one partition has got most of its topic's records."""
+"""Whether one partition has got far more records than the other partitions of its topic."""
 
 from __future__ import annotations
 

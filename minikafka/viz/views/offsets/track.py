@@ -65,12 +65,12 @@ class Track:
         self.groups = self.all_groups[:MOST_READERS]
 
     def _ranked_readers(self, choice: Choice) -> list[str]:
-        """The partition's consumers, sorted by whether they have ended, and then by position."""
+        """The partition's consumers: first the active ones, beginning with the furthest behind."""
         last = {who: cursor.last for who, cursor in self.cursors.items() if who in choice.readers}
         return sorted(last, key=lambda who: (not last[who].is_reading, last[who].next))
 
     def _ranked_groups(self, choice: Choice) -> list[str]:
-        """The groups that have committed in the partition. Those in `readings` come first."""
+        """The groups that have committed an offset here. Those in `readings` come first."""
         groups = []
         for group, commits in self.commits.items():
             if group in choice.groups and first_moment(commits) <= self.run.last:

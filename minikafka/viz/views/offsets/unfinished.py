@@ -19,7 +19,7 @@ MOST_COMPARED = 500
 
 
 class Unfinished(NamedTuple):
-    """A record that a consumer has read and committed, but that its program has not passed on."""
+    """A record that a consumer has read and committed, but that its output topic lacks."""
 
     moment: int  # the consumer's end
     read: Read

@@ -1,4 +1,4 @@
-"""The faults of a run: servers and programs that were down or paused, and links that were cut."""
+"""A run's faults: servers and programs that were down or paused, cut links, and disconnections."""
 
 from __future__ import annotations
 

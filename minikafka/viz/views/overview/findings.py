@@ -1,4 +1,4 @@
-"""The overview's findings: sentences on what stands out in a run, each with a view that draws it.
+"""The overview's findings: sentences on what stands out in a run, and the views that draw it.
 
 What still blocks the run comes first, and then the worst of what has happened.
 """
@@ -29,7 +29,7 @@ from minikafka.viz.views.run import counted, duration, moment_of
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
-"""The least number of records for which a skew, a lag or an uncommitted backlog is reported."""
+"""How many records a skewed partition, a lag or the part above a high watermark needs to count."""
 SLOW_US = 1_000_000
 
 
@@ -52,7 +52,7 @@ def records_were(count: int, kind: str = "record") -> str:
 
 
 class Findings:
-    """Finds what stands out in a run. Iterating gives each `Finding`, the most important first."""
+    """Finds what stands out in a run. Iterating gives up to three `Finding`s of each kind."""
 
     def __init__(self, logs: Logs, readers: list[Reader], sends: list[Send]) -> None:
         self.run = run = logs.run
@@ -68,7 +68,7 @@ class Findings:
             self.topics[partition.topic].append(partition)
 
     def __iter__(self) -> Iterator[Finding]:
-        """The first finding of every kind, then the second of every kind, and then the third."""
+        """The findings in three rounds, each with one of every kind, the most important first."""
         kinds = [
             self._quorum(),
             self._vacancies(),
@@ -315,7 +315,10 @@ class Findings:
         return self.outages.lacks_leader(partition, self.run.last)
 
     def _failovers(self) -> Iterator[Finding]:
-        """The finding about the longest outage that has ended, or else about new leaders."""
+        """The finding about the longest past time in which a partition had no working leader.
+
+        Without such a time, it counts the partitions that have got a new leader.
+        """
         outages = [
             (until - since, partition)
             for partition in self.run.partitions

@@ -416,8 +416,8 @@ class Excerpt:
     def _isr(self) -> Iterator[tuple[int, list[str]]]:
         """The changes of the ISR, each with the moment at which the picture shows it.
 
-        A leader reports a smaller ISR only after the commit that it has allowed. So a change gets
-        the moment of its cause, if both have the same time.
+        A smaller ISR may raise the high watermark, but the leader reports the high watermark first.
+        So a change gets the moment of its cause, if both have the same time.
         """
         takeovers = set(self.partition.takeovers)
         for moment, isr in self.partition.isr:

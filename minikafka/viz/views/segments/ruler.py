@@ -120,7 +120,7 @@ class Rulers:
         return bars[::-1]
 
     def _contents(self, moment: int) -> dict[Segment, list[Copy]]:
-        """The batches of each file that exists, or that has left the log's start in the span."""
+        """The batches of each file that exists, or was deleted from the log's start in the span."""
         files = self._files
         start = files.log.start.at(moment)
         contents = {}
@@ -135,12 +135,16 @@ class Rulers:
         return run.until if moment == run.last else run.history.time_of(moment)
 
     def _stamp_us(self, copy: Copy, moment: int) -> int:
-        """A batch's timestamp in µs, converted to the run's clock as retention sees it then."""
+        """A batch's timestamp, in µs since the run began.
+
+        A real client's timestamp is a calendar date, so it is converted with the calendar that the
+        run has at this moment.
+        """
         stamp_ms, rest_us = divmod(self._stamps[copy], MS)
         return self._files.run.history.on_clock(stamp_ms, moment) * MS + rest_us
 
     def _date_us(self, copy: Copy) -> int:
-        """The date by which retention judges a batch: its largest timestamp, or else its append."""
+        """A batch's date for retention, in µs: its largest timestamp, or else its append time."""
         batch = copy.batch
         if batch.data and self._files.config.message_timestamp_type == "CreateTime":
             stamp_ms = read_header(batch.data).max_timestamp
