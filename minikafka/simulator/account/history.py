@@ -538,7 +538,7 @@ class History:
     def _on_sent(self, moment: int, node: str, message: Any) -> None:
         """Note a client's latest broker, and the offsets that an OffsetCommit response confirms.
 
-        The response counts only if its broker reports no commits, as a learner's tiny Kafka may.
+        The response counts only if its broker reports no commits, which a tiny Kafka can omit.
         """
         self._servers[node] = message.channel.server
         if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):

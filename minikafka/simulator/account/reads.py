@@ -58,7 +58,7 @@ class Doubt(NamedTuple):
 
 
 class Library:
-    """What the requests of another library's client show about its offsets and its groups."""
+    """The latest fetch offsets and the group names in another library's client's requests."""
 
     def __init__(self) -> None:
         self.offsets: dict[Channel, dict[Key, int]] = defaultdict(dict)  # of each latest fetch

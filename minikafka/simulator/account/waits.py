@@ -1,4 +1,4 @@
-"""Explains who still waits at the end of a run, and for what: "why does my consumer get nothing?"
+"""Explains what consumers, producers and programs still wait for at the end of a run.
 
 A consumer that has stopped is judged at that moment, so nothing later changes its answer. It counts
 only if it has got nothing, and no newer member of its group has read. A consumer that has read

@@ -215,7 +215,10 @@ class Outage(TypedDict):
 
 
 def outages(run: Run, brokers: set[str]) -> list[Outage]:
-    """The times in which these brokers were down or paused, up to the end of the chosen span."""
+    """An `Outage` for each time that one of these brokers went down or was paused.
+
+    Events after the chosen span are ignored, so the last outage may have no end.
+    """
     found = []
     current: dict[str, Outage] = {}
     for _, event in run.events_so_far(*DEATHS, "paused", "started", "resumed"):

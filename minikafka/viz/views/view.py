@@ -205,7 +205,7 @@ def _of_instrument(name: str, member: object) -> Any:
     """A method or a property for a view, which forwards to a `member` of the view's instrument."""
 
     def read(view: View) -> Any:
-        """The instrument's attribute of the same name."""
+        """The attribute with this name of the detailed widget that **more** opens."""
         return getattr(view._open_instrument(), name)
 
     def write(view: View, value: object) -> None:

@@ -145,7 +145,7 @@ def _worth_drawing(run: Run, sender: Sender) -> list[Write]:
 
 
 def _unusually_slow(run: Run, writes: list[Write]) -> list[Write]:
-    """The batches that took far longer than most, and at least half as long as the slowest."""
+    """The batches that took far longer than most, and more than half as long as the slowest."""
     later = [write for write in writes if write.waited_for != "producer id"]  # that wait is usual
     taken = {write: ended_us(run, write) - opened_us(run, write) for write in later}
     if not taken:

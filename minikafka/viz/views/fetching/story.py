@@ -401,9 +401,9 @@ def _choose_route(senders: list[list[Fetch]], keys: set[Key]) -> list[Fetch]:
 
 
 def _routes(fetches: list[Fetch], keys: set[Key]) -> Iterator[list[Fetch]]:
-    """For each partition, a consumer's fetches from whichever broker serves that partition.
+    """Yield each route: a consumer's fetches from whichever broker serves one partition.
 
-    Partitions that always have the same broker share one list.
+    Partitions that always have the same broker give only one route.
     """
     brokers: dict[Key, Timeline[str]] = {}
     for number, fetch in enumerate(fetches):

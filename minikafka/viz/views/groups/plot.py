@@ -1,4 +1,4 @@
-"""What `Groups` tells about a group: its latest rebalances, its pauses, and its repeated reads."""
+"""Finds the facts that `Groups` shows: a group's latest rebalances, pauses and repeated reads."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ def _failures(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int
 
 
 def _before_second_reads(account: Account, records: list[Sent]) -> Iterator[tuple[Sent, int]]:
-    """The records that a program has sent before it read its input again, and may send again.
+    """The records that a program has sent between two reads of one input, and may send again.
 
     Each comes with the time of that second read, in µs.
     """

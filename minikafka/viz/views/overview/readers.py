@@ -44,7 +44,7 @@ class Reader:
         """Record a consumer's new position in a partition.
 
         The first position also holds for all earlier moments, because its records were waiting
-        then.
+        then. A consumer's end is ignored if another consumer has taken over.
         """
         timeline = self.cursors.setdefault(partition, Timeline((node, cursor)))
         if not cursor.ended or timeline.last[0] == node:

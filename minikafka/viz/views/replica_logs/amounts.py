@@ -135,7 +135,10 @@ def counts_of(replicas: Replicas) -> dict[str, Timeline[int]]:
 
 
 def longest_wait(replicas: Replicas) -> Timeline[int]:
-    """The longest time so far from a write's first request to its acknowledgement, in µs."""
+    """A timeline of the longest wait so far from a write's request to its acknowledgement.
+
+    The wait is in µs, and counts from the first attempt.
+    """
     time_of = replicas.run.history.time_of
     longest = Timeline(0)
     for moment, write in sorted(_acknowledgements(replicas), key=itemgetter(0)):

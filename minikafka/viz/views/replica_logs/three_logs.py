@@ -157,7 +157,7 @@ class ThreeLogs(StoryView, instrument=Theatre):
         return {"runs": {"": scene}, "settings": small_print.settings(), "note": paragraph(*notes)}
 
     def _play(self, plans: Mapping[str, Plan], kafka: Any) -> None:
-        """Play and store the built-in story's runs."""
+        """Play each plan of the built-in story, and put its scene into `runs`."""
         self._plans = plans
         self._seed = SEED if kafka is None else TINY_SEED
         timeouts = {"broker_session_timeout_ms": TIMEOUT_MS, "request_timeout_ms": TIMEOUT_MS}

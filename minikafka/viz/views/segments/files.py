@@ -375,6 +375,7 @@ class Files:
         """The offset up to which the log is on the disk at each moment; None if it does not matter.
 
         It matters if the topic asks for flushes, or if its only copy is on a broker that has died.
+        For the tiny Kafka it is always None.
         """
         has_died = len(self.partition.logs) == 1 and self.deaths
         if self.is_tiny or not (has_died or "flush" in self.settings):
