@@ -1,7 +1,8 @@
 # make lab         install what the course needs, and open its contents page in JupyterLab
 # make test        linters, types, the fast tests, one real client, four notebooks (also: make check)
 # make test-all    that, and the slow tests: real clients, browsers and Apache Kafka where they are
-#                  present, and every notebook; of a large matrix, only a sample
+#                  present, and every notebook; of a large matrix, only a sample.
+#                  `make test-deterministic` and `make test-real-time` run one of its slow lanes
 # make soak        an hour of the rest, and of the long runs: new fault seeds, kill rounds, many
 #                  partitions; ARGS=--full runs all of it (tools/soak.py)
 # make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
@@ -37,8 +38,8 @@ SEED ?= 7
 # uv compiles no bytecode, so Python must be allowed to store it at the first import.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: setup ready lock lab check test test-all soak newest test-lowest notebooks site figures fidelity size \
-	configs format bench sim apache-kafka test-wine
+.PHONY: setup ready lock lab check test test-deterministic test-real-time test-all soak newest \
+	test-lowest notebooks site figures fidelity size configs format bench sim apache-kafka test-wine
 
 setup:
 	@tools/setup.sh $(VENV) $(or $(VERSIONS),locked)
@@ -83,15 +84,30 @@ lab:
 # their order, so that the servers of a folder end with it.
 PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 
-# conftest.py says which tests are slow.
+# conftest.py says which test is in which lane.
+QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak'
+DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not soak'
+# More workers would make the servers miss their timeouts on two cores.
+REAL_TIME := $(PYTEST) -n 2 -m 'real_time and not soak'
+
 test: ready
-	$(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak' -q $(ARGS)
+	$(QUICK) -q $(ARGS)
 
 check: test
 
-# The third worker uses the time in which the others wait for their servers.
+test-deterministic: ready
+	$(DETERMINISTIC) -q $(ARGS)
+
+test-real-time: ready
+	$(REAL_TIME) -q $(ARGS)
+
+# Each lane runs even if another has failed. pytest exits with 5 if ARGS selects none of a lane's
+# tests, which is an error only if that holds for all three.
 test-all: ready
-	$(PYTEST) -n 3 -m 'not soak' $(TESTS) $(ARGS)
+	@$(QUICK) $(TESTS) $(ARGS); codes=$$?; \
+	$(DETERMINISTIC) $(TESTS) $(ARGS); codes+=$$?; \
+	$(REAL_TIME) $(TESTS) $(ARGS); codes+=$$?; \
+	[[ $$codes == [05][05][05] && $$codes != 555 ]]
 
 soak: ready
 	@$(BIN)/python tools/soak.py $(ARGS)

@@ -1,11 +1,18 @@
-"""For every test and every notebook that is tested: which of them `make test` runs.
+"""For every test and every notebook that is tested: the lane in which it runs.
 
-`make test` leaves out the *slow* tests, and `make test-all` includes them. A test is slow if it
-takes longer than CONTRIBUTING.md allows, or needs a program that pip does not install. Give such a
-test `@pytest.mark.slow`, unless one of the lists below covers it.
+    quick          `make test`: every test that is not slow
+    deterministic  the slow tests that only compute, so a busy machine cannot make them fail
+    real-time      the slow tests with sockets, servers, browsers or other real timeouts
+
+The lanes run one after the other, because computing on all cores would starve the tests that have
+timeouts. A test is slow if it takes longer than CONTRIBUTING.md allows, or needs a program that
+pip does not install. Give such a test `@pytest.mark.slow`, or else `@pytest.mark.real_time`, which
+implies it, unless one of the lists below covers it.
 """
 
 import os
+import sys
+from collections.abc import Iterator
 from fnmatch import fnmatch
 from pathlib import Path
 
@@ -16,12 +23,11 @@ os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
 os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
 
 QUICK = "not slow and not soak"
-"""The `-m` of `make test`."""
+DETERMINISTIC = "slow and not real_time and not soak"
+"""The `-m` of the first two lanes in the Makefile."""
 
-SLOW_FILES = (
+REAL_TIME_FILES = (
     *(f"tests/{name}/*" for name in ("bench", "browser", "cli", "interop", "platforms")),
-    "tests/engine/watch/*",
-    "tests/lab/experiments/test_rehearsal.py",
     "tests/*_against_*.py",  # comparisons with Apache Kafka
     *(
         f"tests/connect/test_{name}.py"
@@ -29,7 +35,13 @@ SLOW_FILES = (
     ),
     "notebooks/*.ipynb",
 )
-SLOW_FIXTURES = {"browser", "shared"}
+SLOW_FILES = (*REAL_TIME_FILES, "tests/engine/watch/*", "tests/lab/experiments/test_rehearsal.py")
+REAL_TIME_IF_SLOW = (
+    *(f"tests/engine/{name}/*" for name in ("launch", "runtime", "security")),
+    "tests/simulator/listening/*",
+    "tests/testing/*",
+)
+REAL_TIME_FIXTURES = {"browser", "shared"}
 QUICK_NOTEBOOKS = (
     "notebooks/00_the_whole_game.ipynb",
     "notebooks/04_the_producer.ipynb",
@@ -38,8 +50,17 @@ QUICK_NOTEBOOKS = (
 )
 
 
-def is_slow_file(name: str) -> bool:
-    return name not in QUICK_NOTEBOOKS and any(fnmatch(name, each) for each in SLOW_FILES)
+def is_among(patterns: tuple[str, ...], file: str) -> bool:
+    return file not in QUICK_NOTEBOOKS and any(fnmatch(file, each) for each in patterns)
+
+
+def runs_in_real_time(item: pytest.Item, file: str) -> bool:
+    if hasattr(item, "cell") and "real-time" in item.cell.metadata.get("tags", ()):  # of nbval
+        return True
+    if item.get_closest_marker("slow") and is_among(REAL_TIME_IF_SLOW, file):
+        return True
+    fixtures = getattr(item, "fixturenames", ())
+    return is_among(REAL_TIME_FILES, file) or not REAL_TIME_FIXTURES.isdisjoint(fixtures)
 
 
 def pytest_collectstart(collector: pytest.Collector) -> None:
@@ -49,10 +70,10 @@ def pytest_collectstart(collector: pytest.Collector) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    fixtures = getattr(item, "fixturenames", ())
-    if is_slow_file(item.nodeid.partition("::")[0]) or SLOW_FIXTURES.intersection(fixtures):
-        item.add_marker("slow")
-    if hasattr(item, "cell") and "real-time" in item.cell.metadata.get("tags", ()):  # of nbval
+    file = item.nodeid.partition("::")[0]
+    if runs_in_real_time(item, file):
+        item.add_marker("real_time")
+    if item.get_closest_marker("real_time") or is_among(SLOW_FILES, file):
         item.add_marker("slow")
 
 
@@ -60,4 +81,27 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     """`make test` does not even import the slow files, because each worker would have to."""
     if config.getoption("markexpr") != QUICK:
         return None
-    return is_slow_file(collection_path.relative_to(config.rootpath).as_posix()) or None
+    return is_among(SLOW_FILES, collection_path.relative_to(config.rootpath).as_posix()) or None
+
+
+@pytest.fixture(scope="session")
+def ports_used(pytestconfig: pytest.Config) -> list[object]:
+    """The addresses that this process binds or connects to, noted in the deterministic lane."""
+    addresses: list[object] = []
+
+    def note(event: str, arguments: tuple[object, ...]) -> None:
+        if event in ("socket.bind", "socket.connect") and isinstance(arguments[1], tuple):
+            addresses.append(arguments[1])
+
+    if pytestconfig.getoption("markexpr") == DETERMINISTIC:
+        sys.addaudithook(note)
+    return addresses
+
+
+@pytest.fixture(autouse=True)
+def keep_sockets_out_of_the_deterministic_lane(ports_used: list[object]) -> Iterator[None]:
+    yield
+    if ports_used:
+        address = ports_used[0]
+        ports_used.clear()
+        pytest.fail(f"it has used {address}, so mark it `real_time`", pytrace=False)

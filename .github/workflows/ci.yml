@@ -14,8 +14,13 @@ concurrency:
 
 jobs:
   test:
+    name: ${{ matrix.lane }}
+    strategy:
+      fail-fast: false
+      matrix:
+        lane: [quick, deterministic, real-time]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       # Debian 12 as root, with git, make, and the Go that tests/interop/go/go.mod asks for.
       # Debian's own Go is too old. .ci/run installs the rest, including Python.
@@ -42,4 +47,4 @@ jobs:
           node-version: 24 # Debian 12's own is too old for ESLint
       - name: Let git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.lane }}

@@ -16,7 +16,7 @@ from .make_data import BEGAN_MS, CONFIGS, COUNT, QUOTA, TRIMMED, values
 RELEASES = sorted(Path(__file__).parent.glob("data-*.tar.xz"))
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 # Where a log begins is written down once a minute and at the end, as in Kafka.
 @pytest.mark.parametrize(("how", "first"), [("closed", TRIMMED), ("killed", 0)])

@@ -84,7 +84,7 @@ class Environment:
         return {name: path.read_bytes() for name, path in paths.items() if ".dist-info" not in name}
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")
 def test_pip_replaces_the_latest_release_completely(tmp_path: Path) -> None:
     release = unpack(LATEST_RELEASE, tmp_path / "release")

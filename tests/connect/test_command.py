@@ -80,7 +80,7 @@ def worker(tmp_path_factory):
         yield SimpleNamespace(url=url, ask=ask, folder=folder, address=broker.address)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_connector_files_copy_a_file(worker):
     out = worker.folder / "out.txt"
     wait_until(lambda: out.exists() and out.read_text(encoding="utf-8") == "one\n둘\n")
@@ -90,7 +90,7 @@ def test_the_connector_files_copy_a_file(worker):
     assert "no effect: plugin.path" in (worker.folder / "log").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_kafka_connect_py(worker):
     client = KafkaConnect(worker.url)
 
@@ -164,7 +164,7 @@ def test_bad_json_is_the_clients_fault(worker):
     assert worker.ask("POST", "/connectors", data="{}").status_code == 415
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_passwords_are_neither_returned_nor_logged(worker):
     config = {"connector.class": "Leaky", "url": "x://ann:s3cret@db", "pin": "s3cret-pin"}
     path, validate = "/connectors/leaky", "/connector-plugins/Leaky/config/validate"
@@ -187,7 +187,7 @@ def test_passwords_are_neither_returned_nor_logged(worker):
     assert "s3cret" not in log + "".join(each.text for each in responses)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_two_workers_create_a_name_once(worker):
     body = {"name": "둘 ?", "config": SINK, "initial_state": "STOPPED"}
     with command(worker.address, worker.folder) as second, ThreadPoolExecutor(6) as pool:
@@ -211,7 +211,7 @@ plugin.path=libs/connect-file.jar
 """
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_kafkas_quickstart_starts_only_its_connectors(worker, tmp_path):
     common = "name=local-file-{0}\nconnector.class=FileStream{1}\ntasks.max=1\n"
     files = {

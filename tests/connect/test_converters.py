@@ -58,7 +58,7 @@ def test_json_in_both_directions(value, schema, payload):
     assert JSON.from_bytes(json.dumps(json.loads(data), sort_keys=True).encode()) == (value, schema)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_apache_reads_our_records_and_we_read_its_records():
     needs("java", "javac")
     try:

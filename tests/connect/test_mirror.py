@@ -277,6 +277,7 @@ def test_faults_lose_nothing_and_no_group_skips(seed):
     play(seed)
 
 
+@pytest.mark.real_time
 def test_the_command_keeps_names_continues_and_refuses_to_mix():
     def mirror(source, target):
         script = (

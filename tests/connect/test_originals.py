@@ -24,7 +24,7 @@ from tests.waiting import wait_until
 HINT = "Apache Kafka's worker with the original connector, which works on a minikafka broker"
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_sample_of_the_cases(tmp_path):
     sample = [each for kind in cases.KINDS[:-1] for each in list(kind())[::7]]
     counts = judge.check([*sample, *cases.files()], tmp_path)
@@ -56,7 +56,7 @@ def refusal(config):
     return ""
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_no_setting_of_an_original_is_taken_for_a_misspelling(tmp_path):
     classes = [apache.POSTGRES, *TRANSFORMS]
     found = judge.originals([{"settings_of": each} for each in classes], tmp_path)
@@ -173,7 +173,7 @@ def test_a_tombstone_with_another_key_does_not_pass_value_to_key():
         step(Record("t", None, {"name": "x"}))
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_recipe_for_apaches_worker_with_debezium(tmp_path):
     """The page's files and its command. Only the addresses change, and Maven has the jars."""
     page = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")

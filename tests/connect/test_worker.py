@@ -204,6 +204,7 @@ def test_a_late_offset_does_not_replace_that_of_a_successor():
     assert offsets == [{"next": 1}, {"next": 4}]
 
 
+@pytest.mark.real_time
 def test_a_producer_with_a_lease_resets_its_connections():
     async def send(app):
         producer = app.producer(max_block_ms=100)

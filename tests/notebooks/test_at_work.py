@@ -65,7 +65,7 @@ def test_a_cell_that_fails_leaves_no_process(monkeypatch):
 
 
 @pytest.mark.sample(where=lambda chapter: chapter == "09")
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("chapter", PRINTING)
 def test_apache_kafka_gives_the_same_output(chapter, tmp_path, monkeypatch, capsys):
     pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")

@@ -11,7 +11,7 @@ from tests.notebooks.at_work import apache_kafka, log_of, wait_for_topic
 from tests.waiting import wait_until
 
 client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 
 @pytest.fixture(scope="module")

@@ -91,7 +91,7 @@ def aiokafka_defaults():
 DEFAULTS = java_defaults, librdkafka_defaults, kafka_python_defaults, aiokafka_defaults
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("client", CLIENTS)
 def test_a_column_has_the_defaults_of_its_client(client):
     column = CLIENTS.index(client)
@@ -105,7 +105,7 @@ def test_a_column_has_the_defaults_of_its_client(client):
             assert plain(defaults[other_name or name]) == plain(value), name
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_confluent_kafka_ignores_max_poll_records():
     client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
     assert [row[0] for row in ROWS if "ignored" in row] == ["`max.poll.records`"]
@@ -119,7 +119,7 @@ def test_confluent_kafka_ignores_max_poll_records():
             assert len(billing.consume(6, timeout=60)) == 6
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_other_python_clients_hash_a_key_as_java_does():
     """Chapter 01 says so."""
     kafka = pytest.importorskip("kafka", reason="needs kafka-python")

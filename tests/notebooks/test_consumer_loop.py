@@ -17,7 +17,7 @@ from tests.waiting import wait_until
 
 client = pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.real_time,
     pytest.mark.sample(where=lambda address, billing="09": address == SAMPLED[billing]),
 ]
 

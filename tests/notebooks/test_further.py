@@ -101,7 +101,7 @@ def test_the_service_of_chapter_15_sends_a_receipt_again_after_a_kill():
     assert counts.pop("ann-2") == (1, 2) and {*counts.values()} == {(1, 1)}
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_opening_of_chapter_21_has_the_bytes_of_its_own_login():
     names = variables("21")
     assert names["login_request"] in names["overheard"](names["plain"], "shop")
@@ -129,7 +129,7 @@ def test_the_folded_join_of_chapter_14_bills_each_order_at_the_latest_price():
     assert [bill.value for bill in driver.read("bills")] == [30, 40]
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("is_installed", [True, False])
 def test_the_real_client_of_chapter_21_logs_in_or_is_skipped(is_installed, monkeypatch, capsys):
     pytest.importorskip("trustme")
@@ -159,7 +159,7 @@ assert chart.data[0].x[-1] > 8, "without the quota, it takes a fraction of a sec
 """
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_real_cluster_of_chapter_20_does_what_its_text_says():
     """Its outputs differ from run to run, so nbval ignores them."""
     code = script("20").partition("# ## Exercises")[0]

@@ -329,7 +329,7 @@ def text_of(cell: dict[str, Any]) -> str:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @each_chapter
 def test_exercises_refuse_the_untouched_cell_and_accept_the_folded_answer(
     chapter: Chapter, monkeypatch: pytest.MonkeyPatch

@@ -9,7 +9,7 @@ import minikafka as mk
 from minikafka.engine.launch.ports import free_port
 from tests.waiting import wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 NOTEBOOK = Path(__file__).parents[2] / "notebooks/playground.ipynb"
 CELLS = json.loads(NOTEBOOK.read_bytes())["cells"]

@@ -20,7 +20,7 @@ from tests.notebooks.at_work import DRAWING, apache_kafka, cells_at_work, log_of
 from tests.waiting import wait_until
 
 pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 ADDED = {
     "01 murmur2": '"partitioner": "murmur2_random", ',

@@ -38,7 +38,7 @@ def run_twice(cells, folder):
 
 
 @pytest.mark.sample(where=lambda path: path.stem in SAMPLE)
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_each_cell_shows_the_same_when_it_runs_twice(path):
     stored = [cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"]

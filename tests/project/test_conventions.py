@@ -201,38 +201,44 @@ def test_the_lists_of_slow_files_name_files_that_exist() -> None:
     lists = runpy.run_path(str(ROOT / "conftest.py"))
     files = [path for folder in ("tests", "notebooks") for path in (ROOT / folder).rglob("*")]
     names = [path.relative_to(ROOT).as_posix() for path in files]
-    for pattern in (*lists["SLOW_FILES"], *lists["QUICK_NOTEBOOKS"]):
+    for pattern in (*lists["SLOW_FILES"], *lists["REAL_TIME_IF_SLOW"], *lists["QUICK_NOTEBOOKS"]):
         assert fnmatch.filter(names, pattern), pattern
 
 
 @pytest.mark.slow
-def test_ci_runs_each_test_of_test_all_once(
+def test_each_test_runs_in_one_lane_and_the_deterministic_one_refuses_sockets(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Uses the selections of the Makefile and of .ci/run on a small project."""
-    commands = "".join((ROOT / name).read_text("utf-8") for name in ("Makefile", ".ci/run"))
-    quick, whole, rest = re.findall(r"-m '(.*?)'", commands)
+    """Uses the selections of the Makefile on a small project."""
+    lanes = re.findall(r"-m '(.*?)'", (ROOT / "Makefile").read_text("utf-8"))
     pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
-    pytester.makeini("[pytest]\nmarkers = slow\n soak")
+    pytester.makeini("[pytest]\nmarkers = slow\n soak\n real_time")
     tests = """
-        import pytest
+        import pytest, socket
         def test_plain(): pass
         def test_page(browser): pass
         @pytest.mark.slow
+        def test_unmarked_server(): socket.create_server(("127.0.0.1", 0)).close()
+        @pytest.mark.slow
         def test_slow(): pass
+        @pytest.mark.real_time
+        def test_server(): pass
         @pytest.mark.soak
         def test_soak(): pass
     """
-    pytester.makepyfile(**{"tests/rules/test_a": tests, "tests/interop/test_b": tests})
+    files = {"tests/rules/test_a": tests, "tests/interop/test_b": "def test_client(): pass"}
+    pytester.makepyfile(**files)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
-    def selected(marks: str) -> list[str]:
-        lines = pytester.runpytest_subprocess("--collect-only", "-q", "-m", marks).outlines
-        return sorted(line for line in lines if "::" in line)
+    def selected(marks: str) -> set[str]:
+        output = pytester.runpytest_subprocess("--collect-only", "-q", "-m", marks).stdout.str()
+        return set(re.findall(r"::test_(\w+)", output))
 
-    assert selected(quick) == ["tests/rules/test_a.py::test_plain"]
-    assert len(both := sorted(selected(quick) + selected(rest))) == 6
-    assert both == selected(whole)
+    expected = [{"plain"}, {"unmarked_server", "slow"}, {"page", "server", "client"}]
+    assert [selected(lane) for lane in lanes] == expected
+    result = pytester.runpytest_subprocess("-m", lanes[1])
+    result.assert_outcomes(passed=2, errors=1)
+    result.stdout.fnmatch_lines(["*teardown of test_unmarked_server*", "*mark it `real_time`"])
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)

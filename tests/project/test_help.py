@@ -125,7 +125,7 @@ def address():
         yield broker.address
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_an_example_runs_and_has_the_results_in_its_comments(name, address, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -155,13 +155,13 @@ def follow(recipe, folder, ports=()):
             reader.follow(block.language, text)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("recipe", [each for each in RECIPES if each != "Change data capture"])
 def test_a_recipe_works(recipe, tmp_path):
     follow(recipe, tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_recipe_for_change_data_capture(tmp_path):
     from tests.connect.databases import postgres_server
 
@@ -172,7 +172,7 @@ def test_the_recipe_for_change_data_capture(tmp_path):
         follow("Change data capture", tmp_path, {"5432": server.port})
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("block", SCHEDULES, ids=lambda block: block.page)
 def test_a_schedule_runs(block, tmp_path):
     (tmp_path / "schedule.txt").write_text(block.text, encoding="utf-8")

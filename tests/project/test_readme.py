@@ -74,7 +74,7 @@ def test_each_figure_is_shown_on_a_page() -> None:
     assert {*shown, PREVIEW} == {path.name for path in ROOT.glob("figures/[!.]*")}
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("is_idempotent", [False, True])
 def test_the_real_client_writes_twice_unless_it_is_idempotent(is_idempotent: bool) -> None:
     code = readme.example("Offsets(sim)")
@@ -92,7 +92,7 @@ def test_the_animation_reaches_the_loss_within_five_seconds() -> None:
     assert min(float(whole) * float(part) for whole, part, text in groups if "is lost" in text) < 5
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_pytest_example_passes_with_the_plug_ins_that_are_installed_without_make(
     tmp_path: Path,
 ) -> None:
@@ -118,7 +118,7 @@ def address(tmp_path: Path) -> Iterator[str]:
         yield listening
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.skipif(not shutil.which("kcat"), reason="kcat is not installed")
 def test_kcat_reads_what_it_has_written(address: str, tmp_path: Path) -> None:
     lines = block("kcat -P")

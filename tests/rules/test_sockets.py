@@ -58,7 +58,7 @@ def lose_second_response(broker: Driver) -> None:
     node.respond = respond_or_close
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("rules", "expected"),
     [({}, VALUES), ({"batch_verdict": any_retry_is_new}, [*VALUES[:2], *VALUES[1:]])],

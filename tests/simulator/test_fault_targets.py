@@ -269,7 +269,7 @@ def test_the_theatre_can_fork_such_a_run(kafka):
     assert fork.trace.of("crashed") and fork.network.held.keys() == sim.network.held.keys()
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("kafka", ["engine", "tiny"])
 def test_they_work_beside_a_listener(kafka):
     sim = shop(kafka)

@@ -45,6 +45,7 @@ def run(tmp_path_factory):
     return run
 
 
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("command", "extra"),
     [

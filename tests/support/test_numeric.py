@@ -161,7 +161,7 @@ def test_an_answer_gets_the_same_verdict():
     assert lab.check("14.3", np.int64(1)).why == lab.check("14.3", 1).why
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_numbers_reach_the_process_of_a_test_broker():
     with run_broker(num_partitions=np.float32(2)) as broker:
         broker.delay_response("Metadata", np.float32(1), times=np.int8(1))

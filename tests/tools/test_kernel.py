@@ -25,7 +25,7 @@ def test_two_builds_have_the_same_bytes(tmp_path: Path) -> None:
     assert first.parent.name == second.parent.name  # it is the hash of all files
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_without_node_the_kernel_has_no_bytecode_and_the_build_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -38,7 +38,10 @@ FILES = {
 }
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform == "win32", reason="needs nice")]
+pytestmark = [
+    pytest.mark.real_time,
+    pytest.mark.skipif(sys.platform == "win32", reason="needs nice"),
+]
 
 
 @pytest.fixture

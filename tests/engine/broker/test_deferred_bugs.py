@@ -50,7 +50,7 @@ def test_the_client_retries_and_succeeds(monkeypatch, owner, name):
         assert (failed, broker.failure) == ([name], None)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_produce_request_that_was_put_off_is_guarded_too(monkeypatch):
     failed = once(monkeypatch, Partition, "append")
     with mk.local_broker() as broker:

@@ -18,7 +18,7 @@ from minikafka.engine.launch.serve import local_broker
 from minikafka.engine.producer.producer import Producer
 from minikafka.engine.runtime.tcp import Driver
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 T0 = ("t", 0)
 FORKS = "ignore:This process:DeprecationWarning"  # Python 3.12 warns of forks with threads

@@ -26,7 +26,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
 from tests.waiting import wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 
 def serve(data: Path, listen: str) -> Driver:

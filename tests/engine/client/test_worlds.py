@@ -744,7 +744,7 @@ def test_without_acks_too_a_slow_network_makes_send_wait() -> None:
         hasty.send("t", b"x" * 10_000)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_without_acks_too_a_broker_that_stands_still_makes_send_wait() -> None:
     with local_broker() as broker:
         assert broker.address is not None
@@ -813,7 +813,7 @@ def test_a_producer_that_is_interrupted_in_the_middle_of_send_can_be_closed() ->
     assert done.stdout == "over\n", done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_late_callback_that_meets_the_end_is_made_once() -> None:
     with local_broker() as broker:
         assert broker.address is not None

@@ -136,7 +136,7 @@ def _has_read(group: Group, count: int) -> bool:
 # --- sharing partitions --------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("assignor", ["range", "roundrobin", "sticky", "cooperative-sticky"])
 def test_members_share_the_partitions_and_read_every_record_once(
     group: Group, assignor: str
@@ -292,7 +292,7 @@ def test_an_empty_poll_takes_exactly_its_timeout(seed: int) -> None:
     group.close()
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_poll_waits_its_time_when_the_wall_clock_jumps(monkeypatch: pytest.MonkeyPatch) -> None:
     """This happens when a virtual machine resumes or a time server corrects the clock."""
     now_ns = time.time_ns
@@ -441,7 +441,7 @@ def test_who_is_not_a_member_gets_a_clear_error(group: Group) -> None:
 # --- ends and interruptions ----------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_wakeup_of_another_thread_ends_the_call_that_waits() -> None:
     with local_broker(**PROMPT) as broker:
         group = Group(broker.address or "", None)
@@ -488,7 +488,7 @@ def test_a_forgotten_consumer_leaves_its_group() -> None:
         assert [read(address) for _ in range(3)] == [1, 1, 1]
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_notebook_cell_that_was_interrupted_can_run_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -513,7 +513,7 @@ def interrupt(*arguments: object) -> bool:
     raise KeyboardInterrupt
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_long_wait_for_other_members_is_explained(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

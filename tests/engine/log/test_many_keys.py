@@ -19,7 +19,7 @@ from minikafka import Admin, Consumer, NewTopic, Producer
 from minikafka.bench.servers import Minikafka
 from minikafka.engine.log.checkpoint import CLEANER_OFFSETS
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 KEYS = int(os.environ.get("MINIKAFKA_KEYS", "40000"))
 REPLACED = range(0, KEYS, 10)

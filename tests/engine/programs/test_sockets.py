@@ -54,7 +54,7 @@ def threads_of(name):
     return [each for each in threading.enumerate() if each.name.startswith(name)]
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_one_function_runs_on_sockets_and_in_the_simulator(address):
     sim = mk.Simulator()
     sim.broker()

@@ -21,7 +21,7 @@ from minikafka.testing.cluster import cluster_drivers
 from minikafka.testing.faults import Rules
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.real_time,
     pytest.mark.skipif(sys.platform != "linux", reason="names the system calls of Linux"),
 ]
 

@@ -59,7 +59,7 @@ def test_an_abort_that_is_fenced_does_not_hide_ctrl_c(sim, producer):
         raise KeyboardInterrupt
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_ctrl_c_shortens_the_wait_for_an_abort_on_sockets(monkeypatch):
     limits_ms = []
 

@@ -30,7 +30,7 @@ def librdkafka(address, name):
     return producer, producer.produce
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("client", [ours, librdkafka])
 def test_a_transaction_commits_once_despite_lost_messages(running, client):
     topic = running.topic()

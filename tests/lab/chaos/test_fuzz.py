@@ -78,6 +78,7 @@ def test_what_was_found_once_is_refused_for_good() -> None:
         assert error is None, path.name
 
 
+@pytest.mark.real_time
 def test_a_live_broker_stands_a_siege() -> None:
     with local_broker() as broker:
         assert broker.address is not None

@@ -178,6 +178,7 @@ def test_a_broker_that_is_down_keeps_its_rack():
     assert failures(Snapshot.of(real.admin()))["rack b"] == (11, 14)
 
 
+@pytest.mark.real_time
 def test_a_cluster_that_cannot_list_fenced_brokers_is_copied_too(monkeypatch):
     def learn(connections, connection, now, response):
         for api in response.api_keys:
@@ -191,6 +192,7 @@ def test_a_cluster_that_cannot_list_fenced_brokers_is_copied_too(monkeypatch):
         assert [node.rack for node in Snapshot.of(broker.address).nodes] == ["a"]
 
 
+@pytest.mark.real_time
 def test_the_chapters_cluster_starts_with_all_brokers_and_ends_with_its_variable():
     cluster = RealCluster()
     processes = [node.process for node in cluster._cluster.nodes.values()]
@@ -249,6 +251,7 @@ def test_a_bad_snapshot_is_refused_with_the_cause(call, tmp_path, change, why):
     assert why in done.errors
 
 
+@pytest.mark.real_time
 def test_the_command_reads_a_real_broker_and_its_snapshot_works_without_it(
     call, tmp_path, monkeypatch
 ):

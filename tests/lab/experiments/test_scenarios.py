@@ -137,7 +137,7 @@ def partition_logs(files: Files) -> dict[str, str]:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("name", ["batches", "segments"])
 def test_both_worlds_leave_the_same_bytes(name: str) -> None:
     sim = scenarios.run(name, 7)

@@ -8,7 +8,7 @@ import pytest
 
 from figures import figures
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 FOLDER = Path(__file__).parents[3] / "figures"
 

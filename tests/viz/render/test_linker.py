@@ -47,7 +47,7 @@ def test_no_two_files_have_the_same_name() -> None:
     assert {*files_in().values()} == {*VIZ.rglob("*.js"), *VIZ.rglob("*.css")}
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_every_module_exports_what_it_exports_in_node(tmp_path: Path) -> None:
     needs("node")
     shutil.copytree(VIZ, tmp_path / "viz", ignore=shutil.ignore_patterns("mount.js", "*.py*"))
@@ -93,7 +93,7 @@ def test_any_other_form_is_refused(tmp_path: Path, source: str, reason: str) -> 
         linked("a", tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     "command", ["prettier --check", "eslint --config tools/javascript/eslint.config.cjs"]
 )
@@ -106,7 +106,7 @@ def test_checker_finds_nothing(command: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_eslint_can_name_a_finding() -> None:
     """With too old a Node.js, it passes clean code, and crashes at its first finding."""
     needs("node", "npm")

@@ -81,6 +81,7 @@ def test_election_says_that_the_leader_was_cut_off(sim):
     assert f"the leader, node {leader}, was cut off from nodes {others}." in Election(sim).text()
 
 
+@pytest.mark.real_time
 def test_a_loop_of_cuts_is_one_fault_in_a_run_that_has_listened(sim):
     sim.listen().close()
     cut(sim, (1, 2), (1, 3), gap_ms=1)

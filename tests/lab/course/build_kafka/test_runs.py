@@ -80,6 +80,7 @@ def sell_for_real():
     assert all(row["fate"] == "stored" and row["acknowledged_ms"] for row in rows)
 
 
+@pytest.mark.real_time
 def test_a_real_client_survives_the_learners_leader(capfd):
     sell_for_real()
     printed, errors = capfd.readouterr()

@@ -7,7 +7,7 @@ import pytest
 
 from minikafka.lab import real_process
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 
 def test_the_cell_shows_the_output_and_the_error(capsys):

@@ -104,7 +104,7 @@ async def round_trip(servers):
         return record.offset, record.value, 0 <= time.time() - record.timestamp / 1_000 < 30
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_aiokafka_works_in_both_worlds():
     with mk.local_broker() as broker:
         real = mk.run(mk.asyncio_program(round_trip), broker.address)

@@ -55,7 +55,7 @@ WAITS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("catch", ["except KeyError", "except Exception", "except"])
 @pytest.mark.parametrize("name", WAITS)
 def test_a_real_wait_ends_in_an_error_with_its_line(run, impatient, tmp_path, name, catch):
@@ -82,7 +82,7 @@ def error_of(main):
     return str(process.error)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_an_asyncio_program_cannot_wait_either(impatient):
     async def main(servers):
         while True:
@@ -94,7 +94,7 @@ def test_an_asyncio_program_cannot_wait_either(impatient):
     assert __file__ in error_of(main)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_computing_gets_one_message_and_no_error(run, impatient, monkeypatch, capfd):
     monkeypatch.setattr(watchdog, "LONG_TICKS", 4)
     notes_of(run("end = time.process_time() + 2\nwhile time.process_time() < end: pass"))
@@ -102,7 +102,7 @@ def test_computing_gets_one_message_and_no_error(run, impatient, monkeypatch, ca
     assert "has stopped the simulator's clock for 0.4 s, at line 3 of" in message
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_script_may_wait_for_a_real_thread_that_computes(run, impatient):
     def compute():
         end = time.process_time() + 2
@@ -117,7 +117,7 @@ def test_a_script_may_wait_for_a_real_thread_that_computes(run, impatient):
         notes_of(run("import lock; lock.acquire()", modules={"lock": lock}))
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_library_may_wait_while_it_is_imported(run, impatient, tmp_path, monkeypatch):
     (folder := tmp_path / "site-packages").mkdir()
     (folder / "sluggish.py").write_text("import select; select.poll().poll(1500)")
@@ -125,7 +125,7 @@ def test_a_library_may_wait_while_it_is_imported(run, impatient, tmp_path, monke
     notes_of(run("import sluggish"))
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_debugger_may_wait(run, impatient):
     reader, writer = os.pipe()
     text = "import pdb, keys; pdb.Pdb(stdin=keys, stdout=sys.stdout).set_trace()\nnotes.add(1)"
@@ -134,14 +134,14 @@ def test_a_debugger_may_wait(run, impatient):
         assert notes_of(run(text, modules={"keys": SimpleNamespace(readline=keys.readline)})) == [1]
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_wait_outside_of_the_main_thread_gets_a_message(run, impatient, capfd):
     with ThreadPoolExecutor() as pool:
         notes_of(pool.submit(run, "import select; select.poll().poll(3000)").result())
     assert "operating system, as it does at line 2 of" in capfd.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     "start",
     [
@@ -175,7 +175,7 @@ def test_uvloop_is_simulated(run, start):
     assert asyncio.get_event_loop_policy() is policy
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_real_uvloop_is_refused_and_works_afterwards(run, monkeypatch):
     import uvloop
 
@@ -191,7 +191,7 @@ def test_a_real_uvloop_is_refused_and_works_afterwards(run, monkeypatch):
     assert "real loop of uvloop" in str(run("import uvloop").error)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_many_short_waits_get_a_message(run, impatient, capfd):
     run("import select\nwhile True: select.poll().poll(150); time.sleep(1)", 40_000)
     assert "keeps waiting in real time" in capfd.readouterr().err
