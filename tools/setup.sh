@@ -20,17 +20,24 @@ if [[ ${2:-lab} == lab && ${is:-lab} != lab ]]; then
     mode=$is
 fi
 
-# The folder of the packages. It changes when the clone moves, or the system gets a newer Python.
-place() {
-    "$venv/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))' 2>/dev/null
+# The folder of the packages, and their names. The folder changes when the clone moves, or when
+# the system gets a newer Python.
+contents() {
+    local folder
+    folder=$("$venv/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
+    echo "$folder"
+    ls "$folder" | sed -n 's/-[^-]*[.]dist-info$//p'
+}
+
+# The user may add packages, or change their versions. But `uv sync` also removes some.
+is_complete() {
+    [[ -s $venv/.contents ]] && ! grep -qvxFf <(contents 2>/dev/null) "$venv/.contents"
 }
 
 # The installed metadata holds a copy of the version, which `minikafka --version` prints.
-# JupyterLab is gone after `uv sync`.
 if [[ $is == "$mode" && $ready -nt pyproject.toml && $ready -nt requirements.lock \
     && $ready -nt requirements-lab.lock && $ready -nt tools/setup.sh \
-    && $ready -nt minikafka/version.py && -e $venv/bin/jupyter-lab \
-    && $(place) == "$(cat "$venv/.place" 2>/dev/null || echo unknown)" ]]; then
+    && $ready -nt minikafka/version.py ]] && is_complete; then
     exit
 fi
 
@@ -47,10 +54,18 @@ is_new_enough() {
     succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))'
 }
 
-# uv makes environments without pip, and so does Debian's Python without python3-venv.
-can_install() {
-    succeeds pip --version || succeeds "$venv/bin/python" -m ensurepip --default-pip \
-        || succeeds uv --version
+find_uv() {
+    uv=$venv/bin/uv
+    succeeds "$uv" --version || uv=uv
+    succeeds "$uv" --version
+}
+
+is_usable() {
+    # Without its pyvenv.cfg, an environment would install into the Python that has made it.
+    local is_own='import os, sys; sys.exit(not os.path.samefile(sys.prefix, sys.argv[1]))'
+    is_new_enough "$venv/bin/python" && succeeds "$venv/bin/python" -c "$is_own" "$venv" || return
+    # uv makes environments without pip, and so does Debian's Python without python3-venv.
+    succeeds pip --version || succeeds "$venv/bin/python" -m ensurepip --default-pip || find_uv
 }
 
 create_with_any_python() {
@@ -83,7 +98,7 @@ create() {
     trap - EXIT
     if [[ -n $earlier ]]; then
         echo "The earlier $venv has no working Python 3.11 or newer, or cannot install packages." \
-             "It is kept as $earlier, which you can delete."
+             "It is kept as $earlier, with any packages that you have added."
     fi
     if ! "$venv/bin/python" -c 'import sys; sys.exit(sys.version_info.minor > 15)'; then
         echo "minikafka is tested up to 3.15. With this newer Python, some packages may need a" \
@@ -116,7 +131,7 @@ for file in (venv / "bin").iterdir():
 END
 }
 
-if is_new_enough "$venv/bin/python" && can_install; then
+if is_usable; then
     correct_paths
 else
     create
@@ -182,9 +197,7 @@ if is_configured_for_pip_alone; then
     use_pip "An index or a proxy is configured only for pip"
 elif get_uv; then
     uv=$venv/bin/uv
-elif succeeds uv --version; then
-    uv=uv
-else
+elif ! find_uv; then
     use_pip "uv cannot be installed"
 fi
 
@@ -213,5 +226,5 @@ case $mode in
         exit 2
         ;;
 esac
-place > "$venv/.place"
+contents > "$venv/.contents"
 echo "$mode" > "$ready"

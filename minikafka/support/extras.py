@@ -14,7 +14,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from importlib.util import find_spec
 from pathlib import Path
 from types import ModuleType
 
@@ -43,19 +44,21 @@ def install_hint(extra: str) -> str:
     from urllib.parse import urlsplit
     from urllib.request import url2pathname
 
-    in_clone = f'run pip install ".[{extra}]" in the clone of minikafka'
-    try:
-        origin = json.loads(distribution("minikafka").read_text("direct_url.json") or "{}")
-    except PackageNotFoundError:
-        return in_clone
+    pip = "pip"
+    origin: dict[str, object] = {"dir_info": {}}  # a clone, unless an installer has noted otherwise
+    with suppress(PackageNotFoundError):
+        installed = distribution("minikafka")
+        origin = json.loads(installed.read_text("direct_url.json") or "{}")
+        if (installed.read_text("INSTALLER") or "").strip() == "uv" and not find_spec("pip"):
+            pip = "uv pip"
     if "dir_info" in origin or "vcs_info" in origin:
-        return in_clone
-    url = origin.get("url", "")
+        return f'run {pip} install ".[{extra}]" in the clone of minikafka'
+    url = str(origin.get("url", ""))
     is_gone = url.startswith("file:") and not Path(url2pathname(urlsplit(url).path)).exists()
     if url.endswith(".whl") and not is_gone:
-        return f'run pip install "minikafka[{extra}] @ {url}"'
+        return f'run {pip} install "minikafka[{extra}] @ {url}"'
     wheel = f"minikafka-{__version__}-py3-none-any.whl"
-    return f'run pip install "./{wheel}[{extra}]" in the folder that has this file'
+    return f'run {pip} install "./{wheel}[{extra}]" in the folder that has this file'
 
 
 def require_versions(what: str, lowest: dict[ModuleType, str]) -> None:

@@ -96,7 +96,7 @@ def test_only_the_drivers_touch_the_world() -> None:
 def test_text_files_name_their_encoding() -> None:
     """The default is cp949 or cp1252 on many Windows machines."""
     opens_text = re.compile(r"""(open|.*\.(read|write)_text)\(|(.*\.open|click\.File)\('[rwa]'""")
-    is_explicit = re.compile(r"encoding|'(utf|ascii|latin)|'[rwa]b'")
+    is_explicit = re.compile(r"encoding|'(utf|ascii|latin)|'[rwa]b'|read_text\('")
     calls = [
         f"{path.relative_to(ROOT)}:{node.lineno}"
         for path in [*SOURCES, *ROOT.glob("notebooks/src/*.py")]

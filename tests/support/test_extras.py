@@ -160,6 +160,9 @@ def test_the_hint_names_the_wheel_from_which_it_was_installed(tmp_path, monkeypa
     assert f'install "./{wheel.name}[lab]"' in install_hint("lab"), "it is no longer there"
     wheel.touch()
     assert install_hint("lab") == f'run pip install "minikafka[lab] @ {wheel.as_uri()}"'
+    (info / "INSTALLER").write_text("uv")
+    monkeypatch.setitem(sys.modules, "pip", None)
+    assert install_hint("lab").startswith("run uv pip install")
 
 
 def test_everything_else_loads_and_has_help(run):

@@ -14,6 +14,7 @@ ROOT = Path(__file__).parents[2]
 FAKE = """#!/bin/sh
 case "{name} $*" in
     "uv --version") [ -n "$HAS_UV" ] ;;
+    *purelib*) echo ~/packages ;;
     *"config list") echo "$SETTINGS" ;;
     ${{FAILS:-nothing}}) exit 1 ;;
     *--require-hashes*.lock*) echo {name} $(echo "$*" | grep -o '[a-z-]*[.]lock') >> ~/notes ;;
@@ -33,8 +34,10 @@ def write_command(path, text):
 def set_up(tmp_path):
     """Runs the script, and returns who has installed which lock file."""
     (tmp_path / "bin").mkdir()
-    for file, name in ("python", "pip"), ("uv", "uv"), ("jupyter-lab", ""):
+    for file, name in ("python", "pip"), ("uv", "uv"):
         write_command(tmp_path / "bin" / file, FAKE.format(name=name))
+
+    (tmp_path / "packages/plotly-6.0.dist-info").mkdir(parents=True)
 
     def set_up(*mode, **variables):
         (tmp_path / "notes").write_text("")
@@ -70,9 +73,13 @@ def test_pip_installs_only_if_uv_cannot(set_up, variables, installer):
     assert set_up("lab", **variables) == f"{installer} requirements-lab.lock"
 
 
-def test_packages_that_another_tool_has_removed_are_installed_again(set_up, tmp_path):
+def test_only_a_removed_package_makes_it_install_again(set_up, tmp_path):
     set_up("lab")
-    (tmp_path / "bin/jupyter-lab").unlink()
+    (tmp_path / "packages/mine-1.0.dist-info").mkdir()
+    newer = tmp_path / "packages/plotly-7.0.dist-info"
+    (tmp_path / "packages/plotly-6.0.dist-info").rename(newer)
+    assert set_up("lab") == ""
+    newer.rmdir()
     assert set_up("lab") == "uv requirements-lab.lock"
 
 
@@ -106,9 +113,11 @@ def test_an_environment_without_pip_gets_it_and_its_commands_survive_two_moves(t
 @pytest.mark.slow
 def test_a_broken_environment_is_kept_and_the_first_python_that_can_makes_a_new_one(tmp_path):
     venv, first, second = tmp_path / ".venv", tmp_path / "python3.11", tmp_path / "python3.12"
+    python = shlex.quote(sys.executable)  # as without a pyvenv.cfg, its packages are elsewhere
     write_command(venv / "bin/mine", "")
+    write_command(venv / "bin/python", f'#!/bin/sh\n[ "$1" != -c ] || exec {python} "$@"\n')
     write_command(first, '#!/bin/sh\n[ "$2" != venv ]\n')
-    write_command(second, f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+    write_command(second, f'#!/bin/sh\nexec {python} "$@"\n')
     assert "install python3-venv" in set_up_offline(venv, PYTHON=str(first))
     assert (venv / "bin/mine").exists(), "a failure changes nothing"
     said = set_up_offline(venv, PYTHON="", PATH=f"{tmp_path}:{os.environ['PATH']}")
