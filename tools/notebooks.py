@@ -31,7 +31,9 @@ import json
 import os
 import subprocess
 import sys
+import tokenize
 from copy import deepcopy
+from io import StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -119,7 +121,7 @@ def _build(source: Edition, *, check: bool, record: bool) -> bool:
 def keep_recordings(notebook: Notebook, stored: Notebook) -> None:
     """Give the cells that differ in every run their stored outputs, unless their code is new."""
     new_cells, old_cells = _real_cells(notebook), _real_cells(stored)
-    if [cell.source for cell in new_cells] != [cell.source for cell in old_cells]:
+    if [*map(_tokens, new_cells)] != [*map(_tokens, old_cells)]:
         return
     for new, old in zip(new_cells, old_cells, strict=True):
         if VARIES in new.metadata.tags:
@@ -127,6 +129,12 @@ def keep_recordings(notebook: Notebook, stored: Notebook) -> None:
             for output in new.outputs:
                 if "execution_count" in output:
                     output.execution_count = new.execution_count
+
+
+def _tokens(cell: Notebook) -> list[str]:
+    """A cell's code without its comments, which cannot change its output."""
+    tokens = tokenize.generate_tokens(StringIO(cell.source + "\n").readline)
+    return [each.string for each in tokens if each.type not in (tokenize.COMMENT, tokenize.NL)]
 
 
 def _real_cells(notebook: Notebook) -> list[Notebook]:

@@ -390,8 +390,9 @@ def test_a_notebook_has_the_cells_of_its_script(path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("changed", "is_kept"), [(0, True), (1, True), (2, False), (3, False)])
-def test_a_real_time_cell_keeps_its_output_until_code_with_sockets_changes(changed, is_kept):
+@pytest.mark.parametrize("added", ["  # a comment", "; more()"])
+@pytest.mark.parametrize("changed", range(4))
+def test_a_real_time_cell_keeps_its_output_until_code_with_sockets_changes(changed, added):
     from nbformat import v4
 
     from notebooks import keep_recordings
@@ -405,8 +406,9 @@ def test_a_real_time_cell_keeps_its_output_until_code_with_sockets_changes(chang
         return v4.new_notebook(cells=cells)
 
     notebook = built("20002")
-    notebook.cells[changed].source += " "
+    notebook.cells[changed].source += added
     keep_recordings(notebook, built("20001"))
+    is_kept = changed < 2 or "#" in added
     assert notebook.cells[3].outputs[0].text == ("20001" if is_kept else "20002")
 
 
