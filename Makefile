@@ -27,7 +27,7 @@
 # make test-wine   chapters, broker, cluster and fixture with Windows's Python under Wine
 #
 # ARGS="…" is handed to the command behind the target: make lab ARGS=--no-browser,
-# make test-all ARGS="-k interop".
+# make test-all ARGS="-k interop". The lanes are chosen with -m, so select tests with -k or by path.
 
 SHELL := bash
 VENV := .venv
@@ -104,7 +104,8 @@ test-real-time: ready
 # Each lane runs even if another has failed. pytest exits with 5 if ARGS selects none of a lane's
 # tests, which is an error only if that holds for all three.
 test-all: ready
-	@$(QUICK) $(TESTS) $(ARGS); codes=$$?; \
+	@trap 'exit 130' INT; \
+	$(QUICK) $(TESTS) $(ARGS); codes=$$?; \
 	$(DETERMINISTIC) $(TESTS) $(ARGS); codes+=$$?; \
 	$(REAL_TIME) $(TESTS) $(ARGS); codes+=$$?; \
 	[[ $$codes == [05][05][05] && $$codes != 555 ]]

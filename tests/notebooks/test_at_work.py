@@ -27,7 +27,7 @@ def without_client(monkeypatch):
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("chapter", sorted({*PRINTING, *DRAWING}))
 def test_a_laptop_without_the_client_says_so(chapter, without_client, monkeypatch, capsys):
     names = {}
@@ -38,7 +38,7 @@ def test_a_laptop_without_the_client_says_so(chapter, without_client, monkeypatc
         assert capsys.readouterr().out == (skipped if cell.is_real_time else recorded)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("old", "new"),
     [("tea", "pie"), ("confluent_kafka", "misspelt"), ("value())", "value())\n    print(1)")],
@@ -53,7 +53,7 @@ def test_a_changed_cell_gets_its_error_and_no_recorded_output(
     assert capsys.readouterr().out == ""
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_cell_that_fails_leaves_no_process(monkeypatch):
     started, start = [], subprocess.Popen.__init__
     monkeypatch.setattr(

@@ -140,7 +140,7 @@ def test_an_example_runs_and_has_the_results_in_its_comments(name, address, tmp_
             assert result == ast.literal_eval(comment)
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("name", "address"), [("local_broker", "broker.address"), ("lab.real_brokers", "address")]
 )

@@ -123,7 +123,7 @@ def words_of(output):
     return re.sub(r"at line \d+", "at a line", " ".join(output.split()))
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 @pytest.mark.parametrize("page", PROGRAMS)
 def test_the_python_of_a_page_prints_what_it_shows(page, tmp_path):
     code = "".join(each.text for each in PROGRAMS[page] if each.language != "output")

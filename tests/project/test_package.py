@@ -71,6 +71,7 @@ print(*[chapter.name for chapter in chapters])
 """
 
 
+@pytest.mark.real_time
 @pytest.mark.sample(where=lambda prefix: prefix == "00")
 @pytest.mark.parametrize("prefix", ["00", ""], ids=["the first chapter", "all chapters"])
 def test_the_course_comes_along_and_runs_without_the_checkout(
@@ -90,6 +91,7 @@ def test_the_course_comes_along_and_runs_without_the_checkout(
     assert done.stdout.splitlines()[-1].split() == [*notebooks, *others]
 
 
+@pytest.mark.real_time
 def test_pytest_finds_the_plug_in(installed: Path, tmp_path: Path) -> None:
     """The plug-in is found by name in the wheel's metadata."""
     (tmp_path / "test_it.py").write_text(

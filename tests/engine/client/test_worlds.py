@@ -807,7 +807,7 @@ os._exit(0)
 """
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_a_producer_that_is_interrupted_in_the_middle_of_send_can_be_closed() -> None:
     done = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, text=True)
     assert done.stdout == "over\n", done.stderr

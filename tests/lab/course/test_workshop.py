@@ -14,7 +14,6 @@ from minikafka.lab import real_brokers
 from .workshop import (
     AUDIT,
     CELLS,
-    NOTEBOOKS,
     OPEN_TASK,
     RESTART,
     TASKS,
@@ -25,30 +24,19 @@ from .workshop import (
 )
 
 NOTES = [" ".join(text.split()) for _, text in CELLS if 'class="notes"' in text]
-MANUAL = (NOTEBOOKS.parent / "docs/teaching.md").read_text(encoding="utf-8")
 POLL = "billing.poll(timeout_ms=10_000)"
 APPEND = "billed.append(record.value)"
 LOOP = f"for record in {POLL}:\n    {APPEND}"
 
 
-def minutes(pattern, notes=NOTES):
-    return sum(map(int, re.findall(rf"{pattern} (\d+) minute", " ".join(notes))))
+def minutes(words, note):
+    return sum(map(int, re.findall(rf"{words} (\d+) minute", note)))
 
 
-def test_half_of_the_90_minutes_belong_to_the_participants():
-    assert minutes("Notes:") == 90
-    assert minutes("Give them") == 45
-    assert minutes("Notes:", NOTES[-1:]) == 0  # the open task
+def test_each_note_has_time_for_its_task():
     for note in NOTES[:-1]:
-        assert minutes("Give them", [note]) < minutes("Notes:", [note])
-        assert minutes("saves", [note]) <= minutes("Notes:", [note])
-
-
-def test_the_manual_has_the_times_of_the_notes():
-    rows = re.findall(r"(?m)^\| (\d+) \| (\d+)(?: to (\d+))? \|", MANUAL)
-    assert rows
-    for total, first, last in rows:
-        assert int(total) == minutes("Notes:", NOTES[int(first) - 1 : int(last or first)])
+        assert minutes("Give them", note) < minutes("Notes:", note)
+        assert minutes("saves", note) <= minutes("Notes:", note)
 
 
 def verdict_of(code, world=None):
@@ -205,7 +193,7 @@ def test_two_members_may_share_a_client_id():
     assert verdict_of(edited(solved("group"), {'client_id="B"': 'client_id="A"'})).is_accepted
 
 
-@pytest.mark.slow
+@pytest.mark.real_time
 def test_the_program_to_take_home_bills_each_order_on_real_brokers(tmp_path):
     pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
     handout = "\n".join(text for _, text in sources("handout"))

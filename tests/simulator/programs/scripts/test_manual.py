@@ -87,6 +87,7 @@ def test_the_fastapi_app_repeats_an_order(output_of):
     assert "never done" not in output and "does NOT repeat" not in output, output
 
 
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("steps", "when", "bills"),
     [
