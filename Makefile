@@ -87,7 +87,7 @@ PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 # conftest.py says which test is in which lane.
 QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak'
 DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not soak'
-# More workers would make the servers miss their timeouts on two cores.
+# Only two, because more workers than cores can make a server miss its timeouts.
 REAL_TIME := $(PYTEST) -n 2 -m 'real_time and not soak'
 
 test: ready
