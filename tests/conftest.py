@@ -17,6 +17,7 @@ import inspect
 import logging
 import os
 import signal
+import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -127,7 +128,9 @@ def freeze_what_stays() -> None:
     This runs before a file, because after it pytest still holds the last test's fixtures. They
     would never be collected, and a broker among them would keep hundreds of files open.
     """
-    gc.collect()
+    with warnings.catch_warnings():  # this file may make errors of them, but they are not its own
+        warnings.simplefilter("ignore", ResourceWarning)
+        gc.collect()
     gc.freeze()
 
 

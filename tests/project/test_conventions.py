@@ -171,7 +171,7 @@ def test_a_skip_can_be_forbidden(
 
 
 @pytest.mark.slow
-def test_the_fixtures_of_a_files_last_test_are_freed(pytester, monkeypatch):
+def test_the_fixtures_of_a_files_last_test_are_freed_without_failing_the_next(pytester, monkeypatch):
     pytester.makeconftest((ROOT / "tests/conftest.py").read_text(encoding="utf-8"))
     first = """
         import pytest, weakref
@@ -180,12 +180,15 @@ def test_the_fixtures_of_a_files_last_test_are_freed(pytester, monkeypatch):
         @pytest.fixture
         def broker(): return Broker()
         def test_it(broker):
-            broker.cycle = broker
+            broker.cycle, broker.file = broker, open(__file__)
             ALIVE.add(broker)
     """
-    pytester.makepyfile(
-        test_a=first, test_b="import test_a\ndef test_it(): assert not test_a.ALIVE"
-    )
+    second = """
+        import pytest, test_a
+        @pytest.mark.filterwarnings("error")
+        def test_it(): assert not test_a.ALIVE
+    """
+    pytester.makepyfile(test_a=first, test_b=second)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
 

@@ -11,7 +11,7 @@ import minikafka as mk
 from minikafka.trace import KINDS
 
 # The garbage of earlier tests, such as a killed program's clients, may be collected at any time.
-pytestmark = pytest.mark.filterwarnings("error", "ignore::ResourceWarning")
+pytestmark = pytest.mark.filterwarnings("error")
 
 MISTAKES = {
     "cut": (lambda sim: sim.cut("broker-9", "producer-1"), "node 'broker-9'.* are broker-1"),
