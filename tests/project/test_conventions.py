@@ -171,7 +171,7 @@ def test_a_skip_can_be_forbidden(
 
 
 @pytest.mark.slow
-def test_the_fixtures_of_a_files_last_test_are_freed_without_failing_the_next(pytester, monkeypatch):
+def test_a_files_fixtures_are_freed_without_failing_the_next_file(pytester, monkeypatch):
     pytester.makeconftest((ROOT / "tests/conftest.py").read_text(encoding="utf-8"))
     first = """
         import pytest, weakref
