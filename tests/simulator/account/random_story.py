@@ -38,6 +38,7 @@ class Story:
         self.polled = []
         self.aborted = set()
         self.repairs = {}
+        self.earlier_nodes = []  # a restart replaces a broker's node, which forgets its epochs
         self.members = []
         self.acks = "all" if self.is_safe else random.choice(self.all_acks)
         self.is_idempotent = self.is_safe or (self.acks == "all" and random.random() < 0.5)
@@ -117,6 +118,7 @@ class Story:
 
     def strike(self, broker):
         if broker.name in self.repairs:
+            self.earlier_nodes.append(broker.node)
             self.repairs.pop(broker.name)()
             return
         faults = ["kill", "pause", "mute", "isolate", "kill" if self.is_safe else "crash"]
@@ -159,9 +161,14 @@ class Story:
     # --- what the brokers have ---
     def working_leader(self, place):
         """The broker that believes to lead the latest epoch, if it runs and is not isolated."""
-        nodes = {it: getattr(it.node, "broker", it.node) for it in self.brokers}
-        replicas = {it: node.is_open and node.replicas.find(*place) for it, node in nodes.items()}
-        epoch = max((it.leader_epoch for it in replicas.values() if it), default=0)
+
+        def replica_on(node):
+            node = getattr(node, "broker", node)
+            return node.is_open and node.replicas.find(*place)
+
+        replicas = {it: replica_on(it.node) for it in self.brokers}
+        known = [*replicas.values(), *map(replica_on, self.earlier_nodes)]
+        epoch = max((it.leader_epoch for it in known if it), default=0)
         for broker, replica in replicas.items():
             if replica and replica.leadership and replica.leader_epoch == epoch:
                 links = {(broker.name, it.name) for it in self.nodes if it is not broker}

@@ -231,5 +231,6 @@ def test_a_story_that_ends_unhealthy(seed):
 
 
 @pytest.mark.slow
-def test_a_story_that_ends_with_a_deposed_leader_and_no_successor():
-    test_a_story_that_ends_unhealthy(120)
+@pytest.mark.parametrize("seed", [120, 1198000224], ids=["none was elected", "it has restarted"])
+def test_a_story_that_ends_with_a_deposed_leader_and_no_successor(seed):
+    test_a_story_that_ends_unhealthy(seed)
