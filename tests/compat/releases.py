@@ -10,6 +10,7 @@ RELEASES = {
     "0.3.0": "2aea80e8e50957ec1b94980beeb84b75f333f1a1",
     "0.4.0": "8935ba64719f613a03d82579d2e6d546a39ee0e8",
     "0.5.0": "dec166f03c8e2d0a665e8ce26bb33c954f62d441",
+    "0.6.0": "8b4fc5758c73d8bb12846c428d8d58d9c6b78aff",
 }
 """The commit of each version, the oldest first. The repository has no tags."""
 
