@@ -66,7 +66,7 @@ def quorum(brokers=3, seed=3, **settings):
 sim, leader, others = quorum()
 leader.kill()
 others[0].kill()
-sim.run(4_000)
+sim.run(10_000)
 Election(sim, title="Who is left to vote?")
 
 # %% [markdown]
@@ -113,12 +113,12 @@ def split(after_ms):
     return Election(sim, title="Two candidates")
 
 
-LiveChart(split, after_ms=IntSlider(2_500, 2_500, 3_500, step=500, description="ms later"))
+LiveChart(split, after_ms=IntSlider(2_300, 1_700, 2_900, step=600, description="ms later"))
 
 # %% [markdown]
 # Each has given its one vote to itself, so nobody wins that term. This is a *split vote*. If both
 # now waited equally long, they would ask at the same moment again, and perhaps for ever. So each
-# waits for a **random** time. One of them is first, and gets the other's vote.
+# waits for a **random** time, which its ring shows. One of them is first, and gets the other's vote.
 #
 # ## Can any node win?
 #
@@ -128,8 +128,8 @@ LiveChart(split, after_ms=IntSlider(2_500, 2_500, 3_500, step=500, description="
 # have it yet. If that one won the next election, the cluster would forget something that it has
 # already done.
 #
-# Here, node 1 is cut off for a while, and misses the new topic `menu`. Then the leader dies. The
-# picture's list shows what happens when it is back.
+# Here, node 1 is cut off for a while, and misses the new topic `menu`. Then the leader dies. Press
+# **replay**, and compare the ends of the three logs. What happens when node 1 is back?
 
 # %%
 sim, leader, (behind, _) = quorum(seed=1)

@@ -278,6 +278,7 @@ class Broker(Node):
         first = Quorum(IN_CONFIG, 0, voters)
         log = ReplicatedLog(files, first, now, self.emit, files.exists(CLEAN_SHUTDOWN))
         self.quorum = Raft(me, log, config, self)
+        self.quorum.add_report = self.add_report
         self.quorum.start(now)
 
     def _open_partitions(self, now: int, lost_power: bool | None = None) -> Iterator[None]:

@@ -95,6 +95,8 @@ class State(ABC):
         self._timer: Timer | None = None  # the timeout of the current role
         self._is_polling_disk = self._is_writing_snapshot = False
         self._move_timeout: Callable[[int], int] | None = None
+        self.add_report: Callable[..., None] | None = None
+        """Records each random timeout for pictures, because no event shows a cancelled one."""
 
     def __repr__(self) -> str:
         return f"Raft({self.me.node_id}, {self.role.value}, epoch {self.epoch})"
@@ -175,6 +177,8 @@ class State(ABC):
         if self._move_timeout is not None and self.role is not Role.LEADER:
             at = self._move_timeout(at)
         self._timer = self.context.timers.at(at, call)
+        if self.add_report and self.role not in (Role.FOLLOWER, Role.LEADER):
+            self.add_report("election_timer", in_us=at - now)
 
     def move_timeouts(self, move: Callable[[int], int], now: int) -> None:
         """From now on, end each election timeout at `move(time)` instead of at `time`.

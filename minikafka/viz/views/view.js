@@ -27,6 +27,9 @@ import { canStartKernel, renderer } from "../widgets/frame.js";
 
 const NO_KERNEL = "This is a recording. Run this cell to make it live.";
 
+const WIDEST = 900; // of a picture, before a projector enlarges it
+const SENTENCE = { size: 14, line: 20 }; // below a still picture
+const SMALL_PRINT = { size: 12, line: 18 };
 const FRAME = ["settings", "note", "missing", "is_built_in"];
 const NOTHING = {
   filmOf: ({ missing }) => ({ steps: [{ sentence: missing }] }),
@@ -46,8 +49,11 @@ export function stillOf(view, state) {
   const { height, shapes } = pictureOf(state, width, moment, film);
   const p = new Picture(width);
   let y = height + 2;
-  for (const line of wrapped(moment.sentence, width, 14)) p.text(0, (y += 20), line, "ink", 14);
-  for (const line of wrapped(smallPrint(state), width, 12)) if (line) p.text(0, (y += 18), line, "ink-2", 12);
+  function write(words, colour, { size, line }) {
+    for (const each of wrapped(words, width, size)) if (each) p.text(0, (y += line), each, colour, size);
+  }
+  write(moment.sentence, "ink", SENTENCE);
+  write(smallPrint(state), "ink-2", SMALL_PRINT);
   return { width, height: y + 6, shapes: [...flat(shapes), ...p.shapes], anchors: {}, label: moment.sentence };
 }
 
@@ -66,6 +72,14 @@ export class View {
       moment => this.draw(moment),
       () => this.isBuiltIn && this.onMotionEnd?.(),
     );
+    this.buildFrame();
+    this.listen();
+    this.onPainted = coverWhenReplaced(this.root);
+    el.append(this.root);
+    this.save({ greeting: `${Math.random()}` });
+  }
+
+  buildFrame() {
     this.svg = document.createElementNS(SVG, "svg");
     this.svg.setAttribute("role", "img");
     if (this.isBuiltIn)
@@ -75,7 +89,7 @@ export class View {
     this.note = element("p", { class: "mk-small" });
     this.controls = this.isBuiltIn ? this.buildControls() : [];
     this.root = chrome(
-      model,
+      this.model,
       "mk-first",
       [],
       figure,
@@ -84,22 +98,23 @@ export class View {
       element("div", { class: "mk-controls" }, ...this.controls),
     );
     this.root.querySelector(".mk-more").before(this.motion.buttons);
+  }
+
+  // Follow the keys, the model and the picture's width.
+  listen() {
     this.root.addEventListener("keydown", event => this.onKey(event));
     this.listeners = Object.fromEntries([...this.traits, "title"].map(name => [name, () => this.paint()]));
     this.listeners.more = this.listeners.behind = () => this.explainMore();
     this.listeners.greeted = () => {
       this.isLive = true;
     };
-    for (const name in this.listeners) model.on(`change:${name}`, this.listeners[name]);
+    for (const name in this.listeners) this.model.on(`change:${name}`, this.listeners[name]);
     this.watch = new ResizeObserver(([entry]) => {
       this.room = entry.contentRect.width;
       this.paint();
       this.fitSentence();
     });
-    this.watch.observe(figure);
-    this.onPainted = coverWhenReplaced(this.root);
-    el.append(this.root);
-    this.save({ greeting: `${Math.random()}` });
+    this.watch.observe(this.svg.parentNode);
   }
 
   remove() {
@@ -113,7 +128,7 @@ export class View {
   }
 
   get width() {
-    return Math.min(900, Math.floor(this.room / enlarged(this.root)));
+    return Math.min(WIDEST, Math.floor(this.room / enlarged(this.root)));
   }
 
   pointOf(event) {

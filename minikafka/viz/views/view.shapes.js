@@ -4,6 +4,11 @@ import { textWidth } from "../widgets/drawing.js";
 import { arrowHead, GROUNDS } from "../widgets/glyphs.js";
 
 export const CENTRED = { text_anchor: "middle" };
+const HEAD = { size: 7.5, overlap: 6 }; // an arrow's line ends this far inside its head
+const TOMBSTONE_WIDTH = 66; // the least width of a record with room for that word
+const RECORD = { padding: 2, keyPadding: 6, keyRise: 4, valueDrop: 11, aloneDrop: 5 };
+
+export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 
 // ---- motion ------------------------------------------------------------------------------------
 
@@ -18,7 +23,7 @@ export const between = (from, to, part) => from * (1 - part) + to * part;
 // The point at this part of a path of straight lines. `points` are [x, y].
 export function pointAlong(points, part) {
   const lengths = points.slice(1).map(([x, y], i) => Math.hypot(x - points[i][0], y - points[i][1]));
-  let rest = part * lengths.reduce((sum, length) => sum + length, 0);
+  let rest = part * sum(lengths);
   for (const [i, length] of lengths.entries()) {
     if (rest < length) return [0, 1].map(axis => between(points[i][axis], points[i + 1][axis], rest / length));
     rest -= length;
@@ -92,20 +97,25 @@ export function duration(us) {
 export const READ = { fill: "read-soft", stroke: "read", stroke_width: 2 };
 
 export function straightArrow(p, x0, y0, x1, y1, stroke, more = {}) {
-  const part = 1 - 6 / Math.hypot(x1 - x0, y1 - y0);
+  const part = 1 - HEAD.overlap / Math.hypot(x1 - x0, y1 - y0);
   p.line(x0, y0, x0 + (x1 - x0) * part, y0 + (y1 - y0) * part, { stroke, stroke_width: 2, ...more });
-  arrowHead(p, x0, y0, x1, y1, stroke, 7.5);
+  arrowHead(p, x0, y0, x1, y1, stroke, HEAD.size);
 }
+
+// The value of a record in a box of this width, or a word in place of one.
+const wordsIn = ([key, value], wide) => value ?? (key !== null && wide >= TOMBSTONE_WIDTH ? "tombstone" : "null");
 
 // A record around the point [x, y], with its key above its value. `record` may be only a value.
 export function recordAt(p, [x, y], record, { wide = 52, tall = 30, look = GROUNDS.landing } = {}) {
   const [key, value] = typeof record === "string" ? [null, record] : record;
-  const words = value ?? (key !== null && wide >= 66 ? "tombstone" : "null");
-  const size = [14, 12].find(each => textWidth(words, each) <= wide - 2) ?? 11;
+  const words = wordsIn([key, value], wide);
+  const room = wide - RECORD.padding;
+  const size = [14, 12].find(each => textWidth(words, each) <= room) ?? 11;
   const style = value === null ? { font_style: "italic", ...CENTRED } : CENTRED;
   p.rect(x - wide / 2, y - tall / 2, wide, tall, { rx: 7, ...look });
-  if (key !== null) p.text(x, y - 4, `${clipped(key, wide - 6, 11)}:`, "ink-2", 11, CENTRED);
-  p.text(x, y + (key === null ? 5 : 11), clipped(words, wide - 2, size), "ink", size, style);
+  if (key !== null)
+    p.text(x, y - RECORD.keyRise, `${clipped(key, wide - RECORD.keyPadding, 11)}:`, "ink-2", 11, CENTRED);
+  p.text(x, y + (key === null ? RECORD.aloneDrop : RECORD.valueDrop), clipped(words, room, size), "ink", size, style);
 }
 
 // A record on its way along `points`. It is drawn only while `part` is between 0 and 1.

@@ -7,19 +7,24 @@ import spaceTime from "../instruments/space_time/space_time.js";
 import { listOf } from "../instruments/theatre/theatre.state.js";
 import { slider } from "./view.controls.js";
 import { View } from "./view.js";
-import { between, duration, partOf, roundUp } from "./view.shapes.js";
+import { between, duration, partOf, roundUp, sum } from "./view.shapes.js";
 
 export const INSTRUMENTS = { microscope, space_time: spaceTime };
 export const STRIP_TALL = 84;
 const MOST_BREAKS = 5;
 const MOST_CAPTIONS = 6;
 const MOST_STEPS = 8;
-const READABLE = 26;
-const ROOMY = 120;
+const READABLE = 26; // the least width of a span that needs no break in the axis
+const ROOMY = 120; // the width that breaks try to give it
+const NAMES = { least: 100, leastOnPhone: 84, gap: 18 }; // the room on the left of the axis
+const TICK = { tall: 4, labelDrop: 17, pitch: 56 };
+export const CAPTION_ROWS = [16, 31]; // below the brackets
+const CAPTION_OVERHANG = 30; // to the left of the axis
+const STRIP = { titleY: 14, top: 22, floor: 56, margin: 3, flare: 6, bricks: 140, brickTall: 5 };
+const OUTAGE = { leastWide: 4, labelRoom: 48, labelInset: 26, labelDrop: 13 };
 
-export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
-export const counted = (count, noun) =>
-  `${thousands(count)} ${noun}${count === 1 ? "" : noun.endsWith("ch") ? "es" : "s"}`;
+const pluralOf = noun => `${noun}${noun.endsWith("ch") ? "es" : "s"}`;
+export const counted = (count, noun) => `${thousands(count)} ${count === 1 ? noun : pluralOf(noun)}`;
 export const were = count => (count === 1 ? "was" : "were");
 export const waitText = us => (us < 1e6 ? `${whole(us / 1e3)} ms` : duration(us));
 export const bytesText = bytes => (bytes < 1e4 ? `${thousands(bytes)} B` : sizeText(bytes));
@@ -28,8 +33,8 @@ export const joined = (...parts) => parts.filter(Boolean).join(" · ");
 
 // Where the time axis begins. The `names` on its left get the room that they need, up to a quarter of the picture.
 export function leftOf(width, names) {
-  const needed = Math.max(100, ...names.map(name => textWidth(name, 12) + 18));
-  return Math.min(needed, Math.max(84, width / 4));
+  const needed = Math.max(NAMES.least, ...names.map(name => textWidth(name, 12) + NAMES.gap));
+  return Math.min(needed, Math.max(NAMES.leastOnPhone, width / 4));
 }
 
 // The place of each time. If one of the `spans` would be too narrow to read, the longest pauses between the `times`
@@ -70,16 +75,17 @@ export function drawAxis({ p, x, put, scene }, y) {
   const [unit, size] = Object.entries(units).find(([, us]) => x.us >= 3 * us) ?? ["ms", 1e3];
   const textOf = time => `${+((time - origin) / size).toFixed(unit === "ms" ? 1 : 2)}`.replace(/\d+/, thousands);
   const marked = new Set();
+  const labelY = y + TICK.labelDrop;
   function mark(time) {
-    if (marked.has(textOf(time)) || !put(x(time), y + 17, [textOf(time)], "ink-3", { align: 0.5 })) return;
+    if (marked.has(textOf(time)) || !put(x(time), labelY, [textOf(time)], "ink-3", { align: 0.5 })) return;
     marked.add(textOf(time));
-    p.line(x(time), y, x(time), y + 4, { stroke: "edge" });
+    p.line(x(time), y, x(time), y + TICK.tall, { stroke: "edge" });
   }
   p.line(x.left, y, x.right, y, { stroke: "edge" });
-  put(0, y + 17, [`time, ${unit}`], "ink-3");
+  put(0, labelY, [`time, ${unit}`], "ink-3");
   for (const { from, to } of x.breaks) put(x((from + to) / 2), y + 4, ["//"], "ink", { align: 0.5, ground: "surface" });
   if (x.breaks.length) return [since, end, ...x.breaks.flatMap(({ from, to }) => [from, to])].forEach(mark);
-  const least = Math.max(0.1, x.us / size / Math.max(5, (x.right - x.left) / 56));
+  const least = Math.max(0.1, x.us / size / Math.max(5, (x.right - x.left) / TICK.pitch));
   const step = size * roundUp(least);
   for (let time = origin + Math.ceil((since - origin) / step) * step; time <= end; time += step) mark(time);
 }
@@ -96,9 +102,15 @@ export function drawCaptions({ p, x, put }, things, y, captionOf) {
   for (const some of new Set([...longest, ...(series.length > MOST_CAPTIONS ? [] : series)])) {
     const [left, right] = [x(some[0].time), x(some.at(-1).time)];
     const [wordings, colour] = captionOf(some);
-    const rows = longest.includes(some) ? [y + 16, y + 31] : [y + 16];
-    const look = { size: 12, bold: 1, align: 0.5, from: x.left - 30, room: Math.max(right - left, p.width / 2) };
-    if (rows.some(row => put((left + right) / 2, row, wordings, colour, look)) && right > left)
+    const rows = longest.includes(some) ? CAPTION_ROWS : CAPTION_ROWS.slice(0, 1);
+    const look = {
+      size: 12,
+      bold: 1,
+      align: 0.5,
+      from: x.left - CAPTION_OVERHANG,
+      room: Math.max(right - left, p.width / 2),
+    };
+    if (rows.some(row => put((left + right) / 2, y + row, wordings, colour, look)) && right > left)
       p.path(["M", left, y - 2, "v", 4, "H", right, "v", -4], { stroke: "edge" });
   }
 }
@@ -107,21 +119,26 @@ export function drawCaptions({ p, x, put }, things, y, captionOf) {
 export function drawStrip({ p, x, put, heading, scene }, wordings, colour) {
   const { since, until, piles } = scene.strip;
   const place = time => between(x.left, x.right, partOf(time, since, until + 1));
-  const [top, floor] = [22, 56];
+  const { top, floor, margin, flare } = STRIP;
+  const foot = STRIP_TALL - flare;
   const [from, to] = [scene.since, scene.until].map(place);
-  const down = ["M", from - 3, top, "V", floor + 3, "L", x.left - 6, STRIP_TALL - 6];
-  p.path([...down, "H", x.right + 6, "L", to + 3, floor + 3, "V", top, "Z"], { fill: "raised", stroke: "line" });
+  const down = ["M", from - margin, top, "V", floor + margin, "L", x.left - flare, foot];
+  const up = ["L", to + margin, floor + margin, "V", top, "Z"];
+  p.path([...down, "H", x.right + flare, ...up], { fill: "raised", stroke: "line" });
   heading(floor - 14, "all");
-  put(0, floor, [until > since && duration(until - since)], "ink-2", { size: 12, room: x.left - 6 });
-  put(0, STRIP_TALL - 6, ["enlarged:"], "ink-2", { size: 12 });
-  put(x.left, 14, wordings, "ink", { size: 14, bold: 1 });
+  put(0, floor, [until > since && duration(until - since)], "ink-2", { size: 12, room: x.left - flare });
+  put(0, foot, ["enlarged:"], "ink-2", { size: 12 });
+  put(x.left, STRIP.titleY, wordings, "ink", { size: 14, bold: 1 });
   for (const outage of outagesIn(scene, scene.strip)) {
     const left = place(outage.since);
     p.rect(left, floor + 2, place(outage.until ?? until) - left, 6, { fill: "lost-soft", ...DEAD });
   }
   const most = Math.max(...piles.map(({ idle = 0, busy = 0, failed = 0 }) => idle + busy + failed));
-  const pitch = Math.min(5, (floor - top) / most);
-  const bricks = { stroke_width: (x.right - x.left) / 140, stroke_dasharray: pitch > 2 ? `${pitch - 1} 1` : "none" };
+  const pitch = Math.min(STRIP.brickTall, (floor - top) / most);
+  const bricks = {
+    stroke_width: (x.right - x.left) / STRIP.bricks,
+    stroke_dasharray: pitch > 2 ? `${pitch - 1} 1` : "none",
+  };
   for (const pile of piles) {
     let y = floor;
     for (const [kind, stroke] of Object.entries({ idle: "edge", busy: colour, failed: "lost" })) {
@@ -138,8 +155,9 @@ export const outagesIn = (scene, { since, until } = scene) =>
 
 export function outageText(scene) {
   const [{ broker, state, since, until } = {}, ...others] = outagesIn(scene, scene.strip ?? scene);
+  if (!broker) return "";
   if (!others.length)
-    return broker && `${broker} ${until ? `was ${state} for ${waitText(until - since)}` : `is ${state}`}.`;
+    return until ? `${broker} was ${state} for ${waitText(until - since)}.` : `${broker} is ${state}.`;
   const names = [...new Set([broker, ...others.map(it => it.broker)])];
   const states = others.every(it => it.state === state) ? state : "down or paused";
   return `${listOf(names)} ${were(names.length)} ${states} at times.`;
@@ -149,22 +167,21 @@ export function drawOutages({ p, x, put, scene, now }, rowOf) {
   for (const { since, until, broker, state } of outagesIn(scene).filter(it => it.since <= now)) {
     const [left, right] = [x(since), x(Math.min(now, until ?? now))];
     const [top, tall] = rowOf(broker);
-    p.rect(left, top, Math.max(4, right - left), tall, { rx: 4, fill: "lost-soft", ...DEAD });
-    const look = { bold: 1, align: 0.5, ground: "lost-soft", room: Math.max(48, right - left - 8) };
+    p.rect(left, top, Math.max(OUTAGE.leastWide, right - left), tall, { rx: 4, fill: "lost-soft", ...DEAD });
+    const look = { bold: 1, align: 0.5, ground: "lost-soft", room: Math.max(OUTAGE.labelRoom, right - left - 8) };
     const past = until !== null && until <= now && `${broker} is ${state} for ${waitText(until - since)}`;
-    put(Math.max(left + 26, (left + right) / 2), top + 13, [past, `${broker} is ${state}`, state], "lost-text", look);
+    const middle = Math.max(left + OUTAGE.labelInset, (left + right) / 2);
+    put(middle, top + OUTAGE.labelDrop, [past, `${broker} is ${state}`, state], "lost-text", look);
   }
 }
 
-// A film of `events`, which are [time, kind, sentence]. If there are many, it tells the first of each kind.
+// The film of Fetching, from `events`, which are [time, kind, sentence]. If there are many, it tells the first of each kind.
 export function filmFrom(scene, events, summary) {
   const down = outagesIn(scene).flatMap(({ since, until, broker, state }) => [
     [since, "outage", `${broker} is ${state}.`],
     [until ?? Infinity, "back", `${broker} runs again.`],
   ]);
-  // A program often waits for an acknowledgement, and stops the broker in the same µs.
-  const isAnswer = ([, kind]) => kind.startsWith("acknowledged");
-  const all = [...events.filter(isAnswer), ...down, ...events.filter(each => !isAnswer(each))]
+  const all = [...down, ...events]
     .map(([time, kind, sentence]) => ({ time: Math.max(time, scene.since), kind, sentence }))
     .filter(({ time }) => time <= scene.until)
     .sort((a, b) => a.time - b.time);

@@ -201,10 +201,10 @@ def test_an_empty_run_and_wrong_arguments():
 @pytest.mark.slow
 def test_one_record_waits_leaves_and_is_acknowledged():
     view = Batching(shop(1, 10))
-    first, second, third, _ = steps_of(view)
-    assert "“order 0”" in first["sentence"] and "leaves after linger.ms" not in first["labels"]
-    assert "leaves after linger.ms" in second["labels"] and "acknowledged" not in second["labels"]
-    assert "acknowledged" in third["labels"] and "to find the topic" in view.note
+    told, _ = steps_of(view)
+    assert told["sentence"] == "“order 0” waits in a batch. It leaves, because linger.ms is over."
+    assert {"leaves after linger.ms", "acknowledged"} <= {*told["labels"]}
+    assert "to find the topic" in view.note
 
 
 @pytest.mark.slow
@@ -233,7 +233,7 @@ def test_batches_that_wait_for_a_dead_broker_say_so():
     view = Batching(broker_down(restarts=True))
     said = " ".join(step["sentence"] for step in steps_of(view))
     assert view.scene["total"]["reasons"]["down"] == 4 and "broker-1 was down" in view.text()
-    assert "runs again. A batch of 3 records leaves, now that a broker can take it" in said
+    assert "runs again. 4 batches leave, now that a leader is reachable" in said
 
 
 def test_a_record_that_expires_is_not_the_one_that_was_sent():
@@ -469,9 +469,10 @@ def test_random_stories(kafka, seed):
 
 @pytest.mark.slow
 def test_an_acknowledgement_is_told_before_the_crash_that_follows_it_at_once():
-    said = [step["sentence"] for step in steps_of(Batching(broker_down(restarts=True)))]
-    assert said.index("The broker has acknowledged 1 record.") < said.index("broker-1 is down.")
-    assert "broker-1 was down for 500 ms." in said[-1]
+    first, second, *_, last = steps_of(Batching(broker_down(restarts=True)))
+    assert "acknowledged" in first["labels"] and "down" not in str(first["labels"])
+    assert second["sentence"] == "broker-1 is down."
+    assert "broker-1 was down for 500 ms." in last["sentence"]
 
 
 def test_client_chooses_a_producer_by_its_name_or_its_id():

@@ -334,9 +334,9 @@ def test_without_a_kernel_a_click_shows_the_first_crash_and_replay_tells_it(show
     page.evaluate(ADVANCE, 3_200)
     assert page.inner_text(".mk-now").startswith("Node 1 has won")
     click(page, "replay")
-    finish_motion(page)
-    says(page, "The timer of node 2 has run out")
-    for _ in range(4):
+    page.evaluate(ADVANCE, 6_000)
+    says(page, "Node 2’s timer runs out")
+    for _ in range(3):
         finish_motion(page)
     says(page, "Node 1 has won")
     click(page, "kill the leader")
@@ -365,11 +365,17 @@ def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show,
     assert view.acts == first_acts
 
 
+def timeouts_in(steps):
+    """The time and the node of each timeout that these steps of a film tell."""
+    told = [each for step in steps for each in step["goal"]["steps"]]
+    return [(each["time"], each["name"]) for each in told if "cause" in each]
+
+
 @pytest.mark.slow
 def test_a_round_that_another_node_overtakes_has_no_false_silence():
     """Node 3 times out first, but node 2 becomes a candidate before its answer arrives."""
     steps = steps_of(Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000))
-    assert re.findall(r"timer of node (\d)", " ".join(it["sentence"] for it in steps)) == ["3", "2"]
+    assert [name for _, name in timeouts_in(steps)] == ["broker-3", "broker-2"]
     arrows = [arrow for step in steps for arrow in step["goal"]["arrows"]]
     assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-1"}
 
@@ -383,8 +389,8 @@ def test_a_healthy_node_is_not_silent_after_all_have_restarted():
     arrows = [arrow for step in steps for arrow in step["goal"]["arrows"]]
     assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-2"}
     asks = [it for it in view.sim.trace.of("quorum_role") if it.what["role"] == "Prospective"]
-    told = re.findall(r"timer of node (\d)", " ".join(it["sentence"] for it in steps))
-    assert told == [it.node[-1] for it in asks[-2:]] == ["1", "3"]
+    assert timeouts_in(steps) == [(it.time, it.node) for it in asks[-2:]]
+    assert [it.node for it in asks[-2:]] == ["broker-1", "broker-3"]
 
 
 def wins(sim):
@@ -402,7 +408,7 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     assert (
         ("did not wait for its timer" in said) == ("Apache Kafka always waits" in said) == is_fast
     )
-    assert any("has run out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
+    assert any("timer runs out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
     assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
     assert "no election in this span" in Election(sim, since_ms=9_000).text()
 
@@ -418,7 +424,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     sim.heal()
     sim.run(3_000)
     *steps, last = steps_of(view := Election(sim))
-    verbs = ["cut off", "each started term 2", "has won", "stops leading", "reconnected"]
+    verbs = ["cut off", "Each starts term 2", "has won", "stops leading", "reconnected"]
     assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
     assert last["sentence"].endswith("Node 5 is now a follower.")
     assert "6 s after the fault, node 5 was reconnected." in last["sentence"]
@@ -433,7 +439,8 @@ def test_a_majority_is_missed_only_after_the_second_death():
         host.kill()
     sim.run(9_000)
     deaths = [it["sentence"] for it in steps_of(Election(sim)) if "is killed" in it["sentence"]]
-    assert ["not a majority" in each for each in deaths] == [False, True]
+    (said,) = deaths
+    assert re.fullmatch(r"(Node \d is killed. ){2}One node of three is not a majority.", said)
 
 
 def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
@@ -483,7 +490,7 @@ def test_a_random_run(seed):
     asks = [
         (it.time, it.node) for it in sim.trace.of("quorum_role") if it.what["role"] == "Prospective"
     ]
-    told = [(it["time"], it["goal"]["name"]) for it in steps if "cause" in it["goal"]]
+    told = timeouts_in(steps)
     assert {*told} <= {*asks} and told == sorted(told)
     answers = [
         it
@@ -585,3 +592,62 @@ def test_the_picture_names_a_fault_that_has_healed():
     sim.run(5_000)
     labels = steps_of(Election(sim))[-1]["labels"]
     assert f"1. the leader, node {leader.node_id}, was cut off" in labels
+
+
+def distant_quorum(seed):
+    """Three nodes that are 10 ms apart. Returns the simulator, the leader and the followers."""
+    sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
+    nodes = sim.cluster(3, fast_failover_enable=False)
+    leader, *followers = leader_and_others(sim, nodes)
+    sim.run(2_000)
+    return sim, leader, followers
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("width", [264, 480, 720, 810])
+def test_a_log_that_is_behind_is_drawn_at_every_width(width):
+    sim, leader, (behind, _) = distant_quorum(seed=1)
+    sim.isolate(behind)
+    sim.admin().create_topics([mk.NewTopic("menu")])
+    leader.kill()
+    sim.call_later(2_500, sim.heal)
+    sim.run(6_000)
+    steps = steps_of(Election(sim), width)
+    (refusal,) = [step for step in steps if "says no" in step["sentence"]]
+    assert "behind" not in steps[0]["labels"] and refusal["labels"].count("behind") == 1
+    assert "Node 1 was refused, because its log was behind." in steps[-1]["sentence"]
+    assert ("node 2 said no: “your log is behind”" in steps[-1]["labels"]) == (width >= 720)
+
+
+@pytest.mark.slow
+def test_logs_that_agree_are_not_drawn():
+    sim, leader, _ = distant_quorum(seed=3)
+    leader.kill()
+    sim.run(6_000)
+    assert "log" not in str([step["labels"] for step in steps_of(Election(sim))])
+
+
+@pytest.mark.slow
+def test_each_candidate_shows_what_is_left_of_its_random_wait():
+    sim, leader, _ = distant_quorum(seed=0)
+    leader.kill()
+    sim.run(2_000)
+    labels, now = steps_of(Election(sim))[-1]["labels"], sim.now
+    waits = [float(each) for each in re.findall(r"random wait: ([\d.]+) s left", str(labels))]
+    assert len({*waits}) == labels.count("candidate") == labels.count("no: I have voted") == 2
+    sim.run(2_000)
+    first = next(each for each in sim.trace.of("quorum_role") if each.time > now)
+    assert first.time - now == pytest.approx(min(waits) * 1e6, abs=50_000)
+
+
+@pytest.mark.slow
+def test_a_round_that_keeps_failing_is_told_once():
+    sim, leader, (other, _) = distant_quorum(seed=3)
+    leader.kill()
+    other.kill()
+    killed = sim.now
+    sim.run(60_000)
+    roles = [each.what["role"] for each in sim.trace.of("quorum_role") if each.time > killed]
+    *_, first, others, _ = [step["sentence"] for step in steps_of(Election(sim))]
+    assert first.endswith("asks for pre-votes, but no answer arrives.")
+    assert others.endswith(f"{roles.count('Prospective') - 1} more times, in vain.")

@@ -4,131 +4,64 @@ import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } fro
 import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
-import { duration, recordText, shortNames, straightArrow, valueOf } from "../view.shapes.js";
-import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, filmFrom, INSTRUMENTS } from "../view.timing.js";
-import { bytesText, joined, leftOf, scaleOf, STRIP_TALL, sum, TimedView, waitText } from "../view.timing.js";
-import { BLOCKS, endOfWait, eventsOf, obstacleText, SLOW_US, summaryOf, wordsFor } from "./batching.words.js";
+import { between, duration, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
+import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
+import { INSTRUMENTS, joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
+import { filmOfScene, LEAVING_US, timerAt } from "./batching.film.js";
+import { endOfWait, holdsOf, isBuiltIn, LABELLED_ROW, longestOf, piled, rowOf, scaleFor } from "./batching.places.js";
+import { BLOCKS, SLOW_US, wordsFor } from "./batching.words.js";
 
 const LAST_MS = 59; // as in widget.py
-const DOTS_Y = 34;
-const ROW = 19;
-const LABELLED_ROW = 12;
-const LONG_US = 50e3; // as in scene.py
-const BRIEF_US = 2e3;
+const HEADER_BYTES = 61;
+const RECORD_BYTES = 100;
+// From the top down. The built-in story has fixed heights, so that its sliders never move.
+const BUILT_IN = { dotsY: 34, lanesTall: 112, brokerGap: 18 };
+const LEGEND = { y: 8, belowStrip: 10, line: 17, markWide: 10, entryPadding: 30, wideFrom: 500, leftOnPhone: 6 };
+const DOTS = { gap: 24, gapWithBlocks: 38, radius: 7, smallRadius: 3, mostLarge: 24, reach: 20 };
+const LANES = { gap: 18, gapWithWords: 38, leastTall: 56, leastEach: 21, mostTall: 180, nameY: 14, onlyNameY: 31 };
+const BROKER = { gap: 28, outageTall: 18, bracketRise: 11 };
+const AXIS = { gap: 29, tall: 22 };
+const BELOW_LANES = 76; // the least height of the gaps, the captions and the axis
 const MOST_TALL = 375;
+const BOX = { padding: 6, labelGap: 4, dotGap: 7, cornerTall: 17 };
+const SIZE_LABEL = { leastLeft: 20, leastRoom: 64, gap: 7, rise: 17 };
+const ARROW = { shortest: 8, gap: 7 }; // the gap is above a request without a bar
+const TIMER = { radius: 8, drop: 8, gap: 16 };
+const OMITTED = { tall: 16, leastWide: 8, gap: 9 };
+const CROSS = 4;
 // The colours of batches. They are neutral if keys have colours.
 const WRITTEN = { fill: "write-soft", stroke: "write", text: "write-text" };
 const NEUTRAL = { fill: "raised", stroke: "edge", text: "ink-2" };
 
-const recordsIn = batchSize => (batchSize - 61) / 100;
-const longestOf = spans => [...spans].sort((a, b) => b.until - b.since - (a.until - a.since))[0];
+const recordsIn = batchSize => (batchSize - HEADER_BYTES) / RECORD_BYTES;
+const isLost = ({ outcome }) => ["failed", "dropped"].includes(outcome);
 
-export const filmOf = ({ scene }) => filmFrom(scene, eventsOf(scene), summaryOf(scene));
+export const filmOf = ({ scene }) => filmOfScene(scene);
 
-// ---- places ------------------------------------------------------------------------------------
-
-function scaleFor(scene, width) {
-  const { batches, lanes } = scene;
-  const times = [...eventsOf(scene), ...scene.dots].map(([time]) => time);
-  const spans = batches.map(({ times: [at], closed, tries }) => [at, closed > at ? closed : tries[0]?.ended]);
-  const slowest = longestOf(batches.map(({ times, ended }) => ({ since: times[0], until: ended ?? scene.until })));
-  const wait = slowest && [slowest.since, slowest.until];
-  return scaleOf(scene, [leftOf(width, lanes), width - 14], { times, spans, keptUs: LONG_US, wait });
-}
-
-// Boxes that are closer than `gap` go to different levels.
-function levelsOf(boxes, gap, leastWide = 8) {
-  const levels = [];
-  for (const box of boxes) {
-    const free = levels.find(
-      level => level.at(-1).end + gap <= box.start && level.at(-1).start + leastWide <= box.start,
-    );
-    if (free) free.push(box);
-    else levels.push([box]);
-  }
-  return levels;
-}
-
-// A lane's batches, each with its place. A box stays between `from` and `to`, and its labels end before `limit`.
-// Batches that wait at the same time pile up. So do narrow neighbours, if that makes room for their records' names.
-function piled({ p, x, scene }, lane, top, tall) {
-  const boxes = scene.batches
-    .filter(batch => batch.lane === lane)
-    .map(batch => ({ ...batch, start: x(batch.times[0]), end: x(Math.min(scene.until, endOfWait(batch))) }));
-  const rows = Math.max(...boxes.map(({ times }) => times.length));
-  const isCrowded = boxes.some(({ records, start }, i) => records.length > 1 && boxes[i + 1]?.start < start + 100);
-  const fits = gap => isCrowded && !scene.strip && levelsOf(boxes, gap).length * (rows * LABELLED_ROW + 9) <= tall;
-  const levels = levelsOf(boxes, [120, 60].find(fits) ?? 0);
-  const pitch = Math.min(rows * ROW + 9, tall / levels.length);
-  const margin = Math.min(3, pitch / 6);
-  return levels.flatMap((level, depth) =>
-    level.map((box, i) => ({
-      ...box,
-      margin,
-      top: top + depth * pitch,
-      row: Math.min(ROW, (pitch - 3 * margin) / box.times.length),
-      bottom: top + (depth + 1) * pitch,
-      from: i ? (level[i - 1].end + box.start) / 2 + 2 : 0,
-      to: level[i + 1] ? (box.end + level[i + 1].start) / 2 - 2 : p.width,
-      limit: level[i + 1] ? level[i + 1].start - 6 : p.width,
-    })),
-  );
-}
-
-// A broker's row, from the height 0. Requests that are in flight at the same time lie below each other, and below an
-// outage. Brief ones get no bar, unless a batch has waited for them.
-function rowOf(scene, broker) {
-  const requests = new Map();
-  for (const batch of scene.batches)
-    for (const { request, left, ended } of batch.tries.filter(it => it.broker === broker))
-      requests.set(request, { request, start: left, end: ended ?? batch.ended ?? scene.until });
-  const leastUs = scene.batches.some(({ obstacle }) => obstacle === "flight") ? 0 : BRIEF_US;
-  const bars = [...requests.values()]
-    .filter(({ start, end }) => end - start > leastUs)
-    .sort((a, b) => a.request - b.request);
-  const levels = levelsOf(bars, 100, 0); // two bars that touch would look like one
-  const pitch = Math.min(14, ("origin" in scene ? 10 : scene.strip ? 48 : 72) / scene.brokers.length / levels.length);
-  const hasBar = ({ since, until }) => bars.some(({ start, end }) => start < (until ?? Infinity) && since < end);
-  const first = scene.outages.some(it => it.broker === broker && hasBar(it)) ? 20 : 0;
-  const depths = new Map(levels.flatMap((level, i) => level.map(({ request }) => [request, first + pitch * i])));
-  const tall = "origin" in scene ? 26 : 23 + first + pitch * Math.max(0, levels.length - 1);
-  return { broker, depths, tall, thick: levels.length > 1 ? 0.7 * pitch : 14 };
-}
-
-// For each obstacle, the longest time for which it has kept a batch that was ready.
-function holdsOf(scene) {
-  const holds = scene.batches.map(batch => ({
-    isUsual: ["id", "connection"].includes(batch.obstacle),
-    words: obstacleText(scene, batch.obstacle),
-    since: Math.min(batch.closed ?? Infinity, batch.times[0] + scene.linger),
-    until: Math.min(scene.until, endOfWait(batch)),
-  }));
-  const known = holds.filter(({ words, since, until }) => words && since <= until);
-  const longest = known.filter(hold => hold === longestOf(known.filter(({ words }) => words === hold.words)));
-  return longest.sort((a, b) => a.isUsual - b.isUsual);
-}
-
-// ---- the picture -------------------------------------------------------------------------------
+// ---- batches and requests ----------------------------------------------------------------------
 
 // A batch with its records so far, and how long each has waited.
 function drawBatch(frame, batch) {
   const { p, x, now, tone, colourOf } = frame;
-  const { times, colours, top, row, margin, from, to, outcome, ended } = batch;
+  const { times, colours, top, row, margin, from, to, ended } = batch;
   const until = Math.min(now, endOfWait(batch));
-  const [left, right] = [Math.max(from, x(times[0]) - 6), Math.min(to, x(until) + 6)];
+  const [left, right] = [Math.max(from, x(times[0]) - BOX.padding), Math.min(to, x(until) + BOX.padding)];
   const end = Math.min(right, x(until));
   const lines = times
     .filter(time => time <= now)
-    .map((time, i) => ({ at: Math.max(x(time), Math.min(left + 5, end)), y: top + margin + (i + 0.5) * row }));
+    .map((time, i) => ({
+      at: Math.max(x(time), Math.min(left + BOX.padding - 1, end)),
+      y: top + margin + (i + 0.5) * row,
+    }));
   const tall = lines.length * row + 2 * margin;
-  const isLost = ["failed", "dropped"].includes(outcome) && ended <= now;
-  const look = { rx: 6, fill: tone.fill, stroke: tone.stroke, ...(isLost && DEAD) };
+  const isGone = isLost(batch) && ended <= now;
+  const look = { rx: 6, fill: tone.fill, stroke: tone.stroke, ...(isGone && DEAD) };
   p.rect(left, top, Math.max(1, right - left), tall, look);
   lines.forEach(({ at, y }, i) => {
     p.line(at, y, end, y, { stroke: colourOf(colours[i]), stroke_width: Math.min(2.5, row / 2) });
     p.circle(at, y, Math.min(3.5, 1 + row / 3), { fill: colourOf(colours[i]) });
   });
-  if (isLost && !batch.tries.length) cross(p, x(until), top + tall / 2, 4);
+  if (isGone && !batch.tries.length) cross(p, x(until), top + tall / 2, CROSS);
   if (tall >= LABELLED_ROW) labelBatch(frame, batch, lines, { left, right, until, low: top + tall });
 }
 
@@ -137,56 +70,64 @@ function drawBatch(frame, batch) {
 function labelBatch({ x, put, tone, last, scene, boxes }, batch, lines, { left, right, until, low }) {
   const { times, records, colours, count, row, top, limit, lane } = batch;
   const arrows = boxes.filter(box => box.top < top).flatMap(({ tries }) => tries.map(it => x(it.left)));
-  const room = Math.min(limit, ...arrows.filter(at => at > right)) - right - 6;
-  const beside = (y, wordings) => put(right + 4, y + 4, wordings, "ink", { room });
+  const room = Math.min(limit, ...arrows.filter(at => at > right)) - right - BOX.padding;
+  const beside = (y, wordings) => put(right + BOX.labelGap, y + 4, wordings, "ink", { room });
   const waitOf = time => until > times[0] && (until - times[0] < 1e3 ? duration : waitText)(until - time);
   if (count > 1 && (row < LABELLED_ROW || scene.strip)) {
     if (lines.length < times.length || count === last.counts[lane]) return;
     const some = counted(count, "record");
     const wordings = [joined(some, until > times[0] && `up to ${waitOf(times[0])}`), some];
-    const corner = { room: lines.find(({ y }) => y > low - 17).at - left - 10 };
+    const corner = { room: lines.find(({ y }) => y > low - BOX.cornerTall).at - left - 10 };
     if (beside((top + low) / 2, wordings) || put(left + 5, low - 4, wordings, "ink", corner)) last.counts[lane] = count;
     return;
   }
   const label = ({ at, y }, words) =>
     beside(y, [words]) ||
-    put(at - 7, y + 4, [words], "ink", { align: 1, room: at - left - 12 }) ||
+    put(at - BOX.dotGap, y + 4, [words], "ink", { align: 1, room: at - left - 12 }) ||
     put((at + right) / 2, y + 4, [words], "ink", { align: 0.5, room: right - at - 16, ground: tone.fill });
   lines.forEach((line, i) => {
     const name = records[i] && (tone === NEUTRAL && colours[i] ? valueOf : recordText)(records[i]);
     const wait = waitOf(times[i]);
-    const newWait = (wait !== last.wait || "origin" in scene) && wait;
+    const newWait = (wait !== last.wait || isBuiltIn(scene)) && wait;
     const newName = name !== last.name && name;
     if (label(line, joined(newName, newWait))) Object.assign(last, { name, wait });
     else if (label(line, newWait)) last.wait = wait;
   });
 }
 
+// The size of a batch, beside its arrow at `from`, if that has room and is not the size before it.
+function labelSize({ x, put, rows, scene, last }, { tries, size }, from) {
+  const distances = scene.batches.filter(it => it.tries !== tries).map(it => from - x(it.tries[0]?.left));
+  const isAlone = !distances.some(distance => distance >= 0 && distance < SIZE_LABEL.leastRoom);
+  if (!scene.has_sizes || !isAlone || size === last.size || from < x.left + SIZE_LABEL.leastLeft) return;
+  last.size = size;
+  put(from - SIZE_LABEL.gap, rows[0].y - SIZE_LABEL.rise, [bytesText(size)], "ink-2", { align: 1 });
+}
+
 // Each request of a batch is an arrow to the broker, and then a grey bar until its answer: a tick or a cross.
-function drawTries({ p, x, put, now, rows, scene, tone, last }, batch) {
-  const { tries, times, top, row, margin, size, outcome, ended } = batch;
+function drawTries(frame, batch) {
+  const { p, x, now, rows, tone, leaving } = frame;
+  const { tries, times, top, row, margin, outcome, ended } = batch;
   const low = top + times.length * row + 2 * margin;
   const dashed = { stroke: tone.stroke, stroke_width: 1.3, stroke_dasharray: "3 3" };
   for (const [i, attempt] of tries.filter(({ left }) => left <= now).entries()) {
     const [from, to] = [x(attempt.left), x(Math.min(now, attempt.ended ?? ended ?? now))];
     const { y, thick } = barOf(rows, attempt);
+    const tip = between(low + ARROW.shortest, y - (thick / 2 || ARROW.gap), attempt.left === now ? leaving : 1);
     if (i) p.line(x(tries[i - 1].left), low, from, low, dashed);
-    straightArrow(p, from, low, from, y - (thick / 2 || 7), tone.stroke, i ? dashed : { stroke_width: 1.3 });
+    straightArrow(p, from, low, from, tip, tone.stroke, i ? dashed : { stroke_width: 1.3 });
     if (outcome !== "unconfirmed") p.line(from, y, to, y, { stroke: "line", stroke_width: thick || 2 });
-    if (attempt.error && attempt.ended <= now) cross(p, to, y, 4);
-    const others = scene.batches.filter(it => it.tries !== tries).map(it => from - x(it.tries[0]?.left));
-    const isAlone = !others.some(distance => distance >= 0 && distance < 64);
-    if (!scene.has_sizes || !isAlone || size === last.size || from < x.left + 20) continue;
-    last.size = size;
-    put(from - 7, rows[0].y - 17, [bytesText(size)], "ink-2", { align: 1 });
+    if (attempt.error && attempt.ended <= now) cross(p, to, y, CROSS);
+    labelSize(frame, batch, from);
   }
 }
 
-function drawOutcome({ p, x, now, rows }, { tries, outcome, ended }) {
+function drawOutcome({ p, x, now, rows }, batch) {
+  const { tries, outcome, ended } = batch;
   if (!tries.length || ended > now) return;
   const { y } = barOf(rows, tries.at(-1));
   if (outcome === "acknowledged") tick(p, x(ended), y);
-  if (["failed", "dropped"].includes(outcome)) cross(p, x(ended), y, 4);
+  if (isLost(batch)) cross(p, x(ended), y, CROSS);
 }
 
 function barOf(rows, { broker, request }) {
@@ -210,6 +151,20 @@ function labelSlowest({ x, put, now, rows, scene }) {
   put((x(since) + x(until)) / 2 - 3, barOf(rows, latest).y + 4, wordings, "ink", look);
 }
 
+// ---- waits and reasons -------------------------------------------------------------------------
+
+// The timer of the wait that is going on. It moves along with the time, between the batches and the brokers.
+function drawTimer({ p, x, put, now }, { part, wordings }, y) {
+  const { radius, gap } = TIMER;
+  const at = Math.min(x(now) + gap, p.width - radius - 4);
+  const look = { size: 12, bold: 1, ground: "surface" };
+  timerRing(p, at, y, radius, Math.min(0.995, part), "");
+  if (put(at + gap, y + 4, wordings.slice(0, 1), "ink", { ...look, room: p.width - at - gap })) return;
+  const left = Math.min(at - gap, x(now) - radius);
+  if (put(left, y + 4, wordings, "ink", { ...look, align: 1, room: left })) return;
+  put(at + gap, y + 4, wordings, "ink", { ...look, room: p.width - at - gap });
+}
+
 function drawHold({ p, x, put, now }, { words, since, until, isUsual }, y) {
   const look = isUsual ? {} : { size: 13, bold: 1 };
   const [left, right] = [x(since), x(Math.min(now, until))];
@@ -223,7 +178,8 @@ function drawReasons(frame, y) {
   const said = new Set();
   function below(time, words, colour) {
     if (time > now || said.has(words)) return;
-    if ([16, 31].some(dy => put(x(time), y + dy, [words], colour, { size: 12, bold: 1, align: 0.5 }))) said.add(words);
+    if (CAPTION_ROWS.some(dy => put(x(time), y + dy, [words], colour, { size: 12, bold: 1, align: 0.5 })))
+      said.add(words);
   }
   for (const { tries, outcome, ended, is_written_twice } of scene.batches) {
     const failure = tries.find(({ error }) => error);
@@ -241,7 +197,8 @@ function drawReasons(frame, y) {
   drawCaptions(frame, departures, y, ([{ kind }, ...others]) => {
     const [how] = wordsFor(kind);
     const hasShared = scene.total.requests < scene.total.batches; // an arrow may then stand for several batches
-    const who = others.length ? `${hasShared ? "" : `${others.length + 1} `}batches leave` : "leaves";
+    const several = hasShared ? "batches leave" : `${others.length + 1} batches leave`;
+    const who = others.length ? several : "leaves";
     return [how ? [`${who} ${how}`, how] : [], kind === "full" ? "ink" : tone.text];
   });
 }
@@ -249,42 +206,65 @@ function drawReasons(frame, y) {
 function drawBlock({ p, x, put, now, dotsY }, { since, until, reason, error }) {
   const [left, right] = [x(since), x(Math.min(now, until ?? now))];
   const words = until === since ? [`send() raises ${error}`] : [`send() blocks: ${BLOCKS[reason]}`, "send() blocks"];
-  p.rect(left - 7, dotsY - 7, right - left + 14, 14, { rx: 7, fill: "cell", stroke: "ink-2" });
-  put((left + right) / 2, dotsY - 12, words, "ink", { bold: 1, align: 0.5 });
-  if (error && until <= now) cross(p, right, dotsY, 4);
+  const { radius } = DOTS;
+  p.rect(left - radius, dotsY - radius, right - left + 2 * radius, 2 * radius, {
+    rx: radius,
+    fill: "cell",
+    stroke: "ink-2",
+  });
+  put((left + right) / 2, dotsY - radius - 5, words, "ink", { bold: 1, align: 0.5 });
+  if (error && until <= now) cross(p, right, dotsY, CROSS);
 }
 
-// It names the keys if they have colours, and otherwise the marks. Returns the height of its last line.
-function drawLegend({ p, x, put, now, scene, colourOf }, top) {
+// ---- the picture -------------------------------------------------------------------------------
+
+// The legend's entries, as [words, a function that draws the mark, the time from which it is shown]. It names the keys
+// if they have colours, and otherwise the marks.
+function entriesOf({ p, scene, colourOf }) {
   const dot = colour => (at, y) => p.circle(at, y, 5, { fill: colourOf(colour) });
   const line = (at, y) => p.line(at - 8, y, at + 6, y, { stroke: "write", stroke_width: 2.5 });
-  const entries = Object.entries(scene.keys).map(([colour, key]) => [key, dot(colour)]);
-  if (!entries.length && scene.strip) return top - 22;
-  if (!entries.length) {
-    entries.push(["a record", dot()]);
-    if (!scene.batches.length || scene.dots.length)
-      entries.push([scene.is_outside ? "time since its timestamp" : "its wait", line]);
-    if (scene.batches.some(({ outcome, ended }) => outcome === "acknowledged" && ended <= now))
-      entries.push(["acknowledged", (at, y) => tick(p, at, y)]);
-  } else if (scene.batches.some(({ colours }) => colours.includes(0))) entries.push(["others", dot(0)]);
-  const left = p.width > 500 ? x.left : 6;
+  const keys = Object.entries(scene.keys).map(([colour, key]) => [key, dot(colour)]);
+  const hasOthers = scene.batches.some(({ colours }) => colours.includes(0));
+  if (keys.length) return hasOthers ? [...keys, ["others", dot(0)]] : keys;
+  if (scene.strip) return [];
+  const entries = [["a record", dot()]];
+  if (!scene.batches.length || scene.dots.length)
+    entries.push([scene.is_outside ? "time since its timestamp" : "its wait", line]);
+  const answers = scene.batches.filter(({ outcome }) => outcome === "acknowledged").map(({ ended }) => ended);
+  if (answers.length) entries.push(["acknowledged", (at, y) => tick(p, at, y), Math.min(...answers)]);
+  return entries;
+}
+
+// Returns the height of its last line.
+function drawLegend(frame, top) {
+  const { p, x, put, now } = frame;
+  const entries = entriesOf(frame);
+  if (!entries.length) return top - DOTS.gap + 2;
+  const left = p.width > LEGEND.wideFrom ? x.left : LEGEND.leftOnPhone;
   let [at, y] = [left, top];
-  for (const [words, drawMark] of entries) {
-    if (at + textWidth(words, 12) + 10 > p.width) [at, y] = [left, y + 17];
+  for (const [words, drawMark, since = 0] of entries) {
+    if (at + textWidth(words, 12) + LEGEND.markWide > p.width) [at, y] = [left, y + LEGEND.line];
+    if (since > now) break; // it keeps its line, so that the picture does not move
     drawMark(at, y);
-    put(at + 10, y + 4, [words], "ink-2", { size: 12 });
-    at += textWidth(words, 12) + 30;
+    put(at + LEGEND.markWide, y + 4, [words], "ink-2", { size: 12 });
+    at += textWidth(words, 12) + LEGEND.entryPadding;
   }
   return y;
 }
 
 // A band stands for the batches that are not drawn, so that their lane does not look idle. It keeps clear of the `boxes`.
 function drawOmitted({ p, x, put, now }, { count, since, until }, boxes, top) {
-  let [left, right] = [x(since) - 6, x(Math.min(now, until)) + 6];
-  if (x(since) < Math.min(...boxes.map(box => box.start))) right = Math.min(right, ...boxes.map(box => box.start - 9));
-  else left = Math.max(left, ...boxes.map(box => box.end + 9));
-  if (since > now || right - left < 8) return;
-  p.rect(left, top + 1, right - left, 16, { rx: 3, fill: "surface", stroke: "edge", stroke_dasharray: "2 3" });
+  let [left, right] = [x(since) - BOX.padding, x(Math.min(now, until)) + BOX.padding];
+  if (x(since) < Math.min(...boxes.map(box => box.start)))
+    right = Math.min(right, ...boxes.map(box => box.start - OMITTED.gap));
+  else left = Math.max(left, ...boxes.map(box => box.end + OMITTED.gap));
+  if (since > now || right - left < OMITTED.leastWide) return;
+  p.rect(left, top + 1, right - left, OMITTED.tall, {
+    rx: 3,
+    fill: "surface",
+    stroke: "edge",
+    stroke_dasharray: "2 3",
+  });
   const more = `${thousands(count)} more`;
   const wordings = [`${counted(count, "more batch")}, not drawn`, more, `+${thousands(count)}`];
   put((left + right) / 2, top + 13, wordings, "ink-2", { size: 12, align: 0.5, room: right - left - 4 });
@@ -293,11 +273,11 @@ function drawOmitted({ p, x, put, now }, { count, since, until }, boxes, top) {
 // The lanes share the height `tall`, but each takes only what it needs. Returns their batches, and their lower end.
 function drawLanes(frame, top, tall) {
   const { p, x, put, scene } = frame;
-  if ("origin" in scene) return [piled(frame, 0, top, tall - 3), top + tall];
+  if (isBuiltIn(scene)) return [piled(frame, 0, top, tall - 3), top + tall];
   let bottom = top;
   const boxes = shortNames(scene.lanes, x.left - 10).flatMap((name, i) => {
     const lane = piled(frame, i, bottom, tall / scene.lanes.length - 3);
-    const nameY = bottom + (scene.lanes.length > 1 ? 14 : 31);
+    const nameY = bottom + (scene.lanes.length > 1 ? LANES.nameY : LANES.onlyNameY);
     if (i) p.line(0, bottom - 3, p.width, bottom - 3, { stroke: "line" });
     put(0, nameY, [name], "ink-2", { size: 12 });
     for (const group of scene.omitted ?? []) if (group.lane === i) drawOmitted(frame, group, lane, bottom);
@@ -308,21 +288,13 @@ function drawLanes(frame, top, tall) {
 }
 
 function drawDots({ p, x, now, scene, dotsY, colourOf }, { selected, dragged_ms }) {
-  const areFew = scene.dots.length <= 24;
+  const areFew = scene.dots.length <= DOTS.mostLarge;
   const arrived = scene.dots.filter(([time]) => time <= now).sort(([a], [b]) => a - b);
   arrived.forEach(([time, colour], i) => {
     const at = i === selected && dragged_ms !== undefined ? scene.origin + dragged_ms * 1e3 : time;
     const ring = i === selected ? { stroke: "ink", stroke_width: 2.5 } : areFew && { stroke: "surface" };
-    p.circle(x(at), dotsY, areFew ? 7 : 3, { fill: colourOf(colour), ...ring });
+    p.circle(x(at), dotsY, areFew ? DOTS.radius : DOTS.smallRadius, { fill: colourOf(colour), ...ring });
   });
-}
-
-function drawTimer({ p, now, scene: { batches, linger }, heading }, y) {
-  const isOpen = ({ times: [at], closed, ended }) => at <= now && now < Math.min(closed ?? ended, at + linger);
-  const since = batches.find(isOpen)?.times[0];
-  if (since === undefined) return;
-  timerRing(p, 24, y, 14, Math.min(0.995, (now - since) / linger), "");
-  heading(y + 34, `${waitText(since + linger - now)} left`);
 }
 
 // The numbers stand in the strip of a large run, or else in the headings once every record is there.
@@ -336,50 +308,78 @@ function drawAmounts(frame, batchesY) {
   if (scene.strip) drawStrip(frame, [`${records} in ${batches}`, batches], tone.stroke);
 }
 
-function pictureOf(state, width, { time: now, step, part }) {
+// The scene without what begins in this µs, as long as no part of that µs has passed.
+function sceneAt(scene, now, leaving) {
+  if (leaving) return scene;
+  const before = batch => ({ ...batch, tries: batch.tries.filter(({ left }) => left !== now) });
+  return { ...scene, outages: scene.outages.filter(({ since }) => since !== now), batches: scene.batches.map(before) };
+}
+
+// What all parts of the picture draw with. `leaving` is the part of its arrow that a batch of this µs has.
+function frameOf(scene, width, time) {
   const p = new Picture(width);
-  const all = state.scene;
-  const x = scaleFor(all, width);
-  // A batch may open and leave in the same µs, but these are two steps.
-  const isOpening = ({ times }) => step.kind === "open" && !part && times[0] === now;
-  const asNow = batch => (isOpening(batch) ? { ...batch, tries: [] } : batch);
-  const scene = { ...all, batches: all.batches.map(asNow) };
-  const isStory = "origin" in scene;
+  const x = scaleFor(scene, width);
+  const now = Math.floor(time);
+  const leaving = Math.min(1, (time - now) / LEAVING_US);
   const tone = Object.keys(scene.keys).length ? NEUTRAL : WRITTEN;
   const colourOf = colour => (tone === NEUTRAL ? whoLook(colour).stroke : "write");
-  const rows = scene.brokers.map(broker => rowOf(all, broker));
-  const frame = { p, x, now, scene, rows, tone, colourOf, last: { counts: [] }, ...labelsOn(p, x.left) };
+  const rows = scene.brokers.map(broker => rowOf(scene, broker));
+  return { p, x, now, leaving, scene, rows, tone, colourOf, last: { counts: [] }, ...labelsOn(p, x.left) };
+}
 
-  const legendY = drawLegend(frame, scene.strip ? STRIP_TALL + 10 : 8);
-  frame.dotsY = isStory ? DOTS_Y : legendY + (scene.blocks.length ? 38 : 24);
-  const holds = isStory ? [] : holdsOf(all);
+// The legend, the headings and the lanes. Returns the batches with their places, and where their lanes begin and end.
+function drawProducer(frame, holds) {
+  const { scene, rows } = frame;
+  const legendY = drawLegend(frame, scene.strip ? STRIP_TALL + LEGEND.belowStrip : LEGEND.y);
+  const dotsGap = scene.blocks.length ? DOTS.gapWithBlocks : DOTS.gap;
+  frame.dotsY = isBuiltIn(scene) ? BUILT_IN.dotsY : legendY + dotsGap;
   const hasLanes = scene.lanes.length > 1;
-  const top = frame.dotsY + (holds.length || hasLanes ? 38 : 18);
-  drawAmounts({ ...frame, scene: all }, hasLanes ? top - 6 : top + 16);
-  const free = MOST_TALL - top - sum(rows.map(({ tall }) => tall)) - 76;
-  const lanesTall = isStory ? 112 : Math.min(180, Math.max(56, 21 * scene.lanes.length, free));
-  const [boxes, bottom] = drawLanes({ ...frame, scene: all }, top, lanesTall);
-  let y = bottom + (isStory ? 18 : 28);
+  const top = frame.dotsY + (holds.length || hasLanes ? LANES.gapWithWords : LANES.gap);
+  drawAmounts(frame, hasLanes ? top - 6 : top + 16);
+  const free = MOST_TALL - top - sum(rows.map(({ tall }) => tall)) - BELOW_LANES;
+  const tall = Math.min(LANES.mostTall, Math.max(LANES.leastTall, LANES.leastEach * scene.lanes.length, free));
+  const [boxes, bottom] = drawLanes(frame, top, isBuiltIn(scene) ? BUILT_IN.lanesTall : tall);
+  return { boxes, top, bottom };
+}
+
+// A line for each broker, and the time axis. Gives each row its `y`, and returns the height below the last row.
+function drawBrokers(frame, top) {
+  const { p, x, scene, rows, heading } = frame;
+  let y = top + (isBuiltIn(scene) ? BUILT_IN.brokerGap : BROKER.gap);
   for (const row of rows) {
     row.y = y;
-    frame.heading(y + 5, isStory ? "broker" : row.broker);
-    p.line(x.left - 6, y, width, y, { stroke: "line" });
+    heading(y + 5, isBuiltIn(scene) ? "broker" : row.broker);
+    p.line(x.left - BOX.padding, y, p.width, y, { stroke: "line" });
     y += row.tall;
   }
-  drawAxis(frame, y + 29);
-  p.height = y + 51;
+  drawAxis(frame, y + AXIS.gap);
+  p.height = y + AXIS.gap + AXIS.tall;
+  return y;
+}
 
-  const batches = boxes.filter(({ times }) => times[0] <= now).map(asNow);
-  p.group(() => drawOutages(frame, broker => [rows.find(row => row.broker === broker).y - 9, 18]));
+export function pictureOf(state, width, { time, step, next }) {
+  const layout = frameOf(state.scene, width, time);
+  const { p, now, leaving, rows } = layout;
+  const holds = isBuiltIn(state.scene) ? [] : holdsOf(state.scene);
+  const { boxes, top, bottom } = drawProducer(layout, holds);
+  const captionsY = drawBrokers(layout, bottom) - BROKER.bracketRise;
+
+  // The layout is that of the whole scene. The rest shows only what has happened so far.
+  const scene = sceneAt({ ...state.scene, batches: boxes }, now, leaving);
+  const frame = { ...layout, scene, boxes };
+  const batches = scene.batches.filter(({ times }) => times[0] <= now);
+  const timer = step !== next && timerAt(state.scene, time);
+  const outageRow = broker => [rows.find(row => row.broker === broker).y - BROKER.outageTall / 2, BROKER.outageTall];
+  p.group(() => drawOutages(frame, outageRow));
   p.group(() => scene.blocks.forEach(block => block.since <= now && drawBlock(frame, block)));
   p.group(() => holds.forEach(hold => hold.since <= now && drawHold(frame, hold, top - 8)));
+  p.group(() => timer && drawTimer(frame, timer, bottom + TIMER.drop));
   p.group(() => batches.forEach(batch => drawTries(frame, batch)));
-  p.group(() => batches.forEach(batch => drawBatch({ ...frame, boxes }, batch)));
+  p.group(() => batches.forEach(batch => drawBatch(frame, batch)));
   p.group(() => batches.forEach(batch => drawOutcome(frame, batch)));
-  p.group(() => drawReasons(frame, y - 11));
+  p.group(() => drawReasons(frame, captionsY));
   labelSlowest(frame);
   drawDots(frame, state);
-  if (isStory) drawTimer(frame, top + 60);
   frame.finish();
   return p;
 }
@@ -429,9 +429,9 @@ class Batching extends TimedView {
   }
 
   onPointer(x, y, event) {
-    const distances = this.times.map(ms => Math.hypot(this.placeOf(ms) - x, DOTS_Y - y));
+    const distances = this.times.map(ms => Math.hypot(this.placeOf(ms) - x, BUILT_IN.dotsY - y));
     const nearest = Math.min(...distances);
-    if (nearest > 20) return;
+    if (nearest > DOTS.reach) return;
     this.svg.setPointerCapture(event.pointerId);
     this.motion.stopAt(this.motion.end);
     this.select(distances.indexOf(nearest));

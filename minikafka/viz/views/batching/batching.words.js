@@ -1,15 +1,16 @@
 // The labels and the sentences of Batching.
 
 import { thousands } from "../../widgets/drawing.js";
-import { nameOf } from "../view.shapes.js";
-import { counted, listed, outageText, sum, waitText, were } from "../view.timing.js";
+import { sum } from "../view.shapes.js";
+import { counted, listed, outageText, waitText, were } from "../view.timing.js";
 
 export const SLOW_US = 10e3; // a shorter wait for an answer is not mentioned
+const MOST_CLAUSES = 5; // of reasons in the summary, where a trouble counts twice
 
-// Why a batch leaves: its label, its words in the summary, and the end of its step's sentence. An obstacle
+// Why a batch leaves: its label, its words in the summary, and the end of a sentence in the replay. An obstacle
 // needs no label here, because it is written above its batch.
 const REASONS = {
-  full: ["full", "became full", ". It is full"],
+  full: ["full", "became full", ", because it is full"],
   linger: ["after linger.ms", "waited for linger.ms", ", because linger.ms is over"],
   once: ["immediately", "left at once", " at once"],
   flush: ["on a flush", "left on a flush", ", because the producer flushes"],
@@ -18,7 +19,7 @@ const REASONS = {
   memory: ["to free memory", "left to free memory", " to free memory"],
   split: ["after a split", "came from a split batch", " as part of a larger one"],
   id: ["", "waited for a producer id", ", now that the producer has its id"],
-  down: ["", "waited for a broker", ", now that a broker can take it"],
+  down: ["", "waited for a broker", ", now that a leader is reachable"],
   connection: ["", "waited for a connection", ", now that the producer is connected"],
   flight: ["", "waited for an earlier request", ", now that an earlier request has ended"],
   order: ["", "waited for an earlier batch", " after its wait for an earlier batch"],
@@ -27,20 +28,21 @@ const REASONS = {
   early: ["early", "left before linger.ms was over", " before linger.ms is over"],
 };
 export const wordsFor = reason => REASONS[reason] ?? ["", "left for an unknown reason", ""];
+const are = count => (count === 1 ? "is" : "are");
 export const BLOCKS = { memory: "buffer.memory is full", metadata: "it has not found the partition" };
 
 // What keeps a batch that is ready, if that is known.
-export const obstacleText = ({ most_in_flight: most }, obstacle) =>
-  ({
+export function obstacleText({ most_in_flight: most }, obstacle) {
+  const texts = {
     id: "the producer has no id yet",
     down: "no leader is reachable",
     connection: "the connection is not ready",
-    flight: `${counted(most, "request")} ${most === 1 ? "is" : "are"} in flight`,
+    flight: `${counted(most, "request")} ${are(most)} in flight`,
     order: "an earlier batch is unfinished",
     quota: "the quota is used up",
-  })[obstacle];
-
-export const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
+  };
+  return texts[obstacle];
+}
 
 function longestText({ total: { longest, obstacle, slowest }, most_in_flight: most, is_outside }) {
   if (longest === null) return "";
@@ -53,75 +55,62 @@ function longestText({ total: { longest, obstacle, slowest }, most_in_flight: mo
 }
 
 function errorsText(errors) {
-  const parts = Object.entries(errors).map(([error, count], i) =>
-    i
-      ? `${thousands(count)} got ${error}`
-      : `${count > 1 ? counted(count, "batch") : "A batch"} got the error ${error}`,
-  );
-  return parts.length && `${listed(parts)}.`;
+  const [first, ...others] = Object.entries(errors);
+  if (!first) return "";
+  const [error, count] = first;
+  const opening = `${count > 1 ? counted(count, "batch") : "A batch"} got the error ${error}`;
+  return `${listed([opening, ...others.map(([other, some]) => `${thousands(some)} got ${other}`)])}.`;
 }
 
-export function summaryOf(scene) {
-  const { total, blocks } = scene;
-  const { records, batches, requests, reasons, slowest, retried, outcomes, unsent, errors, blocked, raised } = total;
-  const { waiting, flying, failed, dropped, unconfirmed, unknown } = outcomes;
-  const troubles = [
-    outageText(scene),
-    errorsText(errors),
-    retried && `${counted(retried, "batch")} ${were(retried)} sent again.`,
-    total.duplicates && `${counted(total.duplicates, "record")} ${were(total.duplicates)} written twice.`,
+// The sentences about the records that were not simply acknowledged.
+function outcomesText({ outcomes: { waiting, flying, failed, dropped, unknown }, unsent }) {
+  return [
     failed && `The producer gave up on ${counted(failed, unsent === failed ? "unsent record" : "record")}.`,
     dropped && `The producer died with ${counted(dropped, "record")} not acknowledged.`,
     waiting && `${counted(waiting, "record")} still ${waiting === 1 ? "waits" : "wait"} in the producer.`,
-    flying && `${counted(flying, "sent record")} ${flying === 1 ? "is" : "are"} not acknowledged yet.`,
+    flying && `${counted(flying, "sent record")} ${are(flying)} not acknowledged yet.`,
     unknown && `${counted(unknown, "record")} got no acknowledgement.`,
+  ];
+}
+
+function troublesOf(scene) {
+  const { retried, duplicates, errors, blocked, raised } = scene.total;
+  const isBlocked = scene.blocks.some(({ until, reason }) => until === null && reason !== "memory");
+  return [
+    outageText(scene),
+    errorsText(errors),
+    retried && `${counted(retried, "batch")} ${were(retried)} sent again.`,
+    duplicates && `${counted(duplicates, "record")} ${were(duplicates)} written twice.`,
+    ...outcomesText(scene.total),
     blocked && "send() blocked, because buffer.memory was full.",
     raised && `${counted(raised, "send")} raised an error.`,
-    blocks.some(({ until, reason }) => until === null && reason !== "memory") &&
-      `send() blocks, because ${BLOCKS.metadata}.`,
+    isBlocked && `send() blocks, because ${BLOCKS.metadata}.`,
   ].filter(Boolean);
+}
+
+// Why the batches have left, as the end of a sentence, or "" if that needs more than `most` clauses.
+function reasonsText({ batches, reasons }, most) {
+  const order = Object.keys({ ...REASONS, ...reasons }).filter(reason => reasons[reason]);
+  if (!order.length || order.length > most) return "";
+  function who(count) {
+    if (order.length > 2) return thousands(count);
+    if (count !== batches) return counted(count, "batch");
+    return count > 1 ? "each" : "it";
+  }
+  const deeds = order.map(reason => `${who(reasons[reason])} ${wordsFor(reason)[1]}`);
+  const overlap = sum(Object.values(reasons)) > batches ? " (some count twice)" : "";
+  return `: ${listed(deeds)}${overlap}`;
+}
+
+export function summaryOf(scene) {
+  const { records, batches, requests, slowest, outcomes } = scene.total;
+  const troubles = troublesOf(scene);
   if (!batches) return troubles.join(" ");
 
-  const order = Object.keys({ ...REASONS, ...reasons }).filter(reason => reasons[reason]);
-  const who = count => (count === batches ? (count > 1 ? "each" : "it") : counted(count, "batch"));
-  const deeds = order.map(
-    reason => `${order.length > 2 ? thousands(reasons[reason]) : who(reasons[reason])} ${wordsFor(reason)[1]}`,
-  );
   const shared = requests < batches ? `, in ${counted(requests, "request")}` : "";
-  const overlap = sum(Object.values(reasons)) > batches ? " (some count twice)" : "";
-  const why = !deeds.length || deeds.length + 2 * troubles.length > 5 ? "" : `: ${listed(deeds)}${overlap}`;
-  const ending =
-    troubles.join(" ") || (unconfirmed === records ? "With acks = 0, the broker does not answer." : longestText(scene));
-  const slow = slowest >= SLOW_US && `A request waited up to ${waitText(slowest)} for its acknowledgement.`;
+  const why = reasonsText(scene.total, MOST_CLAUSES - 2 * troubles.length);
   const sent = `${counted(records, "record")} ${were(records)} sent in ${counted(batches, "batch")}${shared}${why}.`;
-  return [sent, ending, slow].filter(Boolean).join(" ");
+  const usual = outcomes.unconfirmed === records ? "With acks = 0, the broker does not answer." : longestText(scene);
+  const slow = slowest >= SLOW_US && `A request waited up to ${waitText(slowest)} for its acknowledgement.`;
+  return [sent, troubles.join(" ") || usual, slow].filter(Boolean).join(" ");
 }
-
-function* eachEvent({ batches, blocks, is_outside }) {
-  for (const batch of batches) {
-    const { times, records, count, reason, closed, tries, outcome, ended } = batch;
-    const some = counted(count, "record");
-    const first = records[0] ? nameOf(records[0]) : "a record";
-    const opening = is_outside ? `This is the timestamp of ${first}.` : `The producer puts ${first} into a new batch.`;
-    if (!batch.is_untimed) yield [times[0], "open", opening];
-    const isHeld = reason === "full" && closed < endOfWait(batch);
-    if (isHeld) yield [closed, "held", "A batch is full, but cannot leave yet."];
-    for (const [i, { left, ended, error, broker }] of tries.entries()) {
-      if (i) yield [left, "retry", `A batch of ${some} is sent again, to ${broker}.`];
-      else yield [left, reason, `A batch of ${some} leaves${wordsFor(isHeld ? batch.obstacle : reason)[2]}.`];
-      if (error) yield [ended, "error", `A batch gets ${error === "no answer" ? error : `the error ${error}`}.`];
-    }
-    const endings = {
-      acknowledged: `The broker has acknowledged ${some}.`,
-      failed: `The producer gives up on ${some}.`,
-      dropped: "The producer dies, and its batches are gone.",
-    };
-    if (endings[outcome]) yield [ended, `${outcome} ${tries.length > 1}`, endings[outcome]];
-  }
-  for (const { since, until, reason, error } of blocks) {
-    if (until !== since) yield [since, "block", `send() blocks, because ${BLOCKS[reason]}.`];
-    if (error) yield [until, "raise", `send() raises ${error}.`];
-  }
-}
-
-export const eventsOf = scene => [...eachEvent(scene)];

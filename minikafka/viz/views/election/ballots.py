@@ -11,7 +11,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple, TypedDict
 
 from minikafka.node import MS, Request, Response
-from minikafka.simulator.account.history import cluster_of
+from minikafka.simulator.account.history import ABSENT, cluster_of
 from minikafka.trace import NO_CAUSE, Event, Trace
 from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.instruments.theatre.scene import scene as scene_of
@@ -64,6 +64,10 @@ class Details(TypedDict):
     since: int  # the start of the election
     until: int  # the voters' last change
     is_fast: bool  # whether fast.failover.enable is set
+    timers: dict[str, list[tuple[int, int]]]
+    """For each voter: when it has set a random timer, and when that is due. A tiny one has none."""
+    logs: dict[str, list[tuple[int, int, int]]]
+    """For each voter's metadata log: a time, its end offset, and the term of its last record."""
     reigns: list[tuple[int, int, str]]
     """From when, until when, and who has led. It is empty if the run has no other election."""
 
@@ -145,8 +149,32 @@ class Quorum:
             since=span.since,
             until=span.until,
             is_fast=self.is_fast,
+            timers={name: self._timers(name, near) for name in self.voters},
+            logs={name: self._log(name, near) for name in self.voters},
             reigns=list(self._reigns()) if span.others else [],
         )
+
+    def _timers(self, voter: str, near: range) -> list[tuple[int, int]]:
+        return [
+            (time, time + what["in_us"])
+            for time, node, kind, _, what in self.run.trace.reports
+            if (node, kind) == (voter, "election_timer") and time in near
+        ]
+
+    def _log(self, voter: str, near: range) -> list[tuple[int, int, int]]:
+        """The changes of a voter's metadata log. Of earlier ones, each term keeps only its last."""
+        history = self.run.history
+        log = history.partition_at((METADATA_TOPIC, 0)).logs.get(voter)
+        changes: list[tuple[int, int, int]] = []
+        for moment, end in log.end if log else ():
+            time = history.time_of(moment)
+            last = log and log.batch_with(end - 1, moment)
+            term = last.epoch if last else 0
+            if time < near.start and changes and changes[-1][2] == term:
+                changes.pop()
+            if time < near.stop and end != ABSENT:
+                changes.append((time, end, term))
+        return changes
 
     def _cuts(self) -> list[list[Any]]:
         """The cut network links between voters, each as [since, until, from, to].
@@ -197,8 +225,9 @@ class Quorum:
             previous_win = wins[-2].time if len(wins) > 1 else -1
             until = won
 
-        # The election begins with the first fault or pre-vote after the previous win.
-        starts = [time for time in faults + asks if previous_win < time <= until]
+        # The election begins with the first fault, resignation or pre-vote after the previous win.
+        resignations = [time for time, _ in self._becoming("Resigned") if time >= run.since]
+        starts = [time for time in faults + resignations + asks if previous_win < time <= until]
         has_begun = starts and (has_ended or asks)
         if is_undecided and not has_begun:
             raise Missing(NO_ELECTION)

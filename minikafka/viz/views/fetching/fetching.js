@@ -4,9 +4,9 @@ import { Picture, thousands } from "../../widgets/drawing.js";
 import { cross, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
-import { between, clipped, partOf, READ, recordText, straightArrow } from "../view.shapes.js";
+import { between, clipped, partOf, READ, recordText, straightArrow, sum } from "../view.shapes.js";
 import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, filmFrom, INSTRUMENTS } from "../view.timing.js";
-import { joined, leftOf, listed, outageText, scaleOf, STRIP_TALL, sum } from "../view.timing.js";
+import { joined, leftOf, listed, outageText, scaleOf, STRIP_TALL } from "../view.timing.js";
 import { bytesText, outagesIn, TimedView, waitText } from "../view.timing.js";
 
 const EMPTY_TALL = 20;

@@ -14,8 +14,9 @@ from minikafka.simulator.account.waits import Wait
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
 from minikafka.viz.views.offsets.logs import stored_in
-from minikafka.viz.views.offsets.sentences import LARGE, MOST_READERS, skew_text, unfinished_text
+from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_text
 from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
+from minikafka.viz.views.offsets.track import MOST_READERS
 from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
 
 MOST_WORDS = 23

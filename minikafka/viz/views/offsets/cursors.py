@@ -31,6 +31,7 @@ ENDINGS = {
 """The words for each way in which a group member loses partitions. It may still read on."""
 OUTSIDE_ENDINGS = ENDINGS | {"revoke": "gave up the partition", "left": "left its group"}
 """The words for how a real client loses partitions. The wire does not show if it has stopped."""
+ALL_ENDINGS = {*KILLS.values(), *ENDINGS.values(), *OUTSIDE_ENDINGS.values()}
 
 
 class Deed(NamedTuple):
@@ -179,7 +180,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "resume":
             has_moved = old.ended and deed.end != ABSENT
             return Cursor(deed.end if has_moved else old.next)
-        if deed.kind in (STOPPED, *KILLS.values(), *OUTSIDE_ENDINGS.values()):
+        if deed.kind in ALL_ENDINGS:
             return Cursor(old.next, deed.kind) if old.is_reading else old
         if not old.ended and _is_gap(deed, old.next, deed.end):
             return Cursor(deed.end)

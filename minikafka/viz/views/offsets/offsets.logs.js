@@ -4,15 +4,22 @@
 // and then a part of a stripe. Only the built-in story of Offsets has a scale on which a few records stay wide.
 
 import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
-import { CENTRED, clipped, recordAt, shortNames } from "../view.shapes.js";
+import { CENTRED, clipped, recordAt, shortNames, sum } from "../view.shapes.js";
 import { DEAD, GROUNDS, whoLook } from "../../widgets/glyphs.js";
 
+export const KEYED = 32; // the least height of a cell with its key
 export const CAPTION = 24; // the height of the words above marked records
 const NAMED = 22; // the least width of a cell with a name
 const SEPARATE = 7; // and of any cell
 export const MARKER = 50; // and of a marker with its whole word
 const THIN = 8; // the width of a record out of focus, while there is room for that
 const FOCUSED = 4; // the least number of wide cells, which may include the free slot
+export const PHONE = 500; // a narrower picture has smaller and fewer labels
+const LANE_NAMES = { least: 40, gap: 12, share: 0.28, shareOnPhone: 0.22, mostLarge: 8 };
+const TALL_FOR = { cells: 14, values: 18, keys: KEYED, signs: 40 }; // the least height of a log that shows these
+const ROOMY = 44; // wider cells have a wider gap between them
+const PILL = { tall: 18, padding: 14, rise: 8 };
+const FLAG = 8; // the size of a commit's flag
 const DASHED = { stroke_dasharray: "4 3" };
 const LOST = { fill: "lost-soft", ...DEAD };
 
@@ -56,16 +63,17 @@ const MARKS = {
   unread: { look: { fill: "surface" } },
 };
 
-export const countOf = stripes => stripes.reduce((sum, it) => sum + it.end - it.first, 0);
+export const countOf = stripes => sum(stripes.map(it => it.end - it.first));
 export const nameOfLane = ({ topic, index }) => `${topic}-${index}`;
 export const strongOf = colour => (colour ? `who-${colour}` : "edge");
 export const widest = (texts, size, bold) => Math.max(0, ...texts.map(text => textWidth(text ?? "", size, bold)));
 
 // The lanes' labels, and where the logs begin.
 export function marginOf(names, width) {
-  const size = width < 500 || names.length > 8 ? 11 : 13;
-  const labels = shortNames(names, width * (width < 500 ? 0.22 : 0.28), size, true);
-  return { labels, size, left: Math.max(40, widest(labels, size, true)) + 12 };
+  const { least, gap, share, shareOnPhone, mostLarge } = LANE_NAMES;
+  const size = width < PHONE || names.length > mostLarge ? 11 : 13;
+  const labels = shortNames(names, width * (width < PHONE ? shareOnPhone : share), size, true);
+  return { labels, size, left: Math.max(least, widest(labels, size, true)) + gap };
 }
 
 // The scale for this many offsets. `x(offset)` is a record's left edge.
@@ -96,8 +104,8 @@ export function focusedAxisOf(count, left, right, [least, most], focus) {
 
 // Light words on a dark ground, around the point [x, y].
 function pill(p, x, y, words, fill = "ink") {
-  const wide = Math.max(18, textWidth(words) + Math.min(14, words.length * 4));
-  p.rect(x - wide / 2, y - 9, wide, 18, { rx: 6, fill });
+  const wide = Math.max(PILL.tall, textWidth(words) + Math.min(PILL.padding, words.length * 4));
+  p.rect(x - wide / 2, y - PILL.tall / 2, wide, PILL.tall, { rx: 6, fill });
   p.text(x, y + 4, words, "inv", 12, CENTRED);
 }
 
@@ -130,45 +138,60 @@ export function isLegible(text, wide) {
   return !text || short === text || short.length > Math.min(5, Math.max(1, text.length - 3));
 }
 
+// The parts of these stripes from the offset `first` up to `end`.
+export const stripesWithin = (stripes, first, end) =>
+  stripes
+    .map(it => ({ ...it, first: Math.max(it.first, first), end: Math.min(it.end, end) }))
+    .filter(it => it.first < it.end);
+
+// As much of a record as is legible in a cell of this size.
+export function legiblePartOf([key, value], wide, tall) {
+  if (tall < TALL_FOR.values) return [null, ""];
+  const shownKey = tall >= TALL_FOR.keys && isLegible(key, wide - 6) ? key : null;
+  if (isLegible(value, wide - 2)) return [shownKey, value];
+  return [shownKey, shownKey ? "…" : ""];
+}
+
+// A cell's key and value, and the sign of a record that is there more than once.
+function labelCell(p, { mark, times }, [key, value], axis, [x, top, wide, tall]) {
+  const words = mark === "marker" && axis.wide < MARKER ? value[0].toUpperCase() : value;
+  recordAt(p, [x, top + tall / 2], legiblePartOf([key, words], wide, tall), { wide, look: { fill: "none" } });
+  const sign = mark === "equal" || mark === "earlier" ? "=" : `×${times}`;
+  if (times && mark !== "again" && tall >= TALL_FOR.signs) pill(p, x, top + tall + 1, sign);
+}
+
+function cellLookOf({ colour, mark, times }, axis) {
+  const look = { ...whoLook(colour), ...MARKS[mark]?.look, ...(times && { stroke: "ink" }) };
+  if (mark === "marker") look.fill = axis.isNamed ? "surface" : "ink-2";
+  return look;
+}
+
+function drawCells(p, stripe, records, axis, [top, tall], { hasName, lookAt }) {
+  const gap = axis.wide > ROOMY ? 4 : 2;
+  const wide = axis.wide - gap;
+  const look = cellLookOf(stripe, axis);
+  const isLabelled = axis.isNamed && tall >= TALL_FOR.values && hasName(stripe);
+  for (let offset = stripe.first; offset < stripe.end; offset++) {
+    const x = axis.middle(offset);
+    drawBox(p, stripe, [x - wide / 2, top, wide, tall], { ...look, ...lookAt?.(offset) });
+    if (isLabelled && records[offset]) labelCell(p, stripe, records[offset], axis, [x, top, wide - gap + 1, tall]);
+  }
+}
+
 // `hasName(stripe)` says whether its cells show their records. `lookAt(offset)` may highlight a cell.
 // Keys often alternate, and outlines would hide their colours, so such a log `isSolid`.
-export function drawLog(p, row, axis, [top, tall], { hasName, lookAt, isSolid }) {
+export function drawLog(p, row, axis, [top, tall], options) {
   if (axis.parts) {
     for (const part of axis.parts) {
-      const cut = row.stripes.map(it => ({
-        ...it,
-        first: Math.max(it.first, part.first),
-        end: Math.min(it.end, part.end),
-      }));
-      const stripes = cut.filter(it => it.first < it.end);
-      drawLog(p, { ...row, stripes }, part, [top, tall], { hasName: () => part === axis.parts[1], lookAt, isSolid });
+      const stripes = stripesWithin(row.stripes, part.first, part.end);
+      drawLog(p, { ...row, stripes }, part, [top, tall], { ...options, hasName: () => part === axis.parts[1] });
     }
     return;
   }
-  const gap = axis.wide > 44 ? 4 : 2;
-  const wide = axis.wide - gap;
-  for (const stripe of row.stripes) {
-    if (axis.wide < SEPARATE || (tall < 14 && !row.records.length)) {
-      drawStripe(p, stripe, axis, [top, tall], isSolid);
-      continue;
-    }
-    const { first, end, colour, mark, times } = stripe;
-    const look = { ...whoLook(colour), ...MARKS[mark]?.look, ...(times && { stroke: "ink" }) };
-    if (mark === "marker") look.fill = axis.isNamed ? "surface" : "ink-2";
-    for (let offset = first; offset < end; offset++) {
-      const x = axis.middle(offset);
-      const record = row.records[offset];
-      drawBox(p, stripe, [x - wide / 2, top, wide, tall], { ...look, ...lookAt?.(offset) });
-      if (!axis.isNamed || tall < 18 || !record || !hasName(stripe)) continue;
-      const room = wide - gap + 1;
-      const key = tall >= 32 && isLegible(record[0], room - 6) ? record[0] : null;
-      const value = mark === "marker" && axis.wide < MARKER ? record[1][0].toUpperCase() : record[1];
-      const shown = [key, isLegible(value, room - 2) ? value : key ? "…" : ""];
-      recordAt(p, [x, top + tall / 2], shown, { wide: room, look: { fill: "none" } });
-      const sign = mark === "equal" || mark === "earlier" ? "=" : `×${times}`;
-      if (times && mark !== "again" && tall >= 40) pill(p, x, top + tall + 1, sign);
-    }
-  }
+  const isThin = axis.wide < SEPARATE || (tall < TALL_FOR.cells && !row.records.length);
+  for (const stripe of row.stripes)
+    if (isThin) drawStripe(p, stripe, axis, [top, tall], options.isSolid);
+    else drawCells(p, stripe, row.records, axis, [top, tall], options);
 }
 
 const layersOf = row => [...row.stripes, ...row.covered];
@@ -206,7 +229,21 @@ export class Line {
   }
 }
 
-export const lineOf = (p, axis, right) => new Line(p.width < 500 ? 0 : axis.x(0), right);
+export const lineOf = (p, axis, right) => new Line(p.width < PHONE ? 0 : axis.x(0), right);
+
+// The wordings of the caption for the `stripes` that have one of a picture's `marks`, longest first.
+function captionsOf(mark, stripes, marks, axis) {
+  const { detail } = stripes[Math.floor(stripes.length / 2)];
+  const count = mark === "deleted" && marks.includes("expired") ? `${countOf(stripes)} more` : countOf(stripes);
+  const most = Math.max(...stripes.map(it => it.times));
+  const upTo = stripes.some(it => it.times < most) ? "up to " : "";
+  const times = most === 2 ? "twice" : `${upTo}${most} times`;
+  const from = stripes.some(it => it.detail !== detail) ? -1 : 0; // only the last wording has no detail
+  // Above the numbers of single records, a bare count would look like an offset.
+  const hasNoun = axis.isNamed && mark !== "moved" && marks.length === 1;
+  const amounts = hasNoun ? [plural(count, "record"), count] : [count];
+  return amounts.flatMap(amount => MARKS[mark].words(amount, detail, times).slice(from));
+}
 
 // What the marks of these rows mean, above `y`, in the free places of the `line`.
 export function drawCaptions(p, rows, axis, y, right = p.width, line = lineOf(p, axis, right)) {
@@ -215,27 +252,21 @@ export function drawCaptions(p, rows, axis, y, right = p.width, line = lineOf(p,
   const isToldTwice = mark => mark === "aborted" && countOf(marked(mark)) === countOf(marked("dirty"));
   const marks = marksOf(...rows).filter(mark => !isToldTwice(mark));
   // Deleted records are at the left edge, where their words cannot give way.
-  if (p.width >= 500 && marks.at(-1) === "deleted") marks.unshift(marks.pop());
+  if (p.width >= PHONE && marks.at(-1) === "deleted") marks.unshift(marks.pop());
+  const room = (right - axis.x(0)) / marks.length - PILL.padding - 4;
   for (const mark of marks) {
-    const { tone, words } = MARKS[mark];
+    const { tone } = MARKS[mark];
     const stripes = marked(mark);
-    const { first, end, detail } = stripes[Math.floor(stripes.length / 2)];
-    const count = mark === "deleted" && marks.includes("expired") ? `${countOf(stripes)} more` : countOf(stripes);
-    const most = Math.max(...stripes.map(it => it.times));
-    const times = most === 2 ? "twice" : `${stripes.some(it => it.times < most) ? "up to " : ""}${most} times`;
-    const from = stripes.some(it => it.detail !== detail) ? -1 : 0;
-    // Above the numbers of single records, a bare count would look like an offset.
-    const hasNoun = axis.isNamed && mark !== "moved" && marks.length === 1;
-    const wordings = (hasNoun ? [plural(count, "record"), count] : [count])
-      .flatMap(amount => words(amount, detail, times).slice(from))
-      .map(it => (rows.length > 1 ? `in all: ${it}` : it));
-    const text = fitting(wordings, (right - axis.x(0)) / marks.length - 18) || wordings.at(-1);
-    const wide = textWidth(text) + 14;
+    const { first, end } = stripes[Math.floor(stripes.length / 2)];
+    const wordings = captionsOf(mark, stripes, marks, axis).map(it => (rows.length > 1 ? `in all: ${it}` : it));
+    const text = fitting(wordings, room) || wordings.at(-1);
+    const wide = textWidth(text) + PILL.padding;
     // Plain words have no line above their records, so they must stand there themselves.
     const reach = tone ? Infinity : (wide + axis.x(end) - axis.x(first)) / 2;
     const x = line.take(axis.x((first + end) / 2), wide, reach);
-    if (x && tone) pill(p, x, y - 8, text, tone);
-    else if (x) p.text(x, y - 3, text, "ink", 12, CENTRED);
+    if (!x) continue;
+    if (tone) pill(p, x, y - PILL.rise, text, tone);
+    else p.text(x, y - 3, text, "ink", 12, CENTRED);
   }
 }
 
@@ -247,7 +278,7 @@ export function sizeOf({ stripes }) {
 
 // A committed offset: a post before its record. The flag at its `tip` points back at the records that are done.
 export function commitPost(p, x, foot, tip) {
-  const size = Math.min(8, Math.abs(foot - tip) / 2);
+  const size = Math.min(FLAG, Math.abs(foot - tip) / 2);
   const side = size * Math.sign(foot - tip);
   p.line(x, foot, x, tip, { stroke: "ink", stroke_width: 2 });
   p.path(["M", x, tip, "L", x - size, tip + side / 2, "L", x, tip + side, "Z"], { fill: "ink" });

@@ -1,12 +1,74 @@
 // Below a log of Offsets: the position and the lag of each reader, the committed offsets, kills and losses.
+//
+// While a pointer or a flag moves (offsets.moves.js), it is `at` a fraction of an offset, and its label follows it.
 
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { between, clipped, shortNames, straightArrow } from "../view.shapes.js";
-import { commitPost } from "./offsets.logs.js";
+import { commitPost, PHONE, sizeOf } from "./offsets.logs.js";
 import { KILLS } from "../../instruments/log_strip/log_strip.moment.js";
 import { cross } from "../../widgets/glyphs.js";
 
 export const NOTE = 18; // the height of a commit, a kill or a loss
+const LABEL = { gapOnRight: 8, gapOnLeft: 12, clearLeft: 9, clearRight: 13, descent: 4 };
+const BAR = { thick: 4, drop: 6, dropIfLarge: 12 }; // of a lag or a loss, below its log
+const DENSE_BARS = { mostPitch: 5, share: 0.7 };
+const SHORTEST_POINTER = 8;
+const SHORT_NAME_SHARE = 1 / 3.5; // of the picture's width
+const SHORT_GROUP = 60;
+const CROSS = 4;
+
+// A row's readers, from the lists of `Track._reader`. `risen` grows from 0 to 1 while a pointer or a flag appears.
+export const readersIn = row =>
+  row.readers.map(([name, next, ended, group, lag, held, lagStart, verb, colour, motion]) => {
+    return { name, next, at: next, ended, group, lag, held, lagStart, verb, colour, risen: 1, ...motion };
+  });
+const commitsIn = row =>
+  row.commits.map(([group, offset, motion]) => ({ group, offset, at: offset, risen: 1, ...motion }));
+
+// ---- words -------------------------------------------------------------------------------------
+
+// Nobody knows how far a program was if only its fetches are recorded.
+const endingOf = ({ next, ended, verb }) => (verb === "read" ? `${ended} at ${next}` : ended);
+const isHeldUp = ({ lag, held }) => held && !lag;
+
+function lagOf(reader) {
+  if (isHeldUp(reader)) return "held up";
+  return reader.lag === null ? "lag unknown" : `lag ${reader.lag}`;
+}
+
+// The wordings of a reader's label, longest first.
+function wordingsOf(reader, short, hasGroups) {
+  const { name, next, ended, group, verb, jump } = reader;
+  if (jump) return [`${name} jumps ${jump}`, `${short} ${jump}`];
+  const names = [group && group !== name && hasGroups ? `${name} (group ${group})` : name, name];
+  const reading = `${verb === "read" ? "reads" : "fetches"} ${next} next`;
+  const doing = ended ? endingOf(reader) : reading;
+  const state = ended && !isHeldUp(reader) ? "" : ` · ${lagOf(reader)}`;
+  const states = isHeldUp(reader) ? [" · held up by the open transaction", state] : [state];
+  const brief = ended ? `${short} ${doing}` : short + state;
+  return [...states.flatMap(each => names.map(who => `${who} ${doing}${each}`)), brief];
+}
+
+export const recordsOf = row => (sizeOf(row) === "1" ? "1 record" : `${sizeOf(row)} records`);
+const activeIn = row =>
+  readersIn(row)
+    .filter(({ next, ended }) => next >= 0 && !ended)
+    .sort((a, b) => b.lag - a.lag);
+
+// The wordings for the end of a dense lane.
+export function tailOf(row) {
+  const lags = activeIn(row).map(reader => `${reader.name}: ${lagOf(reader)}`);
+  const losses = row.losses.map(([kind, , count]) => `${count} ${kind === "drop" ? "deleted" : "lost"}`);
+  const commits = row.commits.filter(([, offset]) => offset >= 0).map(([group, at]) => `${group}: committed ${at}`);
+  const ended = readersIn(row).filter(reader => reader.ended);
+  const endings = ended.map(reader => `${reader.name}: ${endingOf(reader)}`);
+  const facts = [...losses, ...([lags, commits].find(it => it.length) ?? endings)];
+  const worst = facts.slice(0, 1);
+  const brief = worst.map(it => it.split(": ").at(-1));
+  return [...[facts, worst, brief].map(parts => [recordsOf(row), ...parts].join(" · ")), ...worst, ...brief];
+}
+
+// ---- shapes ------------------------------------------------------------------------------------
 
 // The labels below a log, from the top down. A line up to the log ends at the first one in its way.
 class Labels {
@@ -17,13 +79,14 @@ class Labels {
   // On the right of `x`, or on its left if that has room for a longer wording.
   beside(x, y, wordings, colour, size = 12) {
     const bold = size > 12;
-    const room = Math.max(x, this.p.width - x) - 12;
+    const room = Math.max(x, this.p.width - x) - LABEL.gapOnLeft;
     const words = fitting(wordings, room, size, bold) || clipped(wordings.at(-1), room, size, bold);
     const wide = textWidth(words, size, bold);
-    const isRight = x + 8 + wide <= this.p.width;
-    const left = isRight ? x + 8 : x - 12 - wide;
-    this.boxes.push({ left: left - 9, right: left + wide + 13, bottom: y + 4 });
-    this.p.text(isRight ? left : x - 12, y, words, colour, size, { bold, text_anchor: isRight ? "start" : "end" });
+    const isRight = x + LABEL.gapOnRight + wide <= this.p.width;
+    const anchor = isRight ? x + LABEL.gapOnRight : x - LABEL.gapOnLeft;
+    const left = isRight ? anchor : anchor - wide;
+    this.boxes.push({ left: left - LABEL.clearLeft, right: left + wide + LABEL.clearRight, bottom: y + LABEL.descent });
+    this.p.text(anchor, y, words, colour, size, { bold, text_anchor: isRight ? "start" : "end" });
   }
 
   ceilingAt(x) {
@@ -32,70 +95,85 @@ class Labels {
 }
 
 // A bar over a reader's lag, and a hatch over what an open transaction holds back. Its position is at `x`.
-export function drawLag(p, [, next, , , lag, held, start, , colour], { axis, toneOf }, [x, y], thick) {
-  const readable = lag ? start + lag : next;
-  const begin = start === next ? x : axis.x(start);
+function drawLag(p, { next, lag, held, lagStart, colour }, { axis, toneOf }, [x, y], thick) {
+  const readable = lag ? lagStart + lag : next;
+  const begin = lagStart === next ? x : axis.x(lagStart);
   const end = lag ? axis.x(readable) : x;
   if (lag) p.rect(begin, y, Math.max(1, end - begin), thick, { fill: toneOf(colour) });
   if (held) p.hatch(end, y - 1, axis.x(readable + held) - end, thick + 2, "ink-2", 4);
 }
 
-// Nobody knows how far a program was if only its fetches are recorded.
-export const endingOf = ([, next, ended, , , , , verb]) => (verb === "read" ? `${ended} at ${next}` : ended);
-export const lagOf = ([, , , , lag, held]) => (held && !lag ? "held up" : lag === null ? "lag unknown" : `lag ${lag}`);
-
-function drawReader(labels, reader, short, [x, top], layout) {
-  const [name, next, ended, group, lag, held, , verb, own] = reader;
-  const { toneOf, line, isLarge } = layout;
-  const y = top + line - 2;
-  const colour = KILLS.includes(ended) ? "lost-text" : ended ? "ink-2" : "ink";
-  const doing = ended ? endingOf(reader) : `${verb === "read" ? "reads" : "fetches"} ${next} next`;
-  const states = [ended && !(held && !lag) ? "" : ` · ${lagOf(reader)}`];
-  if (held && !lag) states.unshift(" · held up by the open transaction");
-  const names = [group && group !== name && layout.hasGroups ? `${name} (group ${group})` : name, name];
-  straightArrow(labels.p, x, y, x, labels.ceilingAt(x) + 3, toneOf(own));
-  if (!ended || held) drawLag(labels.p, reader, layout, [x, top + (isLarge ? 12 : 6)], 4);
-  const wordings = states.flatMap(state => names.map(who => `${who} ${doing}${state}`));
-  const brief = ended ? `${short} ${doing}` : short + states.at(-1);
-  labels.beside(x, y, [...wordings, brief], colour, isLarge && labels.p.width > 500 ? 13 : 12);
+function inkOf({ ended }) {
+  if (KILLS.includes(ended)) return "lost-text";
+  return ended ? "ink-2" : "ink";
 }
 
-// The picture has `moved` by this part from the `row` to the `coming` one.
-export function drawReaders(p, [row, coming, moved], layout, top) {
-  const { axis, tall, line } = layout;
-  const labels = new Labels(p, top + tall);
-  const fullNames = row.readers.map(([name]) => name);
-  const names = shortNames(fullNames, p.width / 3.5);
-  let y = top + tall;
-  row.readers.forEach((reader, i) => {
-    const x = between(axis.middle(reader[1]), axis.middle(coming.readers[i][1]), moved);
-    if (reader[1] >= 0) drawReader(labels, reader, names[i], [x, y], layout);
-    y += line;
+function drawReader(labels, reader, short, top, layout) {
+  const { p } = labels;
+  const { axis, toneOf, line, isLarge, hasGroups } = layout;
+  const x = axis.middle(reader.at);
+  const y = top + line - 2;
+  const tip = between(y - SHORTEST_POINTER, labels.ceilingAt(x) + 3, reader.risen);
+  straightArrow(p, x, y, x, tip, toneOf(reader.colour));
+  const barY = top + (isLarge ? BAR.dropIfLarge : BAR.drop);
+  if (!reader.ended || reader.held) drawLag(p, reader, layout, [x, barY], BAR.thick);
+  labels.beside(x, y, wordingsOf(reader, short, hasGroups), inkOf(reader), isLarge && p.width > PHONE ? 13 : 12);
+}
+
+function drawCommit(labels, { group, offset, at, risen, jump }, y, { axis, tall }) {
+  const x = axis.x(at);
+  const deed = jump ? `commits ${jump}` : `committed ${offset}`;
+  const wordings = [`group ${group}`, clipped(group, SHORT_GROUP, 12)].map(name => `${name} ${deed}`);
+  labels.p.line(x, labels.top - tall * risen, x, labels.top, { stroke: "ink", stroke_width: 2 });
+  commitPost(labels.p, x, labels.ceilingAt(x), y);
+  labels.beside(x, y, wordings, "ink");
+}
+
+function drawKill(labels, [name, words, offset], short, y, { axis }) {
+  const x = axis.middle(offset);
+  cross(labels.p, x, y - CROSS, CROSS);
+  labels.beside(x, y, [`${name} ${words}`, `${short} ${words}`, words, words.split(",")[0]], "lost-text");
+}
+
+function drawLoss(labels, [kind, offset, count], row, y, { axis }) {
+  const x = axis.x(offset);
+  const [verb, detail] = kind === "drop" ? ["deleted", "with their topic"] : ["lost", `from offset ${offset}`];
+  const words = `${plural(count, offset < row.end ? "earlier record" : "record")} ${verb}`;
+  labels.p.rect(x, labels.top + 1, axis.x(offset + count) - x, BAR.thick, { fill: "lost" });
+  cross(labels.p, x, y - CROSS, CROSS);
+  labels.beside(x, y, [`${words} ${detail}`, words, `${count} ${verb}`], "lost-text");
+}
+
+// Each thing has its line below the log, also before it has happened.
+export function drawReaders(p, row, layout, top) {
+  const labels = new Labels(p, top + layout.tall);
+  const names = row.readers.map(([name]) => name);
+  const short = shortNames(names, p.width * SHORT_NAME_SHARE);
+  let y = labels.top;
+  readersIn(row).forEach((reader, i) => {
+    if (reader.next >= 0) drawReader(labels, reader, short[i], y, layout);
+    y += layout.line;
   });
-  row.commits.forEach(([group, offset], i) => {
+  for (const commit of commitsIn(row)) {
     y += NOTE;
-    if (offset < 0) return;
-    const x = between(axis.x(offset), axis.x(coming.commits[i][1]), moved);
-    const wordings = [`group ${group}`, clipped(group, 60, 12)].map(name => `${name} committed ${offset}`);
-    p.line(x, top, x, top + tall, { stroke: "ink", stroke_width: 2 });
-    commitPost(p, x, labels.ceilingAt(x), y);
-    labels.beside(x, y, wordings, "ink");
+    if (commit.offset >= 0) drawCommit(labels, commit, y, layout);
+  }
+  for (const kill of row.kills) {
+    const [name, , offset] = kill;
+    y += NOTE;
+    if (offset >= 0) drawKill(labels, kill, short[names.indexOf(name)], y, layout);
+  }
+  for (const loss of row.losses) drawLoss(labels, loss, row, (y += NOTE), layout);
+}
+
+// The same for a dense lane, without words.
+export function drawDenseReaders(p, row, layout, top) {
+  const { axis, tall, below } = layout;
+  const readers = activeIn(row);
+  const pitch = Math.min(DENSE_BARS.mostPitch, (below[0] - 2) / readers.length);
+  readers.forEach((reader, i) => {
+    drawLag(p, reader, layout, [axis.x(reader.at), top + tall + 1.5 + i * pitch], pitch * DENSE_BARS.share);
   });
-  for (const [name, words, offset] of row.kills) {
-    y += NOTE;
-    if (offset < 0) continue;
-    const x = axis.middle(offset);
-    const short = names[fullNames.indexOf(name)];
-    cross(p, x, y - 4, 4);
-    labels.beside(x, y, [`${name} ${words}`, `${short} ${words}`, words, words.split(",")[0]], "lost-text");
-  }
-  for (const [kind, offset, count] of row.losses) {
-    y += NOTE;
-    const x = axis.x(offset);
-    const [verb, detail] = kind === "drop" ? ["deleted", "with their topic"] : ["lost", `from offset ${offset}`];
-    const words = `${plural(count, offset < row.end ? "earlier record" : "record")} ${verb}`;
-    p.rect(x, top + tall + 1, axis.x(offset + count) - x, 4, { fill: "lost" });
-    cross(p, x, y - 4, 4);
-    labels.beside(x, y, [`${words} ${detail}`, words, `${count} ${verb}`], "lost-text");
-  }
+  for (const { offset, at } of commitsIn(row)) if (offset >= 0) commitPost(p, axis.x(at), top + tall, top - 3);
+  for (const [, offset] of row.losses) cross(p, axis.x(Math.min(offset, row.end)), top + tall / 2, CROSS);
 }

@@ -10,12 +10,13 @@ from minikafka.simulator.account.history import ABSENT, Partition
 from minikafka.simulator.account.kills import Kill
 from minikafka.viz.shared.kills import kills_text
 from minikafka.viz.shared.labels import records_text
-from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.cursors import ALL_ENDINGS, Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
+from minikafka.viz.views.offsets.series import Series
 from minikafka.viz.views.offsets.skew import is_skewed, record_counts
+from minikafka.viz.views.offsets.track import MOST_READERS
 from minikafka.viz.views.run import Run, listed, paragraph
 
-MOST_READERS = 3
 MOST_WORDS = 32  # in a summary, apart from kills and what is ALWAYS_TOLD
 ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "equal")
 LARGE = 50  # from this many records on, a summary tells skew and lag, and nothing ROUTINE
@@ -42,8 +43,23 @@ class Sentences:
             return f"{self.logs.name(deed.who)} {verbs[deed.kind]}."
         return "Nothing has changed yet."
 
+    def series(self, series: list[Series]) -> str:
+        """The text for one step of the replay. If it has several series, it adds them up."""
+        deeds, remarks = series[-1]
+        if len(series) > 1:
+            totals = self._totals([deed for each in series for deed in each.deeds])
+            told = ", and ".join(total.removesuffix(".") for total in totals)
+            if told:
+                return f"In {len(series)} steps, {told}."
+            return f"{len(series)} steps follow. {self.step(deeds)}"
+        if not remarks:
+            return self.step(deeds)
+        if remarks[0].kind == "rekey" and sum(deed.records for deed in deeds) == 1:
+            return self.step(remarks)
+        return paragraph(self.step(deeds), self._fact(remarks))
+
     def step(self, deeds: list[Deed]) -> str:
-        """The sentence for one step of the replay, whose `Deed`s have one kind and one actor.
+        """The sentence for `Deed`s that have one kind and one actor.
 
         If they cannot be added up, it tells the last.
         """
@@ -66,6 +82,8 @@ class Sentences:
                 return f"A transaction ended. Its {who} marker takes an offset."
             case "read":
                 return f"{name} {self.logs.verb_of(who)} {records}{self._place('from', deeds)}."
+            case "begin" if is_spread:
+                return f"{name} began to read{everywhere}."
             case "begin" if first == ABSENT:
                 return f"{name} began at offset {end}{where}."
             case "begin":
@@ -76,7 +94,7 @@ class Sentences:
             case "seek":
                 way = "back" if end < first else "on"
                 return f"{name} moved {way} from offset {first} to {end}{where}."
-            case "was killed" | "lost power":
+            case _ if kind in ALL_ENDINGS:
                 return f"{name} {kind}."
             case "reset":
                 place = where or " in the log"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import groupby
+from itertools import zip_longest
 from typing import NotRequired, TypedDict
 
 from minikafka.simulator.account.history import Partition
@@ -20,13 +20,14 @@ from minikafka.viz.views.offsets.logs import (
     Logs,
     Stored,
     choices_text,
-    chosen_steps,
     record_of,
 )
+from minikafka.viz.views.offsets.moves import Move, Moves
 from minikafka.viz.views.offsets.record_colours import Paint
-from minikafka.viz.views.offsets.sentences import MOST_READERS, ROUTINE, Sentences
+from minikafka.viz.views.offsets.sentences import ROUTINE, Sentences
+from minikafka.viz.views.offsets.series import Series, series_of, steps_of
 from minikafka.viz.views.offsets.skew import keyless_text
-from minikafka.viz.views.offsets.track import ReadRow, Track
+from minikafka.viz.views.offsets.track import MOST_READERS, ReadRow, Track
 from minikafka.viz.views.run import (
     Missing,
     Run,
@@ -40,7 +41,8 @@ from minikafka.viz.views.run import (
 from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 
 MOST_IN_ORDER = 40  # records in the comparison of sending order and reading order
-MOST_KILLS = 3  # that are sure to have a step
+STEP_COUNTS = (9, 7, 5)  # the first of these limits with which a replay has at most MOST_WORDS
+MOST_WORDS = 58  # at two words a second
 NOTABLE = (
     "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
     "reset", "seek", "grow", "commit", "begin",
@@ -54,8 +56,9 @@ class Step(TypedDict):
     sentence: str
     rows: list[ReadRow]  # one for each lane
     who: str  # the client or group that acts, if any
-    kind: str  # a `Deed.kind`; "" in the opening and the summary. See also `Offsets._note_act`
+    kind: str  # a `Deed.kind`; "" if it has none or several. See also `Offsets._note_act`
     moment: int  # the id of the event after which the rows are taken
+    moves: list[list[Move]]  # what leads to this picture; the moves of an inner list play together
 
 
 class Received(TypedDict):
@@ -65,6 +68,9 @@ class Received(TypedDict):
     colour: int
     sent: int  # its place in the order of sending, from 0
     reader: str
+    lane: int  # an index into `Film.lanes`
+    offset: int
+    moment: int  # the id of the event at which it was read
 
 
 class Film(TypedDict):
@@ -109,17 +115,16 @@ class Story:
         self.tracks = self._choose_tracks()
         self.paint = Paint(run, list(self.tracks), equals)
         self.order = self._order()
+        self.moves = Moves(self.logs, self.tracks)
 
-        series = list(self._series())
-        chosen = _choose_steps(series)
         self.film = Film(
             lanes=[self.logs.lane(partition) for partition in self.tracks],
-            steps=list(self._steps(series, chosen)),
+            steps=list(self._steps()),
             coloured=self.paint.kind,
             legend=[[colour, name] for colour, name in self.paint.names.items()],
             order=self.order,
         )
-        self.note = self._note(skipped=len(series) - len(chosen))
+        self.note = self._note()
 
     def _existing_partitions(self) -> list[Partition]:
         last = self.run.last
@@ -159,24 +164,21 @@ class Story:
         return readers | {who for who in all_readers if account.programs.get(who) in programs}
 
     # --- steps ---
-    def _series(self) -> Iterator[list[Deed]]:
-        """The replay's possible steps, each a list of consecutive `Deed`s of one kind and actor.
+    def _series_by_step(self) -> list[list[Series]]:
+        """The series of each step of the replay. It has as many steps as MOST_WORDS allows."""
+        kills = [kill for kill in self.kills if kill.moment > self.run.before]
+        series = series_of(self.deeds, kills, self.tracks)
+        for count in STEP_COUNTS:
+            steps = steps_of(series, count)
+            if sum(len(self.say.series(step).split()) for step in steps) <= MOST_WORDS:
+                break
+        return steps
 
-        A step that concerns none of the drawn partitions is left out.
-        """
-        acts = [deed for deed in self.deeds if deed.kind != "equal"]  # each is a write too
-        for kill in self.kills:
-            if kill.moment > self.run.before:
-                acts.append(Deed(kill.moment, kill.how, kill.victim, next(iter(self.tracks))))
-        for _, neighbours in groupby(sorted(acts, key=moment_of), key=_subject_of):
-            deeds = list(neighbours)
-            if any(deed.partition in self.tracks for deed in deeds):
-                yield deeds
-
-    def _steps(self, series: list[list[Deed]], chosen: list[int]) -> Iterator[Step]:
+    def _steps(self) -> Iterator[Step]:
         last = self.run.last
-        if series:
-            first = series[0][0]
+        steps = self._series_by_step()
+        if steps:
+            first = steps[0][0].deeds[0]
             yield self._step(self._moment_before(first), [], self.say.opening(first))
         keyless = keyless_text(self.run, self.partitions) if self.deeds else ""
         if len(self.deeds) == 1 and not self.kills:
@@ -184,15 +186,15 @@ class Story:
             yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
 
-        for number in chosen:
-            deeds = series[number]
-            if deeds[0].kind in KILLS.values():  # a later picture might already show the restart
+        for series, following in zip_longest(steps, steps[1:]):
+            deeds = [deed for each in series for deed in each.deeds]
+            if deeds[-1].kind in KILLS.values():  # a later picture might already show the restart
                 moment = deeds[-1].moment
-            elif deeds is series[-1]:
+            elif following is None:
                 moment = last
             else:
-                moment = max(deeds[-1].moment, self._moment_before(series[number + 1][0]))
-            yield self._step(moment, deeds, self.say.step(deeds))
+                moment = max(deeds[-1].moment, self._moment_before(following[0].deeds[0]))
+            yield self._step(moment, deeds, self.say.series(series), is_mixed=len(series) > 1)
 
         kills = untold_kills(self.kills, waits_in(self.run, "logs", self.choice.clients))
         summary = self.say.summary(self.deeds, self.notable, self.choice.readers, kills)
@@ -215,10 +217,17 @@ class Story:
             moment -= 1
         return deed.moment - 1
 
-    def _step(self, moment: int, deeds: list[Deed], sentence: str) -> Step:
-        rows = [track.row(moment, deeds, self.paint) for track in self.tracks.values()]
-        kind, who = _subject_of(deeds[0]) if deeds else ("", "")
-        return Step(sentence=sentence, rows=rows, who=self.logs.name(who), kind=kind, moment=moment)
+    def _step(self, moment: int, deeds: list[Deed], sentence: str, is_mixed: bool = False) -> Step:
+        """The picture after some `Deed`s. It highlights their records, unless it `is_mixed`."""
+        shown = [] if is_mixed else deeds
+        return Step(
+            sentence=sentence,
+            rows=[track.row(moment, shown, self.paint) for track in self.tracks.values()],
+            who=self.logs.name(shown[0].who) if shown else "",
+            kind=shown[0].kind if shown else "",
+            moment=moment,
+            moves=self.moves.of(deeds),
+        )
 
     def _order(self) -> list[Received]:
         """The records that a topic's only reader has got, unless they came in order of sending."""
@@ -237,6 +246,9 @@ class Story:
                 colour=self.paint.look(Stored(read.offset, read.batch, ""), read.moment).colour,
                 sent=sorted(numbers).index(number),
                 reader=self.logs.name(read.consumer),
+                lane=list(self.tracks).index(read.partition),
+                offset=read.offset,
+                moment=read.moment,
             )
             for read, number in zip(reads, numbers, strict=True)
         ]
@@ -249,14 +261,14 @@ class Story:
             said = "Nothing was written or read in this time."
         return paragraph(said, waits_text(self.run, "logs", self.choice.clients))
 
-    def _note(self, skipped: int) -> str:
+    def _note(self) -> str:
         tracks = self.tracks.values()
         hidden_readers = [name for track in tracks for name in track.all_readers[MOST_READERS:]]
         hidden_groups = [name for track in tracks for name in track.all_groups[MOST_READERS:]]
         return paragraph(
             choices_text("client", map(self.logs.name, hidden_readers)),
             choices_text("group", hidden_groups),
-            left_out(partition=len(self.partitions) - len(self.tracks), steps=skipped),
+            left_out(partition=len(self.partitions) - len(self.tracks)),
             self.logs.note_on(self.choice.readers),
         )
 
@@ -270,14 +282,3 @@ class Story:
             for partition, deeds in self.history.items()
             if partition in chosen
         }
-
-
-def _choose_steps(series: list[list[Deed]]) -> list[int]:
-    """The indexes of the steps that the replay shows. The first kills are always among them."""
-    subjects = [_subject_of(deeds[0]) for deeds in series]
-    kills = [number for number, (kind, _) in enumerate(subjects) if kind in KILLS.values()]
-    return chosen_steps(subjects, kills[:MOST_KILLS])
-
-
-def _subject_of(deed: Deed) -> tuple[str, str]:
-    return deed.kind, deed.who

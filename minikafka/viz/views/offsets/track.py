@@ -13,9 +13,10 @@ from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import Logs, Row, Stored, stored_in
 from minikafka.viz.views.offsets.reading import Reading
 from minikafka.viz.views.offsets.record_colours import Paint
-from minikafka.viz.views.offsets.sentences import MOST_READERS
 from minikafka.viz.views.offsets.stripes import Look, Marks
 from minikafka.viz.views.run import first_moment
+
+MOST_READERS = 3
 
 
 class ReadRow(Row):

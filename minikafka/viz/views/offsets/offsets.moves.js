@@ -1,0 +1,171 @@
+// The frames of Offsets between two steps. The moves of the coming step (moves.py) are applied to the rows in their
+// order, so a frame has rows of the same form as a step has, and every label is drawn from them.
+
+import { textWidth } from "../../widgets/drawing.js";
+import { GROUNDS, whoLook } from "../../widgets/glyphs.js";
+import { between, CENTRED, clipped, partOf, pointAlong, recordAt, smooth } from "../view.shapes.js";
+import { legiblePartOf, stripesWithin } from "./offsets.logs.js";
+import { readersIn } from "./offsets.readers.js";
+
+// The parts of a record's move. A written one rests in the producer, travels, and rests in its cell. A read one travels,
+// and then its reader's position follows.
+const LEAVES = 0.15;
+const LANDS = 0.85;
+const IS_READ = 0.6;
+const PRODUCER = { leastWide: 48, mostName: 96, padding: 4, nameTall: 17 };
+const COPY = { tall: 20, padding: 12, gap: 7 }; // of a record on its way to a reader
+
+const moveOf = ([kind, lane, who, first, end]) => ({ kind, lane, who, first, end });
+const isSingle = ({ first, end }) => end === first + 1;
+
+// ---- the rows ----------------------------------------------------------------------------------
+
+// Each function below changes a `row` by the `part` of a move. `coming` is that row at the next step.
+
+function write(row, coming, move, part) {
+  const grown = isSingle(move) ? Number(part >= LANDS) : part;
+  const end = Math.floor(between(move.first, move.end, grown));
+  const stripes = [...stripesWithin(row.stripes, 0, move.first), ...stripesWithin(coming.stripes, move.first, end)];
+  const touched = [...row.touched, ...coming.touched.filter(offset => move.first <= offset && offset < end)];
+  return { ...row, end, stripes, touched, records: coming.records };
+}
+
+function remove(row, coming, move, part) {
+  const start = Math.round(between(move.first, move.end, part));
+  return {
+    ...row,
+    stripes: [...stripesWithin(coming.stripes, 0, start), ...stripesWithin(row.stripes, start, row.end)],
+  };
+}
+
+// Put a reader's pointer `at` a place. Its label names the cell at which it points.
+function withReader(row, who, at, more) {
+  const motion = { at, next: Math.round(at), ended: "", ...more };
+  const moved = reader => (reader[0] === who ? withMotion(reader, motion) : reader);
+  return { ...row, readers: row.readers.map(moved) };
+}
+
+const READER_FIELDS = 9;
+const withMotion = (reader, motion) => [...reader.slice(0, READER_FIELDS), motion];
+
+function read(row, coming, move, part) {
+  const moved = isSingle(move) ? smooth(partOf(part, IS_READ, 1)) : part;
+  const at = between(move.first, move.end, moved);
+  const touched = [
+    ...row.touched,
+    ...coming.touched.filter(offset => move.first <= offset && offset <= at && offset < move.end),
+  ];
+  return { ...withReader(row, move.who, at), touched };
+}
+
+const begin = (row, _, { who, end }, part) => withReader(row, who, end, { risen: part });
+const jumpOf = (from, to, part) => part < 1 && `${from} → ${to}`;
+const seek = (row, _, { who, first, end }, part) =>
+  withReader(row, who, between(first, end, smooth(part)), { jump: jumpOf(first, end, part) });
+
+function commit(row, _, { who, end }, part) {
+  function moved([group, old]) {
+    if (old < 0 || old === end || part === 1) return [group, end, { risen: old < 0 ? part : 1 }];
+    const at = between(old, end, smooth(part));
+    return [group, Math.round(at), { at, jump: jumpOf(old, end, part) }];
+  }
+  return { ...row, commits: row.commits.map(each => (each[0] === who ? moved(each) : each)) };
+}
+
+const MOVES = { write, delete: remove, read, begin, seek, commit };
+
+// The row with the lags that follow from its end and its positions. No reader may go further than at the next step.
+function withLags(row, coming) {
+  const later = readersIn(coming);
+  const readers = readersIn(row).map((reader, i) => {
+    const lagStart = reader.verb === "read" ? reader.next : reader.lagStart;
+    if (lagStart < 0 || later[i].lag === null) return row.readers[i];
+    const readable = Math.min(row.end, later[i].lagStart + later[i].lag);
+    return withMotion(row.readers[i], { ...reader, lagStart, lag: Math.max(0, readable - lagStart) });
+  });
+  return { ...row, readers };
+}
+
+// The `rows` of a moment, and the moves that are `done`. If one record travels, `carried` is its move and its `part`.
+// If it comes from a producer, `written` has that producer's lanes.
+export function frameAt({ step, next, part }) {
+  if (!part || !next.moves.length) return { rows: step.rows, actor: step, done: [], written: [] };
+  const turns = next.moves.map(turn => turn.map(moveOf));
+  const current = Math.floor(part * turns.length);
+  const progress = part * turns.length - current;
+  const rows = step.rows.map(row => ({ ...row, touched: [] }));
+  turns.slice(0, current + 1).forEach((turn, i) => {
+    for (const move of turn)
+      rows[move.lane] = MOVES[move.kind](rows[move.lane], next.rows[move.lane], move, i < current ? 1 : progress);
+  });
+  const [move, ...others] = turns[current];
+  const isCarried = ["write", "read"].includes(move.kind) && isSingle(move) && !others.length;
+  return {
+    rows: rows.map((row, lane) => withLags(row, next.rows[lane])),
+    actor: next,
+    done: turns.slice(0, current).flat(),
+    written: isCarried && move.kind === "write" ? lanesOf(move.who, next) : [],
+    carried: isCarried ? { ...move, part: progress } : undefined,
+  };
+}
+
+// ---- the record that travels -------------------------------------------------------------------
+
+// The lanes to which a producer writes on the way to a step.
+const lanesOf = (who, { moves }) =>
+  moves
+    .flat()
+    .map(moveOf)
+    .filter(move => move.kind === "write" && move.who === who)
+    .map(move => move.lane);
+
+// What a record shows in a box of this size, and its look.
+function contentOf({ records, stripes }, offset, { axis }, [wide, tall]) {
+  const record = axis.isNamed && records[offset] ? legiblePartOf(records[offset], wide, tall) : "";
+  const { colour } = stripes.find(({ end }) => offset < end) ?? {};
+  return [record, { wide, tall, look: { ...whoLook(colour), stroke_width: 2 } }];
+}
+
+// The producer, on the right of its logs. A record starts in it, turns into its partition's lane, and goes to the end.
+function drawWrite(p, { who, lane, first, part }, next, layout, tops) {
+  const { axis, tall } = layout;
+  const { leastWide, mostName, padding, nameTall } = PRODUCER;
+  const name = clipped(who, mostName, 12, true);
+  const wide = Math.max(2, axis.wide - 4);
+  const boxWide = Math.max(leastWide, wide, textWidth(name, 12, true)) + 2 * padding;
+  const ownTops = lanesOf(who, next).map(each => tops[each]);
+  const top = Math.max(nameTall + 1, (Math.min(...ownTops) + Math.max(...ownTops)) / 2);
+  const x = p.width - boxWide / 2 - 1;
+  const look = { rx: 8, ...GROUNDS.landing, stroke_width: 1.5 };
+  p.rect(x - boxWide / 2, top - nameTall, boxWide, nameTall + tall + padding, look);
+  p.text(x, top - padding, name, "write-text", 12, { bold: 1, ...CENTRED });
+  if (part >= LANDS) return;
+  const y = tops[lane] + tall / 2;
+  const way = [
+    [x, top + tall / 2],
+    [x, y],
+    [axis.middle(first), y],
+  ];
+  const place = pointAlong(way, smooth(partOf(part, LEAVES, LANDS)));
+  recordAt(p, place, ...contentOf(next.rows[lane], first, layout, [wide, tall]));
+}
+
+// A small copy of a record goes from its cell to the left of its reader's pointer. The record stays in the log.
+function drawRead(p, { who, lane, first, part }, next, layout, tops) {
+  const { axis, tall, line } = layout;
+  const row = next.rows[lane];
+  if (part >= IS_READ || layout.isDense || !axis.isNamed || !row.records[first]) return;
+  const wide = Math.min(axis.wide - 4, textWidth(row.records[first][1] ?? "tombstone", 14) + COPY.padding);
+  const x = axis.middle(first);
+  const readerY = tops[lane] + tall + line * (row.readers.findIndex(([name]) => name === who) + 1) - COPY.tall / 2;
+  const way = [
+    [x, tops[lane] + tall + 2],
+    [x - wide / 2 - COPY.gap, readerY],
+  ];
+  recordAt(p, pointAlong(way, smooth(part / IS_READ)), ...contentOf(row, first, layout, [wide, COPY.tall]));
+}
+
+// `tops` has the upper edge of each log.
+export function drawCarried(p, carried, next, layout, tops) {
+  (carried.kind === "write" ? drawWrite : drawRead)(p, carried, next, layout, tops);
+}

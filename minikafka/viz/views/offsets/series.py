@@ -1,0 +1,126 @@
+"""How `Offsets` divides a run into the steps of its replay.
+
+A *series* is what one actor does without interruption, such as six writes or two commits. In a
+short run, each series is a step. A long run tells the first series of each kind, and plays all
+between two of those as one step, so that nothing jumps.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import groupby, pairwise
+from typing import NamedTuple
+
+from minikafka.simulator.account.history import ABSENT, Batch, Partition
+from minikafka.simulator.account.kills import KILLS, Kill
+from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.track import Track
+from minikafka.viz.views.run import moment_of
+
+MOST_KILLS = 3  # that are sure to have a step
+LARGE = 240  # records that a run writes and reads
+VISIBLE_PART = (
+    20  # a series with fewer than one in this many of them changes the picture too little
+)
+REMARKS = ("equal", "rekey")  # the kinds of `Deed` that only say more about a write
+USUAL = ("write", "read", "commit", "begin")
+
+
+class Series(NamedTuple):
+    """Consecutive `Deed`s of one kind and one actor, and the `remarks` on their records."""
+
+    deeds: list[Deed]
+    remarks: list[Deed]
+
+
+def series_of(deeds: list[Deed], kills: list[Kill], tracks: dict[Partition, Track]) -> list[Series]:
+    """All series of a run, in order. One that concerns none of the drawn `tracks` is left out."""
+    remarks: dict[Batch | None, list[Deed]] = defaultdict(list)
+    for deed in deeds:
+        if deed.kind in REMARKS:
+            remarks[deed.batch].append(deed)
+
+    def remarks_on(deed: Deed) -> list[Deed]:
+        found = remarks.get(deed.batch, []) if deed.kind == "write" else []
+        return [remark for remark in found if remark.kind == found[0].kind]
+
+    def subject_of(deed: Deed) -> tuple[str, str, set[str]]:
+        return deed.kind, deed.who, {remark.kind for remark in remarks_on(deed)}
+
+    acts = [deed for deed in deeds if deed.kind not in REMARKS]
+    if len(deeds) > 1:
+        acts += [*_starts(deeds, tracks), *_handovers(tracks)]
+    acts += [Deed(kill.moment, kill.how, kill.victim, next(iter(tracks))) for kill in kills]
+    series = []
+    for _, neighbours in groupby(sorted(acts, key=moment_of), key=subject_of):
+        own = list(neighbours)
+        if any(deed.partition in tracks for deed in own):
+            series.append(Series(own, [remark for deed in own for remark in remarks_on(deed)]))
+    return series
+
+
+def _starts(deeds: list[Deed], tracks: dict[Partition, Track]) -> Iterator[Deed]:
+    """A "begin" `Deed` for each reader that starts at offset 0 between two writes.
+
+    Such a start is usual, so it has a step only if the reader does nothing before the next write.
+    """
+    for partition, track in tracks.items():
+        for who in track.readers:
+            moment, cursor = next(iter(track.cursors[who]), (ABSENT, None))
+            if not cursor or cursor.next != 0 or deeds[0].moment >= moment:
+                continue
+            later = (deed for deed in deeds if deed.moment >= moment)
+            following = next((it for it in later if it.kind == "write" or it.who == who), None)
+            if following and following.kind == "write":
+                yield Deed(moment, "begin", who, partition, first=ABSENT, end=0)
+
+
+def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
+    """A `Deed` for each member that stops for good, if another one of its group begins later.
+
+    Its kind is the `Cursor.ended` of that member. Kills have their own steps.
+    """
+    for partition, track in tracks.items():
+        last = track.run.last
+        for who in track.readers:
+            moment = track.cursors[who].since(last)
+            ended = track.cursors[who].at(last).ended
+            group = track.logs.group_of(who, moment, partition)
+            if not ended or ended in KILLS.values() or not group or moment <= track.run.before:
+                continue
+            for other in track.readers:
+                begins = any(at > moment and it.is_reading for at, it in track.cursors[other])
+                if begins and track.logs.group_of(other, last, partition) == group:
+                    yield Deed(moment, ended, who, partition)
+                    break
+
+
+def steps_of(series: list[Series], most: int) -> list[list[Series]]:
+    """The series of each step. There are at most `most` steps, unless the first kills need more."""
+    if len(series) <= most:
+        return [[each] for each in series]
+    kills = [number for number, each in enumerate(series) if each.deeds[0].kind in KILLS.values()]
+    cuts = {0, len(series)}  # where steps begin and end
+    for number in kills[:MOST_KILLS]:
+        cuts |= {number, number + 1}
+    for number in _firsts(series):
+        if len(cuts | {number, number + 1}) - 1 <= most:
+            cuts |= {number, number + 1}
+    return [series[first:end] for first, end in pairwise(sorted(cuts))]
+
+
+def _firsts(series: list[Series]) -> list[int]:
+    """The index of each actor's first series of each kind. The surprising kinds come first.
+
+    In a large run, a usual series must have enough records to be seen.
+    """
+    counts = [sum(deed.records for deed in each.deeds) for each in series]
+    least = sum(counts) // VISIBLE_PART if sum(counts) > LARGE else 0
+    firsts: dict[tuple[bool, str, str], int] = {}
+    for number, (deeds, remarks) in enumerate(series):
+        kind = (remarks or deeds)[0].kind
+        if kind not in USUAL or counts[number] >= least:
+            firsts.setdefault((kind in USUAL, kind, deeds[0].who), number)
+    ranked = sorted((is_usual, number) for (is_usual, *_), number in firsts.items())
+    return [number for _, number in ranked]
