@@ -118,7 +118,7 @@ LiveChart(split, after_ms=IntSlider(2_300, 1_700, 2_900, step=600, description="
 # %% [markdown]
 # Each has given its one vote to itself, so nobody wins that term. This is a *split vote*. If both
 # now waited equally long, they would ask at the same moment again, and perhaps for ever. So each
-# waits for a **random** time, which its ring shows. One of them is first, and gets the other's vote.
+# waits for a **random** time, which its ring shows. One is first, and gets the other's vote.
 #
 # ## Can any node win?
 #

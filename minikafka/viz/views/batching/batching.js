@@ -135,16 +135,18 @@ function barOf(rows, { broker, request }) {
   return depths.has(request) ? { y: y + depths.get(request), thick } : { y, thick: 0 };
 }
 
-// The longest wait for an answer has its length written on it.
+// The longest wait for an answer has its length written on it. Of equal ones, the fewest arrows cross the latest.
 function labelSlowest({ x, put, now, rows, scene }) {
   const flights = scene.batches.flatMap(({ tries, ended }) =>
-    tries.map(it => ({ ...it, since: it.left, until: Math.min(now, it.ended ?? ended ?? now) })),
+    tries.map(it => ({ ...it, since: it.left, until: it.ended ?? ended ?? scene.until })),
   );
-  const slowest = longestOf(flights);
-  if (!slowest || slowest.until - slowest.since < SLOW_US) return;
-  const wait = waitText(slowest.until - slowest.since);
-  const latest = flights.findLast(it => waitText(it.until - it.since) === wait); // the fewest arrows cross its bar
-  const { since, until, ended, error } = latest;
+  if (!flights.length) return;
+  const lengthOf = ({ since, until }) => waitText(until - since);
+  const latest = flights.findLast(it => lengthOf(it) === lengthOf(longestOf(flights)));
+  const { since, ended, error } = latest;
+  const until = Math.min(now, latest.until);
+  if (until - since < SLOW_US) return;
+  const wait = waitText(until - since);
   const state = ended === until && !error ? "until the acknowledgement" : "without an answer";
   const look = { size: 12, bold: 1, align: 0.5, ground: "line", room: x(until) - x(since) - 20 };
   const wordings = [`${wait} ${state}`, `${wait} in flight`, wait];
@@ -153,16 +155,21 @@ function labelSlowest({ x, put, now, rows, scene }) {
 
 // ---- waits and reasons -------------------------------------------------------------------------
 
-// The timer of the wait that is going on. It moves along with the time, between the batches and the brokers.
-function drawTimer({ p, x, put, now }, { part, wordings }, y) {
+// The timer of the wait that is going on. It moves along with the time, between the batches and the brokers. Its words
+// are on its right, where nothing has happened yet, or else between it and the last arrow.
+function drawTimer({ p, x, put, now, scene }, { part, wordings }, y) {
   const { radius, gap } = TIMER;
   const at = Math.min(x(now) + gap, p.width - radius - 4);
+  const arrows = scene.batches.flatMap(({ tries }) => tries).filter(({ left }) => left < now);
+  const right = Math.min(at - gap, x(now) - radius);
+  const roomOnLeft = right - Math.max(0, ...arrows.map(({ left }) => x(left) + radius));
   const look = { size: 12, bold: 1, ground: "surface" };
   timerRing(p, at, y, radius, Math.min(0.995, part), "");
-  if (put(at + gap, y + 4, wordings.slice(0, 1), "ink", { ...look, room: p.width - at - gap })) return;
-  const left = Math.min(at - gap, x(now) - radius);
-  if (put(left, y + 4, wordings, "ink", { ...look, align: 1, room: left })) return;
-  put(at + gap, y + 4, wordings, "ink", { ...look, room: p.width - at - gap });
+  wordings.some(
+    words =>
+      put(at + gap, y + 4, [words], "ink", { ...look, room: p.width - at - gap }) ||
+      put(right, y + 4, [words], "ink", { ...look, align: 1, room: roomOnLeft }),
+  );
 }
 
 function drawHold({ p, x, put, now }, { words, since, until, isUsual }, y) {

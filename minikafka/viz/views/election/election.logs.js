@@ -77,7 +77,7 @@ export function drawLogs(p, scene, time, span, [left, top], room) {
   const wide = Math.min(CELL.mostWide, (room - nameRoom - remarkRoom) / Math.max(1, span.end - span.first));
   const scale = { wide, x: offset => left + nameRoom + (offset - span.first) * wide };
   const logs = scene.controllers.map(name => logAt(scene.logs[name], time));
-  p.text(left, top + ROW.baseline, remarkRoom ? "end of each log" : "logs", "ink-2", 12);
+  p.text(left, top + ROW.baseline, remarkRoom ? "logs, with their terms" : "logs", "ink-2", 12);
   logs.forEach((log, i) => {
     const y = top + (i + 1) * ROW.pitch;
     const later = logs.filter(other => isBehind(log, other));

@@ -22,7 +22,16 @@ const NODE = { crownRise: 29, nameRise: 7, roleDrop: 9, termDrop: 15 };
 const NOTE = { below: 19, above: 10, beside: 12, besideRise: 16 };
 const LABEL = { size: 13, ascent: 11, descent: 3, margin: 5, line: 14 };
 // `aside` is the distance from the line between two nodes.
-const ARROW = { gap: 7, shortest: 8, aside: 7, labelAside: 19, pointPitch: 8 };
+const ARROW = {
+  gap: 7,
+  shortest: 8,
+  aside: 7,
+  labelAside: 19,
+  pointPitch: 8,
+  labelledFrom: 0.35,
+  silentFrom: 0.7,
+  mostLabelled: 8,
+};
 const LABEL_PARTS = [0.5, 0.6, 0.4, 0.7, 0.3]; // of an arrow, in the order of preference
 const CLOCK_Y = 14;
 const LIST = { top: 38, line: 17, indent: 15, mostLines: 9, hintLine: 18 };
@@ -43,11 +52,13 @@ export function centresOf(count, width, isCentred = true) {
 // A picture whose labels avoid the nodes, the arrows and each other.
 class Ring extends Picture {
   taken = []; // boxes, as [left, top, right, bottom]
-  lines = []; // points along the arrows
+  lines = []; // points along the arrows, as [x, y, the places for that arrow's label]
 
-  isFree([left, top, right, bottom]) {
-    const touches = ([x0, y0, x1 = x0, y1 = y0]) => left < x1 && x0 < right && top < y1 && y0 < bottom;
-    return !this.taken.some(touches) && !this.lines.some(touches);
+  // A label keeps further from other arrows than from its own, whose `places` it has.
+  isFree([left, top, right, bottom], places) {
+    const touches = ([x0, y0, x1, y1]) => left < x1 && x0 < right && top < y1 && y0 < bottom;
+    const around = ([x, y, own], gap = own === places ? 0 : LABEL.margin) => [x - gap, y - gap, x + gap, y + gap];
+    return !this.taken.some(touches) && !this.lines.some(point => touches(around(point)));
   }
 
   // Draw the first of the `wordings` for which one of the `places` is free. A place is [x, y, side, rise], and the text
@@ -60,7 +71,7 @@ class Ring extends Picture {
         const further = (lines.length - 1) * LABEL.line;
         const first = y - rise * further;
         const [top, bottom] = [first - LABEL.ascent, first + further + LABEL.descent];
-        if (!this.isFree([left, top, left + wide, bottom])) continue;
+        if (!this.isFree([left, top, left + wide, bottom], places)) continue;
         this.taken.push([left - LABEL.margin, top, left + wide + LABEL.margin, bottom]);
         const style = { bold, halo: "surface", ...(left && CENTRED) };
         const at = left ? left + wide / 2 : 0;
@@ -89,19 +100,33 @@ function drawArrow(p, [x0, y0], [x1, y1], idea, part) {
   const at = (along, aside = ARROW.aside) => [x0 + dx * along + dy * aside, y0 + dy * along - dx * aside];
   const dashes = idea === "edge" ? { stroke_dasharray: "5 4" } : {};
   straightArrow(p, ...at(gap), ...at(between(gap + ARROW.shortest, length - gap, part)), idea, dashes);
-  for (let along = gap; along < length - gap; along += ARROW.pointPitch) p.lines.push(at(along));
-  const places = LABEL_PARTS.map(each => at(each * length, ARROW.labelAside));
-  return places.map(([x, y]) => [x, y + 5, Math.sign(dy), dx > 0 ? 1 : 0]);
+  const beside = LABEL_PARTS.map(each => at(each * length, ARROW.labelAside));
+  const places = beside.map(([x, y]) => [x, y + 5, Math.sign(dy), dx > 0 ? 1 : 0]);
+  for (let along = gap; along < length - gap; along += ARROW.pointPitch) p.lines.push([...at(along), places]);
+  return places;
 }
 
-// Returns the arguments for each arrow's label. A question that gets no answer is seen as a question at first.
+// A question that gets no answer is seen as a question at first.
+function wordingsOf({ words, question }, part) {
+  if (part < ARROW.labelledFrom) return [];
+  return question && part < ARROW.silentFrom ? question : words;
+}
+
+// Returns the arguments for the arrows' labels. In a crowd, silence has no arrows, and equal messages share a label.
 function drawArrows(p, arrows, time, centreOf) {
-  return arrows.map(arrow => {
-    const { from, to, words, question, idea } = arrow;
-    const part = progressOf(arrow, time);
-    const colour = { edge: "ink-2", ink: "ink" }[idea] ?? `${idea}-text`;
-    return [question && part < 0.5 ? question : words, drawArrow(p, centreOf(from), centreOf(to), idea, part), colour];
-  });
+  const isCrowd = arrows.length > ARROW.mostLabelled;
+  const labels = arrows
+    .filter(({ question }) => !isCrowd || !question)
+    .map(arrow => {
+      const { from, to, idea } = arrow;
+      const part = progressOf(arrow, time);
+      const colour = { edge: "ink-2", ink: "ink" }[idea] ?? `${idea}-text`;
+      return [wordingsOf(arrow, part), drawArrow(p, centreOf(from), centreOf(to), idea, part), colour];
+    });
+  if (!isCrowd) return labels;
+  const alike = words => labels.filter(([own]) => own[0] === words[0]);
+  const firsts = labels.filter(label => label === alike(label[0])[0]);
+  return firsts.map(([words, , colour]) => [words, alike(words).flatMap(([, places]) => places), colour]);
 }
 
 function drawCuts(p, { nodes, isBroken }, centreOf) {
@@ -119,14 +144,15 @@ function drawCuts(p, { nodes, isBroken }, centreOf) {
 // The `part` of a node's timer that has passed, and its `wordings` if the run shows when it ends. Null without a timer.
 function timerOf({ timers }, node, time) {
   const { name, life, role, since, timer, left_us } = node;
-  const wordingsOf = (what, us) => [`${what}: `, ""].map(words => `${words}${(us / 1e6).toFixed(1)} s left`);
+  const leftOf = (what, us) => [`${what}: `, ""].map(words => `${words}${(us / 1e6).toFixed(1)} s left`);
   if (life !== UP) return null;
-  if (role === "Follower") return { part: timer, wordings: wordingsOf("timer", left_us) };
+  if (role === "Follower") return { part: timer, wordings: leftOf("timer", left_us) };
   if (!isStanding(node) && role !== "Unattached") return null;
   const [set, due] = rowAt(timers[name], time) ?? [];
   if (!(set >= since)) return isStanding(node) ? { part: timer, wordings: [] } : null;
-  const what = role === "Candidate" ? "random wait" : "timer";
-  return { part: partOf(time, set, due), wordings: wordingsOf(what, Math.max(0, due - time)) };
+  const wait = set > since ? "random backoff" : "random wait"; // a candidate that has lost sets a new timer
+  const what = role === "Candidate" ? wait : "timer";
+  return { part: partOf(time, set, due), wordings: leftOf(what, Math.max(0, due - time)) };
 }
 
 function drawNode(p, [x, y], { name, life, harm, role, term }, timer, isReplaced) {

@@ -12,6 +12,7 @@ import { readersIn } from "./offsets.readers.js";
 const LEAVES = 0.15;
 const LANDS = 0.85;
 const IS_READ = 0.6;
+export const IS_PASSED = (IS_READ + 1) / 2; // its reader then points at the next cell
 const PRODUCER = { leastWide: 48, mostName: 96, padding: 4, nameTall: 17 };
 const COPY = { tall: 20, padding: 12, gap: 7 }; // of a record on its way to a reader
 
@@ -100,8 +101,10 @@ export function frameAt({ step, next, part }) {
   });
   const [move, ...others] = turns[current];
   const isCarried = ["write", "read"].includes(move.kind) && isSingle(move) && !others.length;
+  // The last record may change others when it lands, as a transaction's marker does.
+  const hasLanded = isCarried && move.kind === "write" && current === turns.length - 1 && progress >= LANDS;
   return {
-    rows: rows.map((row, lane) => withLags(row, next.rows[lane])),
+    rows: hasLanded ? next.rows : rows.map((row, lane) => withLags(row, next.rows[lane])),
     actor: next,
     done: turns.slice(0, current).flat(),
     written: isCarried && move.kind === "write" ? lanesOf(move.who, next) : [],
