@@ -244,14 +244,15 @@ function entriesOf({ p, scene, colourOf }) {
 
 // Returns the height of its last line.
 function drawLegend(frame, top) {
-  const { p, x, put, now } = frame;
+  const { p, x, put, now, scene } = frame;
   const entries = entriesOf(frame);
   if (!entries.length) return top - DOTS.gap + 2;
   const left = p.width > LEGEND.wideFrom ? x.left : LEGEND.leftOnPhone;
   let [at, y] = [left, top];
   for (const [words, drawMark, since = 0] of entries) {
     if (at + textWidth(words, 12) + LEGEND.markWide > p.width) [at, y] = [left, y + LEGEND.line];
-    if (since > now) break; // it keeps its line, so that the picture does not move
+    // A later entry keeps its line, so that the picture does not move. The built-in story has only one line.
+    if (since > now || (isBuiltIn(scene) && y > top)) break;
     drawMark(at, y);
     put(at + LEGEND.markWide, y + 4, [words], "ink-2", { size: 12 });
     at += textWidth(words, 12) + LEGEND.entryPadding;

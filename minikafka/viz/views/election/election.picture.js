@@ -37,7 +37,7 @@ const CLOCK_Y = 14;
 const LIST = { top: 38, line: 17, indent: 15, mostLines: 9, hintLine: 18 };
 const SHORTAGE = { top: 24, gap: 6, wide: { box: 40, size: 16 }, narrow: { box: 22, size: 12 } };
 const REIGNS = { left: 50, gap: 6, tall: 24, baseline: 16, axisY: 39, height: 44 };
-const LOGS = { wide: 190, belowNote: { top: 38, gap: 62 }, besideNote: { top: 2, gap: 180 } };
+const LOGS = { wide: 190, gapBelowRing: 6, belowNote: { top: 38, gap: 62 }, besideNote: { top: 2, gap: 180 } };
 const ROLES = { Leader: "leader", Follower: "follower", Candidate: "candidate", Prospective: "asking" };
 const VOTE = { fill: "commit-soft", stroke: "commit" };
 const HINTS = ["Click a node to kill it.", "At 0, a follower tries to become leader."];
@@ -289,8 +289,8 @@ export function pictureOf({ quorum, is_built_in }, width, { time, part, step, ne
   if (goal.isQuiet && is_built_in)
     HINTS.forEach((hint, i) => p.label([hint], [[0, LIST.top + LIST.hintLine * i, 1]], "ink-2"));
   if (logSpan && !corner) {
-    drawLogs(p, quorum, time, logSpan, [0, p.height], width);
-    p.height += logsTall(quorum);
+    drawLogs(p, quorum, time, logSpan, [0, p.height + LOGS.gapBelowRing], width);
+    p.height += LOGS.gapBelowRing + logsTall(quorum);
   }
   if (quorum.reigns.length > 1) drawReigns(p, quorum, step === steps.at(-1) ? Infinity : time);
   return p;
