@@ -16,6 +16,7 @@ const MOST_CAPTIONS = 6;
 const MOST_STEPS = 8;
 const READABLE = 26; // the least width of a span that needs no break in the axis
 const ROOMY = 120; // the width that breaks try to give it
+const BREAKS = { roomPerSpan: 1.5, shrinking: 0.7, leastGain: 2 }; // how far pauses shrink at a time, and when it pays
 const NAMES = { least: 100, leastOnPhone: 84, gap: 18 }; // the room on the left of the axis
 const TICK = { tall: 4, labelDrop: 17, pitch: 56 };
 export const CAPTION_ROWS = [16, 31]; // below the brackets
@@ -37,25 +38,28 @@ export function leftOf(width, names) {
   return Math.min(needed, Math.max(NAMES.leastOnPhone, width / 4));
 }
 
+// A scale on which no pause is longer than `most`. The span `wait` must still look long, so it is not made shorter than
+// all the rest.
+function scaleWith(most, pauses, wait, { since, until, length, left, right }) {
+  const isInWait = ({ from, to }) => wait[0] <= from && to <= wait[1];
+  const rest = sum(pauses.filter(it => !isInWait(it)).map(({ us }) => Math.min(us, most)));
+  const kept = it => Math.max(most, isInWait(it) ? (it.us * rest) / (wait[1] - wait[0]) : 0);
+  const breaks = pauses.filter(it => it.us > kept(it));
+  const saved = time => sum(breaks.map(it => partOf(time, it.from, it.to) * (it.us - kept(it))));
+  const drawn = length - saved(until);
+  const x = time => between(left, right, (Math.max(time, since) - since - saved(time)) / drawn);
+  return Object.assign(x, { breaks, left, right, us: length });
+}
+
 // The place of each time. If one of the `spans` would be too narrow to read, the longest pauses between the `times`
-// are drawn shorter. These are its `breaks`. A pause of up to `keptUs` is never one. The span `wait` must still look
-// long, so it is not made shorter than all the rest.
+// are drawn shorter. These are its `breaks`. A pause of up to `keptUs` is never one.
 export function scaleOf({ since, until, origin }, [left, right], { times, spans, keptUs, wait = [0, 0] }) {
   const length = Math.max(until - since, 1e3);
   const sorted = [since, ...times.filter(time => time > since && time < until), until].sort((a, b) => a - b);
   const pauses = sorted.slice(1).map((to, i) => ({ from: sorted[i], to, us: to - sorted[i] }));
-  const isInWait = ({ from, to }) => wait[0] <= from && to <= wait[1];
-  function shortenedTo(most) {
-    const rest = sum(pauses.filter(it => !isInWait(it)).map(({ us }) => Math.min(us, most)));
-    const kept = it => Math.max(most, isInWait(it) ? (it.us * rest) / (wait[1] - wait[0]) : 0);
-    const breaks = pauses.filter(it => it.us > kept(it));
-    const saved = time => sum(breaks.map(it => partOf(time, it.from, it.to) * (it.us - kept(it))));
-    const drawn = length - saved(until);
-    const x = time => between(left, right, (Math.max(time, since) - since - saved(time)) / drawn);
-    return Object.assign(x, { breaks, left, right, us: length });
-  }
+  const shortenedTo = most => scaleWith(most, pauses, wait, { since, until, length, left, right });
   const narrowest = x => Math.min(...spans.filter(([from, to]) => from < to).map(([from, to]) => x(to) - x(from)));
-  const wanted = Math.min(ROOMY, (right - left) / (1.5 * spans.length));
+  const wanted = Math.min(ROOMY, (right - left) / (BREAKS.roomPerSpan * spans.length));
   const lengths = pauses.map(({ us }) => us).sort((a, b) => b - a);
   const least = Math.max(
     narrowest(time => time),
@@ -64,8 +68,8 @@ export function scaleOf({ since, until, origin }, [left, right], { times, spans,
   const even = shortenedTo(length);
   if (origin !== undefined || narrowest(even) >= Math.min(READABLE, wanted / 2)) return even;
   let x = even;
-  for (let most = length; most > least && narrowest(x) < wanted; most *= 0.7) x = shortenedTo(most);
-  return narrowest(x) > 2 * narrowest(even) ? x : even;
+  for (let most = length; most > least && narrowest(x) < wanted; most *= BREAKS.shrinking) x = shortenedTo(most);
+  return narrowest(x) > BREAKS.leastGain * narrowest(even) ? x : even;
 }
 
 export function drawAxis({ p, x, put, scene }, y) {

@@ -651,3 +651,21 @@ def test_a_round_that_keeps_failing_is_told_once():
     *_, first, others, _ = [step["sentence"] for step in steps_of(Election(sim))]
     assert first.endswith("asks for pre-votes, but no answer arrives.")
     assert others.endswith(f"{roles.count('Prospective') - 1} more times, in vain.")
+
+
+@pytest.mark.slow
+def test_a_step_after_a_pause_does_not_turn_the_clock_back(show):
+    page = show(Election(), is_live=False)
+    page.evaluate(STOP_CLOCK)
+
+    def clock():
+        return float(re.search(r"time: ([\d.]+)", page.locator(".mk-picture").text_content())[1])
+
+    click(page, "kill the leader")
+    page.evaluate(ADVANCE, 2_500)
+    click(page, "pause")
+    paused = clock()
+    click(page, "next step")
+    assert 3.2 < paused <= clock()
+    finish_motion(page)
+    says(page, "The timer of node 2 has run out")

@@ -14,6 +14,7 @@ from minikafka.viz import Batching, Election, Offsets
 from minikafka.viz.shared.trace_index import api_of
 from tests.viz.javascript import evaluated
 
+from .log_programs import kitchen
 from .log_programs import shop as shop_with_meals
 from .timed_runs import RandomStory, broker_down, shop
 
@@ -212,10 +213,45 @@ def test_a_start_between_two_writes_and_a_handover_have_their_steps():
                 member.poll(1_000)
     said = [step["sentence"] for step in Offsets(sim).film["steps"]]
     assert said[1:4] == ["till wrote 2 records.", "A began at offset 0.", "till wrote “jam”."]
-    assert said.index("A stopped.") + 1 == said.index("B began at offset 2.")
+    assert said.index("A stopped reading.") + 1 == said.index("B began at offset 2.")
+
+
+@pytest.mark.slow
+def test_a_member_that_gives_up_one_of_its_partitions_has_not_stopped():
+    said = [step["sentence"] for step in Offsets(kitchen("join")).film["steps"]]
+    assert "Cy" in str(said) and "stopped" not in str(said)
+
+
+@pytest.mark.slow
+def test_a_repeated_round_shows_each_transaction_open_until_its_marker_arrives():
+    sim, _ = shop_with_meals(0)
+    till = sim.producer(client_id="till", transactional_id="t")
+    till.init_transactions()
+    for number in range(6):
+        with till.transaction():
+            till.send("meals", b"r%d" % number).result()
+        sim.run(100)
+    frames = frames_of(Offsets(sim), every_ms=100)
+    dashes = [[it.get("stroke-dasharray") for it in frame["shapes"]] for frame in frames]
+    states = ["4 3" in each for each in dashes]  # the outline of an open transaction's record
+    assert seconds_of(frames, "steps") and sum(is_open for is_open, _ in groupby(states)) == 6
 
 
 # --- Batching ---
+@pytest.mark.slow
+def test_batches_that_only_share_a_request_are_not_counted_with_its_reason():
+    frames = frames_of(Batching(shop(18, 4, partitions=3, linger_ms=20)))
+    counted = {frame["sentence"] for frame in frames if "more batches" in frame["sentence"]}
+    assert counted and all(sentence.endswith("more batches leave.") for sentence in counted)
+
+
+@pytest.mark.slow
+def test_records_that_are_sent_in_one_go_gather_one_at_a_time():
+    frames = frames_of(Batching(shop(5, 0)))
+    counts = [sum(it.get("r") == 3.5 for it in frame["shapes"]) for frame in frames]
+    assert [count for count, _ in groupby(counts)] == [1, 2, 3, 4, 5]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("gap_ms", [1, 3, 7, 30])
 def test_a_batch_leaves_for_the_reason_that_the_sentence_gives(gap_ms):
@@ -273,7 +309,7 @@ def test_batches_leave_in_the_order_of_the_trace(seed):
         arrows = [
             it for it in frame["shapes"] if it.get("stroke-width") == 1.3 and it["y1"] != it["y2"]
         ]
-        assert len(arrows) == sum(left < frame["time"] for left in lefts)
+        assert len(arrows) == sum(left + 0.25 < frame["time"] for left in lefts)
 
 
 # --- Election ---
@@ -313,3 +349,21 @@ def test_messages_that_are_in_flight_together_are_drawn_together(seed):
             assert re.search("yes|would vote|votes", frame["sentence"])
         most = max(most, len(flying))
     assert most >= 1 + seed % 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("seed", "latency_us", "cluster"),
+    [(0, 10_000, {"brokers": 3}), (5, 5_000, {"brokers": 1, "controllers": 5})],
+)
+def test_the_wait_and_the_vote_that_end_a_split_vote_get_their_time(seed, latency_us, cluster):
+    sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=latency_us))
+    sim.cluster(**cluster, fast_failover_enable=False)
+    leader = sim.active_controller()
+    sim.run(2_000)
+    leader.kill()
+    sim.run(8_000)
+    frames = frames_of(Election(sim))
+    assert "Nobody won term 2" in frames[-1]["sentence"]
+    assert seconds_of(frames, "Each candidate waits for a random time") >= 5
+    assert seconds_of(frames, "term 3") >= 6

@@ -4,11 +4,22 @@ import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } fro
 import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
-import { between, duration, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
+import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
 import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
 import { INSTRUMENTS, joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
-import { filmOfScene, LEAVING_US, timerAt } from "./batching.film.js";
-import { endOfWait, holdsOf, isBuiltIn, LABELLED_ROW, longestOf, piled, rowOf, scaleFor } from "./batching.places.js";
+import { filmOfScene } from "./batching.film.js";
+import { timerAt } from "./batching.timer.js";
+import {
+  endOfWait,
+  holdsOf,
+  isBuiltIn,
+  LABELLED_ROW,
+  longestOf,
+  PHASE,
+  piled,
+  rowOf,
+  scaleFor,
+} from "./batching.places.js";
 import { BLOCKS, SLOW_US, wordsFor } from "./batching.words.js";
 
 const LAST_MS = 59; // as in widget.py
@@ -23,7 +34,7 @@ const BROKER = { gap: 28, outageTall: 18, bracketRise: 11 };
 const AXIS = { gap: 29, tall: 22 };
 const BELOW_LANES = 76; // the least height of the gaps, the captions and the axis
 const MOST_TALL = 375;
-const BOX = { padding: 6, labelGap: 4, dotGap: 7, cornerTall: 17 };
+const BOX = { padding: 6, labelGap: 4, dotGap: 7, cornerTall: 17, cornerInset: 5, clearOfDot: 12, clearInLine: 16 };
 const SIZE_LABEL = { leastLeft: 20, leastRoom: 64, gap: 7, rise: 17 };
 const ARROW = { shortest: 8, gap: 7 }; // the gap is above a request without a bar
 const TIMER = { radius: 8, drop: 8, gap: 16 };
@@ -42,8 +53,8 @@ export const filmOf = ({ scene }) => filmOfScene(scene);
 
 // A batch with its records so far, and how long each has waited.
 function drawBatch(frame, batch) {
-  const { p, x, now, tone, colourOf } = frame;
-  const { times, colours, top, row, margin, from, to, ended } = batch;
+  const { p, x, now, dotsY, tone, colourOf } = frame;
+  const { times, colours, top, row, margin, from, to, ended, dropped } = batch;
   const until = Math.min(now, endOfWait(batch));
   const [left, right] = [Math.max(from, x(times[0]) - BOX.padding), Math.min(to, x(until) + BOX.padding)];
   const end = Math.min(right, x(until));
@@ -59,40 +70,57 @@ function drawBatch(frame, batch) {
   p.rect(left, top, Math.max(1, right - left), tall, look);
   lines.forEach(({ at, y }, i) => {
     p.line(at, y, end, y, { stroke: colourOf(colours[i]), stroke_width: Math.min(2.5, row / 2) });
-    p.circle(at, y, Math.min(3.5, 1 + row / 3), { fill: colourOf(colours[i]) });
+    const dotY = i === dropped?.index ? between(dotsY, y, dropped.part) : y;
+    p.circle(at, dotY, Math.min(3.5, 1 + row / 3), { fill: colourOf(colours[i]) });
   });
   if (isGone && !batch.tries.length) cross(p, x(until), top + tall / 2, CROSS);
   if (tall >= LABELLED_ROW) labelBatch(frame, batch, lines, { left, right, until, low: top + tall });
 }
 
-// A label stands beside the box, or before its line, or in a gap of its line. It does not repeat the name or the
-// wait before it. Lines that are too close share one label, which may stand in the free corner below them.
-function labelBatch({ x, put, tone, last, scene, boxes }, batch, lines, { left, right, until, low }) {
-  const { times, records, colours, count, row, top, limit, lane } = batch;
-  const arrows = boxes.filter(box => box.top < top).flatMap(({ tries }) => tries.map(it => x(it.left)));
-  const room = Math.min(limit, ...arrows.filter(at => at > right)) - right - BOX.padding;
-  const beside = (y, wordings) => put(right + BOX.labelGap, y + 4, wordings, "ink", { room });
-  const waitOf = time => until > times[0] && (until - times[0] < 1e3 ? duration : waitText)(until - time);
-  if (count > 1 && (row < LABELLED_ROW || scene.strip)) {
-    if (lines.length < times.length || count === last.counts[lane]) return;
-    const some = counted(count, "record");
-    const wordings = [joined(some, until > times[0] && `up to ${waitOf(times[0])}`), some];
-    const corner = { room: lines.find(({ y }) => y > low - BOX.cornerTall).at - left - 10 };
-    if (beside((top + low) / 2, wordings) || put(left + 5, low - 4, wordings, "ink", corner)) last.counts[lane] = count;
-    return;
-  }
+// The wait of a batch's record up to a time, as text. Nothing, if the batch has only just been opened.
+function waitOf({ times: [opened] }, since, until) {
+  if (until <= opened) return "";
+  return until - opened < 1e3 ? duration(until - since) : waitText(until - since);
+}
+
+// One label for lines that are too close. It may stand in the free corner below them.
+function labelCount({ put, last }, batch, lines, { left, until, low, beside }) {
+  const { times, count, top, lane } = batch;
+  if (lines.length < times.length || count === last.counts[lane]) return;
+  const some = counted(count, "record");
+  const wait = waitOf(batch, times[0], until);
+  const wordings = [joined(some, wait && `up to ${wait}`), some];
+  const room = lines.find(({ y }) => y > low - BOX.cornerTall).at - left - 2 * BOX.cornerInset;
+  if (beside((top + low) / 2, wordings) || put(left + BOX.cornerInset, low - 4, wordings, "ink", { room }))
+    last.counts[lane] = count;
+}
+
+// A record's label stands beside the box, or before its line, or in a gap of its line.
+function labelRecords({ put, tone, last, scene }, batch, lines, { left, right, until, beside }) {
+  const { times, records, colours } = batch;
   const label = ({ at, y }, words) =>
     beside(y, [words]) ||
-    put(at - BOX.dotGap, y + 4, [words], "ink", { align: 1, room: at - left - 12 }) ||
-    put((at + right) / 2, y + 4, [words], "ink", { align: 0.5, room: right - at - 16, ground: tone.fill });
+    put(at - BOX.dotGap, y + 4, [words], "ink", { align: 1, room: at - left - BOX.clearOfDot }) ||
+    put((at + right) / 2, y + 4, [words], "ink", { align: 0.5, room: right - at - BOX.clearInLine, ground: tone.fill });
   lines.forEach((line, i) => {
-    const name = records[i] && (tone === NEUTRAL && colours[i] ? valueOf : recordText)(records[i]);
-    const wait = waitOf(times[i]);
+    const textOf = tone === NEUTRAL && colours[i] ? valueOf : recordText; // the legend has a key with a colour
+    const name = records[i] && textOf(records[i]);
+    const wait = waitOf(batch, times[i], until);
     const newWait = (wait !== last.wait || isBuiltIn(scene)) && wait;
     const newName = name !== last.name && name;
     if (label(line, joined(newName, newWait))) Object.assign(last, { name, wait });
     else if (label(line, newWait)) last.wait = wait;
   });
+}
+
+// A label does not repeat the name, the wait or the count of the one before it. The frame's `last` remembers those.
+function labelBatch(frame, batch, lines, box) {
+  const { x, put, scene, boxes } = frame;
+  const arrows = boxes.filter(({ top }) => top < batch.top).flatMap(({ tries }) => tries.map(it => x(it.left)));
+  const room = Math.min(batch.limit, ...arrows.filter(at => at > box.right)) - box.right - BOX.padding;
+  const beside = (y, wordings) => put(box.right + BOX.labelGap, y + 4, wordings, "ink", { room });
+  const label = batch.count > 1 && (batch.row < LABELLED_ROW || scene.strip) ? labelCount : labelRecords;
+  label(frame, batch, lines, { ...box, beside });
 }
 
 // The size of a batch, beside its arrow at `from`, if that has room and is not the size before it.
@@ -202,7 +230,7 @@ function drawReasons(frame, y) {
     .map(({ tries, reason }) => ({ time: tries[0].left, kind: reason }))
     .sort((a, b) => a.time - b.time);
   drawCaptions(frame, departures, y, ([{ kind }, ...others]) => {
-    const [how] = wordsFor(kind);
+    const how = wordsFor(kind).label;
     const hasShared = scene.total.requests < scene.total.batches; // an arrow may then stand for several batches
     const several = hasShared ? "batches leave" : `${others.length + 1} batches leave`;
     const who = others.length ? several : "leaves";
@@ -316,11 +344,31 @@ function drawAmounts(frame, batchesY) {
   if (scene.strip) drawStrip(frame, [`${records} in ${batches}`, batches], tone.stroke);
 }
 
-// The scene without what begins in this µs, as long as no part of that µs has passed.
-function sceneAt(scene, now, leaving) {
-  if (leaving) return scene;
-  const before = batch => ({ ...batch, tries: batch.tries.filter(({ left }) => left !== now) });
-  return { ...scene, outages: scene.outages.filter(({ since }) => since !== now), batches: scene.batches.map(before) };
+// The batches, with only this `part` of the records that enter each lane in this µs. The others seem to come later.
+// If there are several, the latest has come only a part of its way, which is `dropped`.
+function withEntered(batches, now, part) {
+  const countIn = some => some.flatMap(({ times }) => times).filter(time => time === now).length;
+  return batches.map((batch, at) => {
+    const isInLane = ({ lane }) => lane === batch.lane;
+    const count = countIn(batches.filter(isInLane));
+    if (count < 2 || batch.is_untimed || !batch.times.includes(now)) return batch;
+    const entered = Math.max(1, Math.ceil(part * count));
+    const end = batch.times.indexOf(now) + entered - countIn(batches.slice(0, at).filter(isInLane));
+    const times = batch.times.map((time, i) => (time === now && i >= end ? now + 1 : time));
+    return { ...batch, times, dropped: { index: end - 1, part: part * count - entered + 1 } };
+  });
+}
+
+// The scene without what happens in the later phases of this µs.
+function sceneAt(scene, time) {
+  const now = Math.floor(time);
+  if (time - now > PHASE.entered) return scene;
+  const batches = withEntered(scene.batches, now, (time - now) / PHASE.entered);
+  return {
+    ...scene,
+    outages: scene.outages.filter(({ since }) => since !== now),
+    batches: batches.map(batch => ({ ...batch, tries: batch.tries.filter(({ left }) => left !== now) })),
+  };
 }
 
 // What all parts of the picture draw with. `leaving` is the part of its arrow that a batch of this µs has.
@@ -328,7 +376,7 @@ function frameOf(scene, width, time) {
   const p = new Picture(width);
   const x = scaleFor(scene, width);
   const now = Math.floor(time);
-  const leaving = Math.min(1, (time - now) / LEAVING_US);
+  const leaving = partOf(time - now, PHASE.entered, PHASE.left);
   const tone = Object.keys(scene.keys).length ? NEUTRAL : WRITTEN;
   const colourOf = colour => (tone === NEUTRAL ? whoLook(colour).stroke : "write");
   const rows = scene.brokers.map(broker => rowOf(scene, broker));
@@ -367,13 +415,13 @@ function drawBrokers(frame, top) {
 
 export function pictureOf(state, width, { time, step, next }) {
   const layout = frameOf(state.scene, width, time);
-  const { p, now, leaving, rows } = layout;
+  const { p, now, rows } = layout;
   const holds = isBuiltIn(state.scene) ? [] : holdsOf(state.scene);
   const { boxes, top, bottom } = drawProducer(layout, holds);
   const captionsY = drawBrokers(layout, bottom) - BROKER.bracketRise;
 
   // The layout is that of the whole scene. The rest shows only what has happened so far.
-  const scene = sceneAt({ ...state.scene, batches: boxes }, now, leaving);
+  const scene = sceneAt({ ...state.scene, batches: boxes }, time);
   const frame = { ...layout, scene, boxes };
   const batches = scene.batches.filter(({ times }) => times[0] <= now);
   const timer = step !== next && timerAt(state.scene, time);

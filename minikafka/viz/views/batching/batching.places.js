@@ -4,6 +4,10 @@ import { leftOf, scaleOf } from "../view.timing.js";
 import { obstacleText } from "./batching.words.js";
 
 export const LONG_US = 50e3; // as in scene.py
+export const SLACK_US = 100; // as in scene.py
+// Much can happen in one µs, so a film divides it: first its records have `entered` their batches, and then its batches
+// have `left`. A state that begins in that µs comes `after` both.
+export const PHASE = { entered: 0.25, left: 0.5, after: 0.75 };
 const BRIEF_US = 2e3; // a request that is answered this soon needs no bar
 const RIGHT_MARGIN = 14;
 const ROW = 19; // the most height of a record in its batch
@@ -21,6 +25,12 @@ export const longestOf = spans => [...spans].sort((a, b) => b.until - b.since - 
 // When a batch could leave, and when it has stopped waiting in the producer.
 export const readyAt = ({ linger }, { closed, times }) => Math.min(closed ?? Infinity, times[0] + linger);
 export const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
+
+// From when until when a request has no answer.
+export const flightOf = (scene, batch, { left, ended }) => ({
+  since: left,
+  until: batch.outcome === "unconfirmed" ? left : (ended ?? batch.ended ?? scene.until),
+});
 
 // The times at which something happens to a batch.
 export function timesOf(batch) {

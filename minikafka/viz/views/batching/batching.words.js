@@ -27,7 +27,10 @@ const REASONS = {
   late: ["late", "waited longer than linger.ms", " later than linger.ms"],
   early: ["early", "left before linger.ms was over", " before linger.ms is over"],
 };
-export const wordsFor = reason => REASONS[reason] ?? ["", "left for an unknown reason", ""];
+export function wordsFor(reason) {
+  const [label, past, because] = REASONS[reason] ?? ["", "left for an unknown reason", ""];
+  return { label, past, because };
+}
 const are = count => (count === 1 ? "is" : "are");
 export const BLOCKS = { memory: "buffer.memory is full", metadata: "it has not found the partition" };
 
@@ -97,7 +100,7 @@ function reasonsText({ batches, reasons }, most) {
     if (count !== batches) return counted(count, "batch");
     return count > 1 ? "each" : "it";
   }
-  const deeds = order.map(reason => `${who(reasons[reason])} ${wordsFor(reason)[1]}`);
+  const deeds = order.map(reason => `${who(reasons[reason])} ${wordsFor(reason).past}`);
   const overlap = sum(Object.values(reasons)) > batches ? " (some count twice)" : "";
   return `: ${listed(deeds)}${overlap}`;
 }

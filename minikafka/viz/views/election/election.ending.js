@@ -1,13 +1,11 @@
 // The last step for a reader's run. It sums up the other steps (election.steps.js), and is the still picture.
 
 import { duration } from "../view.shapes.js";
-import { deposedSentence, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
+import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
 import { sentences } from "../replica_logs/three_logs.steps.js";
 import { DOWN, listOf, lookAt, UP } from "../../instruments/theatre/theatre.state.js";
 
 const MOST_LISTED = 10; // the list of an election with more steps has only its main rounds
-
-export const isRefusedForLog = step => Boolean(step.round?.refusals.some(({ kind }) => kind === "log"));
 
 // ---- the faults --------------------------------------------------------------------------------
 

@@ -31,13 +31,16 @@ export const nodeWord = name => `node ${idOf(name)}`;
 export const nodesWord = names => `node${names.length > 1 ? "s" : ""} ${listOf(names.map(idOf))}`;
 export const nodeAt = (scene, name, time) => lookAt(scene, time).nodes.find(node => node.name === name);
 
+export const isVote = step => step.role === "Candidate";
+export const isRefusedForLog = step => Boolean(step.round?.refusals.some(({ kind }) => kind === "log"));
+
 // ---- a round of messages -----------------------------------------------------------------------
 
 // When a follower has last heard from its leader.
 export const heardAt = (scene, { name, since }, time) =>
   Math.max(since, scene.heard[name]?.findLast(at => at < time) ?? 0);
 
-// Why a follower need not wait for its timer: its leader has "resigned", or is known to be "gone".
+// Why a follower need not wait for its timer: its leader has "resigned", or is known to be "gone". Otherwise "".
 function hasteOf(scene, follower, time) {
   const { name, leader, since } = follower;
   const old = scene.controllers.find(each => idOf(each) === `${leader}`);
@@ -46,25 +49,31 @@ function hasteOf(scene, follower, time) {
   const heard = heardAt(scene, follower, time);
   const lives = scene.life[old] ?? [];
   const wasDown = lives.some(([at, life], i) => life === DOWN && at <= time && !(lives[i + 1]?.[0] < heard));
-  return scene.requests.some(isEnd) ? "resigned" : scene.is_fast && wasDown && "gone";
+  if (scene.requests.some(isEnd)) return "resigned";
+  return scene.is_fast && wasDown ? "gone" : "";
 }
 
-// Why a node asks for pre-votes: as a sentence, as the first line of a summary, and whether a timer has run out.
+// Why a node asks for pre-votes: as a `sentence`, and as the `title` in a summary. It `hasWaited` if a timer has run out.
 function causeOf(scene, name, since) {
   const who = nodeWord(name);
   const before = nodeAt(scene, name, since - 1);
+  const waited = (sentence, title) => ({ sentence, title, hasWaited: true });
+  const hurried = (sentence, title) => ({ sentence, title, hasWaited: false });
   if (before.role === "Candidate")
-    return [`${who} has not won, so it asks for pre-votes again`, `${who} tried again`, true];
+    return waited(`${who} has not won, so it asks for pre-votes again`, `${who} tried again`);
   if (before.role !== "Follower")
-    return [`${who} has no leader, so it asks for pre-votes`, `${who} had no leader`, true];
+    return waited(`${who} has no leader, so it asks for pre-votes`, `${who} had no leader`);
   if (before.left_us < DUE_US)
-    return [`the timer of ${who} has run out, so it asks for pre-votes`, `the timer of ${who} ran out`, true];
+    return waited(`the timer of ${who} has run out, so it asks for pre-votes`, `the timer of ${who} ran out`);
   const haste = hasteOf(scene, before, since);
   if (haste === "resigned")
-    return [`the leader has resigned, so ${who} asks for pre-votes`, `${who} heard the leader resign`];
-  if (haste)
-    return [`${who} could not connect to the leader, so it skips its timer`, `${who} did not wait for its timer`];
-  return [`${who} gives up on the leader, and asks for pre-votes`, `${who} gave up on the leader`];
+    return hurried(`the leader has resigned, so ${who} asks for pre-votes`, `${who} heard the leader resign`);
+  if (haste === "gone")
+    return hurried(
+      `${who} could not connect to the leader, so it skips its timer`,
+      `${who} did not wait for its timer`,
+    );
+  return hurried(`${who} gives up on the leader, and asks for pre-votes`, `${who} gave up on the leader`);
 }
 
 // Whether a voter has refused a pre-vote because it still believes in its leader.
@@ -121,38 +130,61 @@ export function flightsOf(scene) {
   return [...questions.map(each => questionOf(scene, each)), ...replies.map(each => replyOf(scene, each))];
 }
 
-// What a node asks the others in one of its roles, and the answers that arrive before `until`. A node is `silent` only
-// if it cannot be reached, and does not answer a little later either.
-function roundOf(scene, name, [since, role], until) {
-  const others = scene.controllers.filter(other => other !== name);
+// The requests that a node has sent in one of its roles, or later in the same role.
+const sentBy = (scene, name, [since, role]) =>
+  scene.requests.filter(each => each.from === name && each.title === TITLES[role] && since <= each.sent);
+
+// One request to each other node in a role that lasts `until` a time, and those of them that have their `answers`.
+function requestsOf(scene, name, row, until) {
+  const [since, role] = row;
   const latest = role === "Leader" ? Math.min(until, since + SETTLED_US / 2) : until;
-  const sent = scene.requests.filter(each => each.from === name && each.title === TITLES[role] && since <= each.sent);
-  const own = sent.filter(each => each.sent < latest && each.arrived <= latest);
+  const own = sentBy(scene, name, row).filter(each => each.sent < latest && each.arrived <= latest);
   const isAnswered = each => each.answered && each.known <= until;
-  const requests = others.flatMap(
+  const requests = scene.controllers.flatMap(
     other => own.findLast(each => each.to === other && isAnswered(each)) ?? own.find(each => each.to === other) ?? [],
   );
-  const answers = requests.filter(isAnswered);
-  const arrivals = requests.map(each => (isAnswered(each) ? each.known : each.arrived));
-  const time = Math.max(since, Math.min(until - 1, Math.max(since + 1, ...arrivals)));
+  return { requests, answers: requests.filter(isAnswered) };
+}
+
+// The nodes that cannot be reached at the end of a round, and do not answer a little later either.
+function silentIn(scene, name, row, time) {
   const { nodes, isBroken } = lookAt(scene, time);
-  const answersSoon = other => sent.some(each => each.to === other && each.known <= time + SETTLED_US);
+  const answersSoon = other =>
+    sentBy(scene, name, row).some(each => each.to === other && each.known <= time + SETTLED_US);
   const isAway = node => node.name !== name && (node.life !== UP || isBroken(name, node.name));
-  const silent = nodes
-    .filter(node => role !== "Leader" && isAway(node) && !answersSoon(node.name))
-    .map(node => node.name);
+  return nodes.filter(node => isAway(node) && !answersSoon(node.name)).map(node => node.name);
+}
+
+// An arrow to a silent node has no message in the run, so it grows together with one of the round's other `requests`.
+function silenceOf(from, to, [since, role], requests, time) {
   const prompt = requests.find(each => each.arrived <= Math.min(time, since + CONNECTING_US));
-  const { sent: left, arrived } = prompt ?? { sent: since, arrived: Math.min(time, since + TRIP_US) };
-  const unanswered = { from: name, sent: left, arrived, idea: "edge" };
+  const { sent, arrived } = prompt ?? { sent: since, arrived: Math.min(time, since + TRIP_US) };
+  return { from, to, sent, arrived, words: ["no answer"], question: QUESTIONS[TITLES[role]], idea: "edge" };
+}
+
+// What a node asks the others in one of its roles, and the answers that arrive before `until`.
+function roundOf(scene, name, row, until) {
+  const [since, role] = row;
+  const { requests, answers } = requestsOf(scene, name, row, until);
+  const arrivals = requests.map(each => (answers.includes(each) ? each.known : each.arrived));
+  const time = Math.max(since, Math.min(until - 1, Math.max(since + 1, ...arrivals)));
+  const silent = role === "Leader" ? [] : silentIn(scene, name, row, time);
   const arrows = [
     ...answers.map(each => replyOf(scene, each)),
     ...requests.filter(each => !silent.includes(each.to)).map(each => questionOf(scene, each)),
-    ...silent.map(to => ({ ...unanswered, to, words: ["no answer"], question: QUESTIONS[TITLES[role]] })),
+    ...silent.map(to => silenceOf(name, to, row, requests, time)),
   ];
   const voters = answers.filter(each => each.is_granted).map(each => each.to);
   const refusals = answers.filter(each => !each.is_granted).map(each => refusalOf(scene, each));
-  const isMajority = 2 * (voters.length + 1) > scene.controllers.length;
-  return { time, arrows, voters, refusals, isMajority, isUnheard: silent.length === others.length };
+  const count = scene.controllers.length;
+  return {
+    time,
+    arrows,
+    voters,
+    refusals,
+    isMajority: 2 * (voters.length + 1) > count,
+    isUnheard: silent.length === count - 1,
+  };
 }
 
 // How a round of pre-votes has ended: as a sentence, and as the end of one about the question. Nothing, if it has not.
@@ -172,7 +204,7 @@ function preVoteSteps(scene, step) {
   const { since, time, name, round } = step;
   const { voters, refusals, isUnheard } = round;
   const who = nodeWord(name);
-  const [cause, title, hasWaited] = causeOf(scene, name, since);
+  const { sentence: cause, title, hasWaited } = causeOf(scene, name, since);
   const noes = refusals.map(({ voter, own }) => `${nodeWord(voter)} said no${own ? `: “${own}”` : ""}`);
   const summary = { title, noes, others: isUnheard ? ["nobody answered"] : [] };
   // A voter's timer may run out while the question travels. Its yes is then listed after that timeout.

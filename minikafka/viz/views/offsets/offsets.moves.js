@@ -5,7 +5,7 @@ import { textWidth } from "../../widgets/drawing.js";
 import { GROUNDS, whoLook } from "../../widgets/glyphs.js";
 import { between, CENTRED, clipped, partOf, pointAlong, recordAt, smooth } from "../view.shapes.js";
 import { legiblePartOf, stripesWithin } from "./offsets.logs.js";
-import { readersIn } from "./offsets.readers.js";
+import { commitsIn, readersIn } from "./offsets.readers.js";
 
 // The parts of a record's move. A written one rests in the producer, travels, and rests in its cell. A read one travels,
 // and then its reader's position follows.
@@ -13,7 +13,7 @@ const LEAVES = 0.15;
 const LANDS = 0.85;
 const IS_READ = 0.6;
 export const IS_PASSED = (IS_READ + 1) / 2; // its reader then points at the next cell
-const PRODUCER = { leastWide: 48, mostName: 96, padding: 4, nameTall: 17 };
+const PRODUCER = { mostName: 96, padding: 4, nameTall: 17 };
 const COPY = { tall: 20, padding: 12, gap: 7 }; // of a record on its way to a reader
 
 const moveOf = ([kind, lane, who, first, end]) => ({ kind, lane, who, first, end });
@@ -41,13 +41,9 @@ function remove(row, coming, move, part) {
 
 // Put a reader's pointer `at` a place. Its label names the cell at which it points.
 function withReader(row, who, at, more) {
-  const motion = { at, next: Math.round(at), ended: "", ...more };
-  const moved = reader => (reader[0] === who ? withMotion(reader, motion) : reader);
-  return { ...row, readers: row.readers.map(moved) };
+  const pointer = { at, next: Math.round(at), ended: "", ...more };
+  return { ...row, pointers: new Map(row.pointers).set(who, pointer) };
 }
-
-const READER_FIELDS = 9;
-const withMotion = (reader, motion) => [...reader.slice(0, READER_FIELDS), motion];
 
 function read(row, coming, move, part) {
   const moved = isSingle(move) ? smooth(partOf(part, IS_READ, 1)) : part;
@@ -65,12 +61,11 @@ const seek = (row, _, { who, first, end }, part) =>
   withReader(row, who, between(first, end, smooth(part)), { jump: jumpOf(first, end, part) });
 
 function commit(row, _, { who, end }, part) {
-  function moved([group, old]) {
-    if (old < 0 || old === end || part === 1) return [group, end, { risen: old < 0 ? part : 1 }];
-    const at = between(old, end, smooth(part));
-    return [group, Math.round(at), { at, jump: jumpOf(old, end, part) }];
-  }
-  return { ...row, commits: row.commits.map(each => (each[0] === who ? moved(each) : each)) };
+  const old = commitsIn(row).find(({ group }) => group === who).offset;
+  const isFirst = old < 0;
+  const at = isFirst ? end : between(old, end, smooth(part));
+  const flag = { at, offset: Math.round(at), risen: isFirst ? part : 1, jump: !isFirst && jumpOf(old, end, part) };
+  return { ...row, flags: new Map(row.flags).set(who, flag) };
 }
 
 const MOVES = { write, delete: remove, read, begin, seek, commit };
@@ -78,13 +73,13 @@ const MOVES = { write, delete: remove, read, begin, seek, commit };
 // The row with the lags that follow from its end and its positions. No reader may go further than at the next step.
 function withLags(row, coming) {
   const later = readersIn(coming);
-  const readers = readersIn(row).map((reader, i) => {
+  const pointers = readersIn(row).map((reader, i) => {
     const lagStart = reader.verb === "read" ? reader.next : reader.lagStart;
-    if (lagStart < 0 || later[i].lag === null) return row.readers[i];
+    if (lagStart < 0 || later[i].lag === null) return [reader.name, reader];
     const readable = Math.min(row.end, later[i].lagStart + later[i].lag);
-    return withMotion(row.readers[i], { ...reader, lagStart, lag: Math.max(0, readable - lagStart) });
+    return [reader.name, { ...reader, lagStart, lag: Math.max(0, readable - lagStart) }];
   });
-  return { ...row, readers };
+  return { ...row, pointers: new Map(pointers) };
 }
 
 // The `rows` of a moment, and the moves that are `done`. If one record travels, `carried` is its move and its `part`.
@@ -129,19 +124,30 @@ function contentOf({ records, stripes }, offset, { axis }, [wide, tall]) {
   return [record, { wide, tall, look: { ...whoLook(colour), stroke_width: 2 } }];
 }
 
-// The producer, on the right of its logs. A record starts in it, turns into its partition's lane, and goes to the end.
+// The producer, around a record whose upper edge is at `top`. It keeps to the `room` that no log ever needs, so only its
+// name may be wider. Returns its middle.
+function drawProducer(p, who, top, [wide, tall], room) {
+  const { mostName, padding, nameTall } = PRODUCER;
+  const name = clipped(who, mostName, 12, true);
+  const nameWide = textWidth(name, 12, true) + 2 * padding;
+  const boxWide = Math.min(room, Math.max(nameWide, wide + 2 * padding));
+  const tagWide = Math.max(nameWide, boxWide);
+  const right = p.width - 1;
+  const look = { rx: 6, ...GROUNDS.landing, stroke_width: 1.5 };
+  p.rect(right - boxWide, top - nameTall, boxWide, nameTall + tall + padding, look);
+  if (tagWide > boxWide) p.rect(right - tagWide, top - nameTall, tagWide, nameTall - 1, look);
+  p.text(right - tagWide / 2, top - padding - 1, name, "write-text", 12, { bold: 1, ...CENTRED });
+  return right - boxWide / 2;
+}
+
+// A record starts in the producer, on the right of its logs, turns into its partition's lane, and goes to the end.
 function drawWrite(p, { who, lane, first, part }, next, layout, tops) {
   const { axis, tall } = layout;
-  const { leastWide, mostName, padding, nameTall } = PRODUCER;
-  const name = clipped(who, mostName, 12, true);
   const wide = Math.max(2, axis.wide - 4);
-  const boxWide = Math.max(leastWide, wide, textWidth(name, 12, true)) + 2 * padding;
   const ownTops = lanesOf(who, next).map(each => tops[each]);
-  const top = Math.max(nameTall + 1, (Math.min(...ownTops) + Math.max(...ownTops)) / 2);
-  const x = p.width - boxWide / 2 - 1;
-  const look = { rx: 8, ...GROUNDS.landing, stroke_width: 1.5 };
-  p.rect(x - boxWide / 2, top - nameTall, boxWide, nameTall + tall + padding, look);
-  p.text(x, top - padding, name, "write-text", 12, { bold: 1, ...CENTRED });
+  const top = Math.max(PRODUCER.nameTall + 1, (Math.min(...ownTops) + Math.max(...ownTops)) / 2);
+  const room = p.width - axis.x(Math.max(...next.rows.map(({ end }) => end)));
+  const x = drawProducer(p, who, top, [wide, tall], Math.max(wide, room - 1));
   if (part >= LANDS) return;
   const y = tops[lane] + tall / 2;
   const way = [

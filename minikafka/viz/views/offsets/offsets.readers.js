@@ -17,13 +17,14 @@ const SHORT_NAME_SHARE = 1 / 3.5; // of the picture's width
 const SHORT_GROUP = 60;
 const CROSS = 4;
 
-// A row's readers, from the lists of `Track._reader`. `risen` grows from 0 to 1 while a pointer or a flag appears.
-export const readersIn = row =>
-  row.readers.map(([name, next, ended, group, lag, held, lagStart, verb, colour, motion]) => {
-    return { name, next, at: next, ended, group, lag, held, lagStart, verb, colour, risen: 1, ...motion };
+// A row's readers, from the lists of `Track._reader`. Between two steps, a row also has `pointers` and `flags`, with what
+// has changed for each reader and each group. `risen` grows from 0 to 1 while one of them appears.
+export const readersIn = ({ readers, pointers }) =>
+  readers.map(([name, next, ended, group, lag, held, lagStart, verb, colour]) => {
+    return { name, next, at: next, ended, group, lag, held, lagStart, verb, colour, risen: 1, ...pointers?.get(name) };
   });
-const commitsIn = row =>
-  row.commits.map(([group, offset, motion]) => ({ group, offset, at: offset, risen: 1, ...motion }));
+export const commitsIn = ({ commits, flags }) =>
+  commits.map(([group, offset]) => ({ group, offset, at: offset, risen: 1, ...flags?.get(group) }));
 
 // ---- words -------------------------------------------------------------------------------------
 
@@ -59,7 +60,9 @@ const activeIn = row =>
 export function tailOf(row) {
   const lags = activeIn(row).map(reader => `${reader.name}: ${lagOf(reader)}`);
   const losses = row.losses.map(([kind, , count]) => `${count} ${kind === "drop" ? "deleted" : "lost"}`);
-  const commits = row.commits.filter(([, offset]) => offset >= 0).map(([group, at]) => `${group}: committed ${at}`);
+  const commits = commitsIn(row)
+    .filter(({ offset }) => offset >= 0)
+    .map(({ group, offset }) => `${group}: committed ${offset}`);
   const ended = readersIn(row).filter(reader => reader.ended);
   const endings = ended.map(reader => `${reader.name}: ${endingOf(reader)}`);
   const facts = [...losses, ...([lags, commits].find(it => it.length) ?? endings)];

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from itertools import groupby
 
 from minikafka.simulator.account.history import ABSENT, Partition
 from minikafka.simulator.account.kills import Kill
-from minikafka.viz.shared.kills import kills_text
+from minikafka.viz.shared.kills import STOPPED, kills_text
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.offsets.cursors import ALL_ENDINGS, Deed
 from minikafka.viz.views.offsets.logs import Logs, record_of
@@ -47,16 +47,22 @@ class Sentences:
         """The text for one step of the replay. If it has several series, it adds them up."""
         deeds, remarks = series[-1]
         if len(series) > 1:
-            totals = self._totals([deed for each in series for deed in each.deeds])
-            told = ", and ".join(total.removesuffix(".") for total in totals)
-            if told:
-                return f"In {len(series)} steps, {told}."
-            return f"{len(series)} steps follow. {self.step(deeds)}"
+            return self._several(series)
         if not remarks:
             return self.step(deeds)
         if remarks[0].kind == "rekey" and sum(deed.records for deed in deeds) == 1:
             return self.step(remarks)
         return paragraph(self.step(deeds), self._fact(remarks))
+
+    def _several(self, series: list[Series]) -> str:
+        deeds = [deed for each in series for deed in each.deeds]
+        totals = [self._writes(deeds), self._reads(deeds)]
+        groups = [deed.who for deed in deeds if deed.kind == "commit" and deed.end != ABSENT]
+        if groups:
+            totals.append(f"{listed((f'group {name}' for name in groups), 'groups')} committed")
+        if told := [total for total in totals if total]:
+            return f"In {len(series)} steps, {listed(told)}."
+        return f"{len(series)} steps follow. {self.step(series[-1].deeds)}"
 
     def step(self, deeds: list[Deed]) -> str:
         """The sentence for `Deed`s that have one kind and one actor.
@@ -94,6 +100,8 @@ class Sentences:
             case "seek":
                 way = "back" if end < first else "on"
                 return f"{name} moved {way} from offset {first} to {end}{where}."
+            case _ if kind == STOPPED:
+                return f"{name} stopped reading."
             case _ if kind in ALL_ENDINGS:
                 return f"{name} {kind}."
             case "reset":
@@ -146,7 +154,7 @@ class Sentences:
         self, deeds: list[Deed], notable: list[Deed], readers: set[str], kills: list[Kill]
     ) -> str:
         """The text that sums up a run: the totals, then kills and `notable` events by time."""
-        said = list(self._totals(deeds))
+        said = self._totals(deeds)
         if sum(map(self.run.reach, self.partitions)) >= LARGE:
             said += [skew_text(self.run, self.partitions), self._lag(readers)]
             notable = [deed for deed in notable if deed.kind not in ROUTINE]
@@ -189,32 +197,35 @@ class Sentences:
             return f"{self.logs.name(who)} has a lag of {lag}."
         return ""
 
-    def _totals(self, deeds: list[Deed]) -> Iterator[str]:
-        writes = [deed for deed in deeds if deed.kind == "write"]
-        if writes:
-            place = self._place("to", writes)
-            yield f"{self._producers(writes)} wrote {_records(writes)}{place}."
-
+    def _totals(self, deeds: list[Deed]) -> list[str]:
         undone = (write for write in self.run.account.writes.all if write.transaction == "aborted")
         aborted_batches = {batch for write in undone for batch in write.kept}
-        aborted = [deed for deed in writes if deed.batch in aborted_batches]
-        if aborted:
-            verb = "was" if sum(deed.records for deed in aborted) == 1 else "were"
-            yield f"{_records(aborted)} {verb} aborted."
+        aborted = [deed for deed in deeds if deed.kind == "write" and deed.batch in aborted_batches]
+        verb = "was" if sum(deed.records for deed in aborted) == 1 else "were"
+        aborts = f"{_records(aborted)} {verb} aborted" if aborted else ""
+        return [f"{total}." for total in (self._writes(deeds), aborts, self._reads(deeds)) if total]
 
+    def _writes(self, deeds: list[Deed]) -> str:
+        """Words such as "shop wrote 4 records", or "" if nobody has written."""
+        writes = [deed for deed in deeds if deed.kind == "write"]
+        if not writes:
+            return ""
+        return f"{self._producers(writes)} wrote {_records(writes)}{self._place('to', writes)}"
+
+    def _reads(self, deeds: list[Deed]) -> str:
+        """Words such as "billing read 4 records", or "" if nobody has read."""
         reads: Counter[str] = Counter()
         for deed in deeds:
             if deed.kind == "read":
                 reads[deed.who] += deed.records
         if len(reads) > MOST_READERS:
             verb = self.logs.verb_of(*reads)
-            yield f"{len(reads)} consumers {verb} {records_text(reads.total())} in all."
-        elif reads:
-            parts = []
-            for who, count in reads.items():
-                name = self.logs.name(who)
-                parts.append(f"{name} {self.logs.verb_of(who)} {records_text(count)}")
-            yield f"{listed(parts)}."
+            return f"{len(reads)} consumers {verb} {records_text(reads.total())} in all"
+        parts = [
+            f"{self.logs.name(who)} {self.logs.verb_of(who)} {records_text(count)}"
+            for who, count in reads.items()
+        ]
+        return listed(parts) if parts else ""
 
     def _fact(self, deeds: list[Deed]) -> str:
         """The sentence that sums up `Deed`s of one kind. It may tell only the last actor's."""

@@ -23,6 +23,8 @@ LARGE = 240  # records that a run writes and reads
 VISIBLE_PART = (
     20  # a series with fewer than one in this many of them changes the picture too little
 )
+MOST_PIECES = 16  # exact pictures within one step
+LARGE_PIECES = 3  # the same in a large run, whose pictures take long to make
 REMARKS = ("equal", "rekey")  # the kinds of `Deed` that only say more about a write
 USUAL = ("write", "read", "commit", "begin")
 
@@ -32,6 +34,13 @@ class Series(NamedTuple):
 
     deeds: list[Deed]
     remarks: list[Deed]
+
+
+class Piece(NamedTuple):
+    """The series that lead to one picture of the replay, and those of the step that it `ends`."""
+
+    series: list[Series]
+    ends: list[Series]  # empty if the step goes on
 
 
 def series_of(deeds: list[Deed], kills: list[Kill], tracks: dict[Partition, Track]) -> list[Series]:
@@ -77,7 +86,7 @@ def _starts(deeds: list[Deed], tracks: dict[Partition, Track]) -> Iterator[Deed]
 
 
 def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
-    """A `Deed` for each member that stops for good, if another one of its group begins later.
+    """A `Deed` for each member that stops for good, if another one of its group takes over.
 
     Its kind is the `Cursor.ended` of that member. Kills have their own steps.
     """
@@ -89,11 +98,24 @@ def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
             group = track.logs.group_of(who, moment, partition)
             if not ended or ended in KILLS.values() or not group or moment <= track.run.before:
                 continue
-            for other in track.readers:
-                begins = any(at > moment and it.is_reading for at, it in track.cursors[other])
-                if begins and track.logs.group_of(other, last, partition) == group:
-                    yield Deed(moment, ended, who, partition)
-                    break
+            successors = (
+                other
+                for other in track.readers
+                if any(at > moment and cursor.is_reading for at, cursor in track.cursors[other])
+                if track.logs.group_of(other, last, partition) == group
+            )
+            if any(successors) and not _reads_after(track, who, moment):
+                yield Deed(moment, ended, who, partition)
+
+
+def _reads_after(track: Track, who: str, moment: int) -> bool:
+    """Whether a consumer keeps or gets any partition after a moment."""
+    for cursors in track.logs.cursors.values():
+        changes = [*cursors.get(who, ())]
+        is_kept = bool(changes) and changes[-1][1].is_reading
+        if is_kept or any(at > moment and cursor.is_reading for at, cursor in changes):
+            return True
+    return False
 
 
 def steps_of(series: list[Series], most: int) -> list[list[Series]]:
@@ -108,6 +130,16 @@ def steps_of(series: list[Series], most: int) -> list[list[Series]]:
         if len(cuts | {number, number + 1}) - 1 <= most:
             cuts |= {number, number + 1}
     return [series[first:end] for first, end in pairwise(sorted(cuts))]
+
+
+def pieces_of(steps: list[list[Series]]) -> Iterator[Piece]:
+    """The pieces of all steps. As far as possible, each series gets an exact picture."""
+    records = sum(deed.records for step in steps for each in step for deed in each.deeds)
+    for step in steps:
+        count = min(len(step), LARGE_PIECES if records > LARGE else MOST_PIECES)
+        cuts = [number * len(step) // count for number in range(count + 1)]
+        for first, end in pairwise(cuts):
+            yield Piece(step[first:end], ends=step if end == len(step) else [])
 
 
 def _firsts(series: list[Series]) -> list[int]:

@@ -25,7 +25,7 @@ from minikafka.viz.views.offsets.logs import (
 from minikafka.viz.views.offsets.moves import Move, Moves
 from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.sentences import ROUTINE, Sentences
-from minikafka.viz.views.offsets.series import Series, series_of, steps_of
+from minikafka.viz.views.offsets.series import Series, pieces_of, series_of, steps_of
 from minikafka.viz.views.offsets.skew import keyless_text
 from minikafka.viz.views.offsets.track import MOST_READERS, ReadRow, Track
 from minikafka.viz.views.run import (
@@ -53,7 +53,7 @@ NOTABLE = (
 class Step(TypedDict):
     """One picture of the replay, with its sentence."""
 
-    sentence: str
+    sentence: str  # "" on the way to a later step, whose sentence tells this one too
     rows: list[ReadRow]  # one for each lane
     who: str  # the client or group that acts, if any
     kind: str  # a `Deed.kind`; "" if it has none or several. See also `Offsets._note_act`
@@ -186,15 +186,17 @@ class Story:
             yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
 
-        for series, following in zip_longest(steps, steps[1:]):
-            deeds = [deed for each in series for deed in each.deeds]
+        pieces = list(pieces_of(steps))
+        for piece, following in zip_longest(pieces, pieces[1:]):
+            deeds = [deed for each in piece.series for deed in each.deeds]
             if deeds[-1].kind in KILLS.values():  # a later picture might already show the restart
                 moment = deeds[-1].moment
             elif following is None:
                 moment = last
             else:
-                moment = max(deeds[-1].moment, self._moment_before(following[0].deeds[0]))
-            yield self._step(moment, deeds, self.say.series(series), is_mixed=len(series) > 1)
+                moment = max(deeds[-1].moment, self._moment_before(following.series[0].deeds[0]))
+            sentence = self.say.series(piece.ends) if piece.ends else ""
+            yield self._step(moment, deeds, sentence, is_mixed=len(piece.series) > 1)
 
         kills = untold_kills(self.kills, waits_in(self.run, "logs", self.choice.clients))
         summary = self.say.summary(self.deeds, self.notable, self.choice.readers, kills)
