@@ -89,7 +89,7 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
         exec(compile(cell, file, "exec"), names)
         widgets, made[:] = [each for each in made if isinstance(each, Widget)], []
         yield from (each for each in widgets if each.files != "course")  # not questions
-    if "watch" in names:  # chapter 20 leaves its brokers running for the reader
+    if chapter.startswith("20_"):  # it leaves its brokers running for the reader
         for name in "watch", "admin", "cluster":
             names[name].close()
 
