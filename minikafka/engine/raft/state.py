@@ -96,7 +96,7 @@ class State(ABC):
         self._is_polling_disk = self._is_writing_snapshot = False
         self._move_timeout: Callable[[int], int] | None = None
         self.add_report: Callable[..., None] | None = None
-        """Records each random timeout for pictures, because no event shows a cancelled one."""
+        """Records the timeouts of an election, because no event shows a cancelled one."""
 
     def __repr__(self) -> str:
         return f"Raft({self.me.node_id}, {self.role.value}, epoch {self.epoch})"

@@ -285,6 +285,23 @@ def test_an_outage_gets_more_time_than_the_batch_before_it():
 
 
 @pytest.mark.slow
+def test_the_wait_for_a_leader_does_not_count_the_time_of_lingering():
+    sim = mk.Simulator(seed=4)
+    broker, producer = sim.broker(), sim.producer(linger_ms=100)
+    producer.send("orders", b"tea").result()
+    broker.kill()
+    ready = sim.now + 100_000
+    producer.send("orders", b"pie")
+    sim.run(600)
+    errors_ms = [
+        float(label["text"].split()[-2]) - (frame["time"] - ready) / 1_000
+        for frame in frames_of(Batching(sim))
+        for label in texts_in(frame, "waits for a leader: .*")
+    ]
+    assert len(errors_ms) > 5 and max(map(abs, errors_ms)) < 1
+
+
+@pytest.mark.slow
 def test_a_long_wait_for_an_acknowledgement_plays_under_its_own_sentence():
     sim = mk.Simulator(seed=4)
     broker, producer = sim.broker(), sim.producer()

@@ -32,8 +32,10 @@ export function timerAt(scene, time) {
     const hasLinger = scene.linger > 0 && batch.reason !== "unknown";
     const isLingering = now <= readyAt(scene, batch) || endOfWait(batch) <= readyAt(scene, batch) + SLACK_US;
     if (hasLinger && isLingering) return lingerTimer(scene, batch, now);
-    const what = batch.obstacle in AWAITED ? `waits for ${AWAITED[batch.obstacle]}` : "waits";
-    return elapsedTimer(what, batch.times[0], Math.min(scene.until, endOfWait(batch)), now);
+    const until = Math.min(scene.until, endOfWait(batch));
+    const isHeld = batch.obstacle in AWAITED && readyAt(scene, batch) <= now;
+    if (isHeld) return elapsedTimer(`waits for ${AWAITED[batch.obstacle]}`, readyAt(scene, batch), until, now);
+    return elapsedTimer("waits", batch.times[0], until, now);
   }
   const flights = scene.batches.flatMap(each => each.tries.map(attempt => flightOf(scene, each, attempt)));
   const flight = flights.find(({ since, until }) => until - since >= LONG_US && lasts(since, until));

@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
-from minikafka.simulator.account.history import ABSENT, Batch, Partition
+from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
 from minikafka.simulator.account.kills import KILLS, Kill
-from minikafka.viz.views.offsets.cursors import Deed
+from minikafka.viz.views.offsets.cursors import Cursor, Deed
 from minikafka.viz.views.offsets.track import Track
-from minikafka.viz.views.run import moment_of
+from minikafka.viz.views.run import first_moment, moment_of
 
 MOST_KILLS = 3  # that are sure to have a step
 LARGE = 240  # records that a run writes and reads
@@ -76,13 +76,24 @@ def _starts(deeds: list[Deed], tracks: dict[Partition, Track]) -> Iterator[Deed]
     """
     for partition, track in tracks.items():
         for who in track.readers:
-            moment, cursor = next(iter(track.cursors[who]), (ABSENT, None))
-            if not cursor or cursor.next != 0 or deeds[0].moment >= moment:
+            cursor = track.cursors[who]
+            moment = first_moment(cursor)
+            if cursor.at(moment).next != 0 or moment <= deeds[0].moment:
                 continue
-            later = (deed for deed in deeds if deed.moment >= moment)
-            following = next((it for it in later if it.kind == "write" or it.who == who), None)
-            if following and following.kind == "write":
+            if _is_write_next(deeds, who, moment):
                 yield Deed(moment, "begin", who, partition, first=ABSENT, end=0)
+
+
+def _is_write_next(deeds: list[Deed], reader: str, moment: int) -> bool:
+    """Whether somebody writes after a moment, before this reader does anything."""
+    for deed in deeds:
+        if deed.moment < moment:
+            continue
+        if deed.kind == "write":
+            return True
+        if deed.who == reader:
+            return False
+    return False
 
 
 def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
@@ -91,31 +102,40 @@ def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
     Its kind is the `Cursor.ended` of that member. Kills have their own steps.
     """
     for partition, track in tracks.items():
-        last = track.run.last
+        run = track.run
         for who in track.readers:
-            moment = track.cursors[who].since(last)
-            ended = track.cursors[who].at(last).ended
-            group = track.logs.group_of(who, moment, partition)
-            if not ended or ended in KILLS.values() or not group or moment <= track.run.before:
+            cursor = track.cursors[who]
+            moment = cursor.since(run.last)
+            ended = cursor.at(run.last).ended
+            if not ended or ended in KILLS.values() or moment <= run.before:
                 continue
-            successors = (
-                other
-                for other in track.readers
-                if any(at > moment and cursor.is_reading for at, cursor in track.cursors[other])
-                if track.logs.group_of(other, last, partition) == group
-            )
-            if any(successors) and not _reads_after(track, who, moment):
+            if _has_successor(track, who, moment) and not _reads_after(track, who, moment):
                 yield Deed(moment, ended, who, partition)
+
+
+def _has_successor(track: Track, who: str, moment: int) -> bool:
+    """Whether a member of a consumer's group reads this partition after a moment."""
+    group = track.logs.group_of(who, moment, track.partition)
+    if not group:
+        return False
+    for other in track.readers:
+        is_member = track.logs.group_of(other, track.run.last, track.partition) == group
+        if is_member and _moves_after(track.cursors[other], moment):
+            return True
+    return False
 
 
 def _reads_after(track: Track, who: str, moment: int) -> bool:
     """Whether a consumer keeps or gets any partition after a moment."""
     for cursors in track.logs.cursors.values():
-        changes = [*cursors.get(who, ())]
-        is_kept = bool(changes) and changes[-1][1].is_reading
-        if is_kept or any(at > moment and cursor.is_reading for at, cursor in changes):
+        cursor = cursors.get(who)
+        if cursor and (cursor.last.is_reading or _moves_after(cursor, moment)):
             return True
     return False
+
+
+def _moves_after(cursor: Timeline[Cursor], moment: int) -> bool:
+    return any(at > moment and each.is_reading for at, each in cursor)
 
 
 def steps_of(series: list[Series], most: int) -> list[list[Series]]:
