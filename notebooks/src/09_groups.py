@@ -33,8 +33,9 @@ Groups()
 # **replay** explains your last click slowly. In the picture, a line joins each partition to its
 # owner, and a record takes the colour of the member that has read it. The lower rows show the
 # owners over time, and grey stripes mean that nobody reads. After a kill, the stripes last much
-# longer than after a stop, and you will soon see why. With **more**, you can go back to any moment,
-# add, kill or slow down members, and watch the lag.
+# longer than after a stop, because a timer beside the dead member has to run out first. You will
+# soon see why. With **more**, you can go back to any moment, add, kill or slow down members, and
+# watch the lag.
 #
 # ## Where does the next owner continue?
 #

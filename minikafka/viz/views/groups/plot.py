@@ -30,6 +30,15 @@ class Move(NamedTuple):
     new: str
 
 
+class Handover(NamedTuple):
+    """A partition's change of owner, with the moment at which each of the two got it."""
+
+    old: str
+    got: int
+    new: str
+    taken: int
+
+
 class Span(TypedDict):
     """A time in which one member has read a partition, or in which nobody has read it."""
 
@@ -172,6 +181,31 @@ class Plot:
                 moves[name] = Move(old, new)
         return moves
 
+    def handovers(self, partition: str) -> list[Handover]:
+        """A partition's changes of owner in the time that the summary explains."""
+        owners = self.group.owners[partition]
+        takings = [(who, moment) for moment, (who, hold) in owners if hold == "read"]
+        handovers = (Handover(*old, *new) for old, new in pairwise(takings))
+        return [each for each in handovers if each.old != each.new and each.taken >= self.since]
+
+    def poll_limit(self, who: str) -> int:
+        """A member's max.poll.interval.ms, in µs."""
+        return int((self.logs.setting(who, POLL_LIMIT) or DEFAULT_LIMIT_MS) * MS)
+
+    def end_of_pause(self, who: str, moment: int) -> int:
+        """The moment at which a paused member has resumed or ended, or NOT_YET."""
+        timelines = self.group.is_paused[who], self.group.states[who]
+        return min(
+            [NOT_YET, *(at for each in timelines for at in each.moments(moment + 1, NOT_YET))]
+        )
+
+    def is_unread(self, partition: str, first: int, last: int) -> bool:
+        """Whether a partition has had no reader, and no read, between two moments."""
+        reads = self.readings[self.partitions[partition]].reads.values()
+        if any(first < read.moment <= last for same in reads for read in same):
+            return False
+        return self.holders[partition].at(first).hold != "read"
+
     def has_paused(self, partition: str) -> bool:
         """Whether the reading of a partition has resumed in the time that the summary explains."""
         for (_, old), (moment, new) in pairwise(self.group.owners[partition]):
@@ -210,8 +244,7 @@ class Plot:
                 begin(now, who, "")
             elif not spans[-1]["lacks"]:
                 if state == "slow":  # its last poll was that long ago
-                    limit_ms = self.logs.setting(who, POLL_LIMIT) or DEFAULT_LIMIT_MS
-                    begin(now - limit_ms * MS, who, "poll")
+                    begin(now - self.poll_limit(who), who, "poll")
                 begin(now, "", "owner" if state in ("removed", "cut") and not hold else "reader")
         return [span for span in spans if span["since"] < span["until"] or span is spans[-1]]
 

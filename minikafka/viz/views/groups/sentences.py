@@ -7,12 +7,14 @@ from collections.abc import Collection, Iterable
 from statistics import mode
 
 from minikafka.simulator.account.groups import AT_THE_LATEST
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.texts import clipped
 from minikafka.simulator.account.waits import Wait
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.groups.plot import POLL_LIMIT, Plot
+from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.offsets.logs import stored_in
 from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_text
 from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
@@ -34,6 +36,8 @@ BY_KIND = {
     "unplugged": "The listener closed the connections of {}.",
     "cut": "{} was cut off from {}.",
     "paused": "{} was paused.",
+    "freeze": "{} was paused, and sent no heartbeats.",
+    "resume": "{} resumed.",
     "left": "{} left, and told the group.",
     "silent": "{} stopped without leaving the group.",
     "slow": "{} did not poll within max.poll.interval.ms, and left.",
@@ -112,7 +116,8 @@ class Sentences:
             case "revoke":
                 return f"For the rebalance, {who} gave up {self.partitions(owners)}."
             case "again":
-                repeats = [read for read in self.plot.repeats if read.consumer in clients]
+                moments = {change.moment for change in changes}
+                repeats = [read for read in self.plot.repeats if read.moment in moments]
                 return f"{who} read {self._records(repeats)} again."
             case "seek":
                 return self._seek(last.moment)
@@ -124,6 +129,43 @@ class Sentences:
             sentence = sentence.replace("a new member", "new members")
         sentence = sentence.format(who, listed(last.why.split(", "), "brokers"))
         return paragraph(sentence, *self._quotes(changes, "gave the reason"))
+
+    def earlier(self, rebalances: int) -> str:
+        return f"First, the group rebalanced {f'{rebalances} times' if rebalances > 1 else 'once'}."
+
+    def wait(self, timer: Timer, first: int, last: int) -> str:
+        """The sentence for the moments from `first` to `last`, in which a timer runs."""
+        plot = self.plot
+        group = self.group
+        who = self.name(timer.who)
+        if timer.lacks == "poll":
+            return f"{who} kept its membership, but did not call poll."
+        if group.states[timer.who].since(last) > timer.first:
+            who = f"the old {who}"
+        said = f"No heartbeat came from {who}"
+        is_rebalancing = any(state.at(first) == "joining" for state in group.states.values())
+        if is_rebalancing and group.assignor and group.awaited.at(first) == timer.who:
+            said = f"The rebalance waited for {who}"
+        unread = [name for name in plot.partitions if plot.is_unread(name, first, last)]
+        if len(unread) == len(group.owners) > 1:
+            return f"{said}, and nobody read any partition."
+        return f"{said}, and nobody read {self.partitions(unread)}." if unread else f"{said}."
+
+    def commit(self, who: str, partition: Partition, offset: int) -> str:
+        return f"{self.name(who)} committed offset {offset}{self._in(partition)}."
+
+    def poll(self, first: Read) -> str:
+        """The sentence for the poll that has returned this record."""
+        count = sum(read.moment == first.moment for reads in self.plot.reads for read in reads)
+        verb = self.plot.logs.verb_of(first.consumer)
+        return f"{self.name(first.consumer)} {verb} {records_text(count)}."
+
+    def continuation(self, read: Read) -> str:
+        who = self.name(read.consumer)
+        return f"{who} began at the committed offset {read.offset}{self._in(read.partition)}."
+
+    def _in(self, partition: Partition) -> str:
+        return f" in {self.partitions([partition.name])}" if len(self.group.owners) > 1 else ""
 
     def _quotes(self, changes: Iterable[Change], verb: str, said: str = "") -> list[str]:
         """Sentences that quote the members' reasons for leaving, unless `said` has them already."""

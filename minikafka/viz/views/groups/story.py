@@ -1,40 +1,40 @@
 """The steps of `Groups`: a member comes or goes, and partitions change hands.
 
-plot.py chooses what to tell, and sentences.py has the words. groups.js draws the `Film`.
+plot.py finds the facts, parts.py chooses what to tell, pace.py times it, and sentences.py has the
+words. groups.js draws the `Film`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import groupby
+from collections.abc import Iterator, Mapping
 from statistics import mean
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from minikafka.simulator.account.history import Partition
-from minikafka.simulator.account.members import Change, Group
+from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.waits import Wait
+from minikafka.viz.views.groups.pace import Pace, Part, Point
+from minikafka.viz.views.groups.parts import Parts
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.sentences import Sentences
+from minikafka.viz.views.groups.timers import timers_of
 from minikafka.viz.views.groups.times import Times, times_of
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import (
     MOST_PARTITIONS,
-    MOST_STEPS,
     Lane,
     Logs,
     Row,
     choices_text,
-    chosen_steps,
     stored_in,
 )
 from minikafka.viz.views.offsets.stripes import Look
-from minikafka.viz.views.run import Missing, Run, first_few, left_out, moment_of, paragraph
+from minikafka.viz.views.run import Missing, Run, first_few, left_out, paragraph
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text
 
 MOST_MEMBERS = 12
 
-Series = list[Change]  # the changes that one step tells
 Member = list[str | int]  # a name, a state, how many partitions it reads, and a colour's number
 
 
@@ -48,12 +48,24 @@ class OwnedRow(Row):
     verb: str  # "read", or "fetched" if a member does not record its polls
 
 
+class Ring(TypedDict):
+    """A `Timer` that runs at one step."""
+
+    who: str
+    lacks: str
+    since: int
+    deadline: int
+
+
 class Step(TypedDict):
     moment: int
     sentence: str
     time: int  # in µs since the run began
     rows: list[OwnedRow]  # in the order of the film's `lanes`
     members: list[Member]
+    kind: str  # that of its `Part`, or "summary"
+    way: list[dict[str, Any]]
+    """The points that lead to this step, of which it is the last. groups.film.js describes them."""
 
 
 class Film(TypedDict):
@@ -87,15 +99,16 @@ class Story:
         self.colours = {who: run.colours.of_reader(who) for who in self.members}
         self.hidden_members = self.group.states.keys() - self.members
 
-        all_steps = self._merge_changes()
-        shown_steps = self._choose_changes(all_steps)
+        self.timers = sorted(timers_of(self.plot), key=lambda timer: timer.first)
+        pace = Pace(self.plot, self.lanes)
+        parts = Parts(self.plot, self.say, pace, self.lanes).chosen(self.timers)
         self.film = Film(
             group=self.group.name,
             times=times_of(self.plot, [partition.name for partition in self.lanes]),
             lanes=[self.logs.lane(partition) for partition in self.lanes],
-            steps=list(self._steps(shown_steps)),
+            steps=list(self._steps(pace, parts)),
         )
-        self.note = self._note(groups, skipped_steps=len(all_steps) - len(shown_steps))
+        self.note = self._note(groups)
 
     # --- what fits into the picture ---
     def _candidates(self, choice: Choice, name: str | None) -> list[Group]:
@@ -111,12 +124,12 @@ class Story:
             raise Missing(empty_text(self.run, "groups", f"No {who} has a partition yet."))
         return groups
 
-    def _note(self, groups: list[Group], skipped_steps: int) -> str:
-        """The sentences about the groups, members, partitions and steps that are left out."""
+    def _note(self, groups: list[Group]) -> str:
+        """The sentences about the groups, members and partitions that are left out."""
         return paragraph(
             choices_text("group", (group.name for group in groups if group is not self.group)),
             choices_text("client", map(self.logs.name, self.hidden_members)),
-            left_out(partition=len(self.plot.partitions) - len(self.lanes), steps=skipped_steps),
+            left_out(partition=len(self.plot.partitions) - len(self.lanes)),
             self.logs.note_on(self.group.states),
         )
 
@@ -158,38 +171,37 @@ class Story:
         ever = [row for row, owners in lanes if any(owner.name == who for _, owner in owners)]
         return mean(now or ever or [len(lanes)]), self.logs.order_of(who)
 
-    def _merge_changes(self) -> list[Series]:
-        """The group's changes, seeks and repeated reads in the span, in a list for each step."""
-        latest = {read.consumer: read.moment for read in self.plot.repeats}
-        changes = [Change(moment, "again", who) for who, moment in latest.items()]
-        changes += [Change(seek.moment, "seek", seek.who) for seek in self.plot.seeks]
-        for change in self.group.changes:
-            is_empty = change.kind == "assign" and not change.partitions
-            if self.run.before < change.moment <= self.plot.closed and not is_empty:
-                changes.append(change)
-        changes.sort(key=moment_of)
-        return [list(alike) for _, alike in groupby(changes, _subject_of)]
-
-    def _choose_changes(self, steps: list[Series]) -> list[Series]:
-        if len(steps) > MOST_STEPS:
-            steps = [changes for changes in steps if changes[-1].moment >= self.plot.since]
-        kinds = [changes[0].kind for changes in steps]
-        return [steps[number] for number in chosen_steps(kinds)]
-
     # --- steps ---
-    def _steps(self, chosen: list[Series]) -> Iterator[Step]:
-        if chosen:
-            before = chosen[0][0].moment - 1
-            if sentence := self.say.sharing(before):
-                yield self._step(before, sentence)
-        for changes in chosen:
-            yield self._step(changes[-1].moment, self.say.step(changes))
+    def _steps(self, pace: Pace, parts: list[Part]) -> Iterator[Step]:
         state = self.say.error(self.waits), self.say.waiting(self.waits)
         summary = paragraph(self.say.summary(), *state)
-        yield self._step(self.run.last, summary)
+        shown: dict[str, Any] = {"rows": [{} for _ in self.lanes]}
+        for part, points in pace.points(parts):
+            way = []
+            for point in points:
+                old, shown = shown, self._picture(point.at.moment)
+                rows = list(map(_news_of, old["rows"], shown["rows"]))
+                way.append(_movement(point) | _news_of(old, shown) | {"rows": rows})
+            yield Step(
+                moment=point.at.moment,
+                time=point.at.time,
+                sentence=part.sentence if part else summary,
+                rows=shown["rows"],
+                members=shown["members"],
+                kind=part.kind if part else "summary",
+                way=way,
+            )
 
-    def _step(self, moment: int, sentence: str) -> Step:
+    def _picture(self, moment: int) -> dict[str, Any]:
         rows = [self._row(partition, moment) for partition in self.lanes]
+        rings = [
+            Ring(who=self.logs.name(who), lacks=lacks, since=since, deadline=deadline)
+            for who, lacks, first, end, since, deadline in self.timers
+            if first <= moment < end and deadline is not None
+        ]
+        return {"rows": rows, "members": self._members(moment), "rings": rings}
+
+    def _members(self, moment: int) -> list[Member]:
         members: list[Member] = []
         for who in self.members:
             state = self.group.states[who].at(moment)
@@ -205,8 +217,7 @@ class Story:
         if hidden:  # they share a box, so that each partition has a line to its owner
             count = sum(owner.at(moment).name in hidden for owner in self.group.owners.values())
             members.append([f"{len(hidden)} more", "member" if count else "", count, 0])
-        time = self.plot.until if moment == self.run.last else self.run.history.time_of(moment)
-        return Step(moment=moment, time=time, sentence=sentence, rows=rows, members=members)
+        return members
 
     def _row(self, partition: Partition, moment: int) -> OwnedRow:
         """A partition's log at a moment, with each record in the colour of its latest reader."""
@@ -231,8 +242,15 @@ class Story:
         )
 
 
-def _subject_of(change: Change) -> object:
-    """The key by which consecutive changes merge into one step, such as several members' joins."""
-    if change.kind in ("join", "rejoin", "revoke", "assign", "unplugged"):
-        return change.kind
-    return change.kind, change.who
+def _movement(point: Point) -> dict[str, Any]:
+    movement: dict[str, Any] = {"time": point.at.time, "ms": round(point.ms, 1)}
+    movement["share"] = round(point.share, 2)
+    if point.part:
+        movement["isEarly"] = True
+    if point.part and point.is_act:
+        movement["act"] = point.part.kind
+    return movement
+
+
+def _news_of(old: Mapping[str, object], new: Mapping[str, object]) -> dict[str, object]:
+    return {name: value for name, value in new.items() if old.get(name) != value}

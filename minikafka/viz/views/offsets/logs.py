@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any, NamedTuple, TypedDict
 
 from minikafka.simulator.account.clients import short_names
@@ -22,13 +22,12 @@ from minikafka.trace import Call
 from minikafka.viz.views.offsets.cursors import Cursors
 from minikafka.viz.views.offsets.stripes import Look, Marks, Stripe, add_marks, stripes_of
 from minikafka.viz.views.offsets.unfinished import unfinished_in
-from minikafka.viz.views.run import Run, Texts, first_few, listed, texts_of
+from minikafka.viz.views.run import Run, Texts, listed, texts_of
 
 MOST_PARTITIONS = 24
 MOST_NAMED = 24  # the records of a longer log are too thin for their keys and values
 MOST_EXACT = 120  # in a longer log, stripes.py sorts nearby records by their look
 POOLS = 20  # how many stretches of such nearby records the longest log has
-MOST_STEPS = 8
 
 
 class Stored(NamedTuple):
@@ -229,15 +228,3 @@ def record_of(batch: Batch | None, offset: int) -> Texts:
     if not batch or not batch.records:
         return [None, "?"]
     return texts_of(batch.records[offset - batch.base])
-
-
-def chosen_steps(kinds: Sequence[object], wanted: Sequence[int] = ()) -> list[int]:
-    """The sorted indexes of the steps to replay, of which there are at most MOST_STEPS.
-
-    It prefers the `wanted`, then the first step of each kind, and then the latest steps.
-    """
-    firsts: dict[object, int] = {}
-    for number, kind in enumerate(kinds):
-        firsts.setdefault(kind, number)
-    backwards = reversed(range(len(kinds)))
-    return sorted(first_few([*wanted, *firsts.values(), *backwards], MOST_STEPS))

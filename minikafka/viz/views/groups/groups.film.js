@@ -1,0 +1,104 @@
+// The film of a group, and what its logs look like between two points.
+//
+// Each step in story.py has a `way` of points. A point has a `time`, the `ms` to reach it, and what has changed: fields of
+// the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that time.
+// If a sentence tells this very change, `act` is its kind.
+
+import { between, partOf } from "../view.shapes.js";
+import { stripesWithin } from "../offsets/offsets.logs.js";
+
+const AS_WRITTEN = ["marker", "open", "aborted"]; // the marks that a record has before anybody reads it
+const CAUSES = ["join", "left", "silent", "killed"]; // a click in the built-in story begins with one
+const REPEATS_SHARE = 0.85; // of the time for a poll that also returns new records
+export const FLAG_MOVES_FROM = 0.6; // a commit that is told first travels to its log
+
+function pointsOf(steps) {
+  const points = [];
+  for (const { way, sentence, kind } of steps) {
+    for (const point of way) {
+      const last = points.at(-1);
+      const rows = point.rows.map((news, at) => ({ ...last?.rows[at], ...news }));
+      points.push({ members: last?.members, rings: last?.rings, ...point, rows });
+    }
+    Object.assign(points.at(-1), { sentence, kind });
+  }
+  return points;
+}
+
+export function filmOf({ film, films, scene }) {
+  const shown = films?.[scene] ?? film;
+  const steps = pointsOf(shown.steps);
+  const cause = steps.findIndex(({ kind }) => CAUSES.includes(kind));
+  const from = steps.findLastIndex(({ isEarly, sentence }, i) => (i < cause && sentence) || (i <= cause && !isEarly));
+  return { ...shown, steps, key: scene, from: Math.max(0, from) };
+}
+
+const lookOf = ({ colour, former, mark, times } = {}) => [colour, former, mark, times].join();
+export const stripeAt = (stripes, offset) => stripes.find(({ first, end }) => first <= offset && offset < end);
+
+// The offsets from the first to the last record that looks different in these two lists of stripes.
+function changedRangeOf(old, coming) {
+  const borders = [...new Set([...old, ...coming].flatMap(({ first, end }) => [first, end]))].sort((a, b) => a - b);
+  const differs = offset => lookOf(stripeAt(old, offset)) !== lookOf(stripeAt(coming, offset));
+  return borders.some(differs) ? [borders.find(differs), borders[borders.findLastIndex(differs) + 1]] : [0, 0];
+}
+
+// A row's stripes, followed by the records that the `next` row adds, which nobody has read yet.
+function withNewRecords(row, next) {
+  const asWritten = ({ first, end, mark }) => ({ first, end, mark: AS_WRITTEN.includes(mark) ? mark : "unread" });
+  return [...row.stripes, ...stripesWithin(next.stripes, row.end, next.end).map(asWritten)];
+}
+
+// Where the commit's flag stands, and the numbers that agree with it. A first commit has nowhere to come from.
+function commitBetween(row, next, part, readable) {
+  const slides = row.committed >= 0 && next.committed >= 0;
+  const flag = slides ? between(row.committed, next.committed, part) : (part ? next : row).committed;
+  const committed = Math.round(flag);
+  const hasLag = committed >= 0 && (row.lag > 0 || next.lag > 0);
+  return { flag, committed, lag: hasLag ? Math.max(0, readable - committed) : 0 };
+}
+
+const counted = (from, to, part) => from + (to - from) * part; // exact if nothing changes
+
+// How far the records have their new looks. If the sentence is about repeated ones, these get most of the time.
+function frontOf([first, end], next, part, act) {
+  if (act !== "again") return counted(first, end, part);
+  const repeated = stripesWithin([...next.stripes, ...next.covered], first, end).filter(({ mark }) => mark === "again");
+  const border = Math.max(first, ...repeated.map(stripe => stripe.end));
+  if (part < REPEATS_SHARE) return counted(first, border, part / REPEATS_SHARE);
+  return counted(border, end, partOf(part, REPEATS_SHARE, 1));
+}
+
+// A row on its way to the next one. Its log has grown to the `edge`, and its records have their new looks up to the
+// `front`, which crosses the range `changed`. These two and the `flag` are offsets with a fraction.
+function rowBetween(row, next, part, act) {
+  if (!part || row.end < 0 || next.end < row.end) return { ...row, edge: row.end, flag: row.committed };
+  const edge = counted(row.end, next.end, part);
+  const end = Math.ceil(edge);
+  const old = withNewRecords(row, next);
+  const changed = changedRangeOf(old, next.stripes);
+  const front = frontOf(changed, next, part, act);
+  const passed = Math.min(end, Math.ceil(front));
+  const joined = (done, rest) => [...stripesWithin(done, 0, passed), ...stripesWithin(rest, passed, end)];
+  const readable = Math.ceil(counted(row.readable, next.readable, part));
+  return {
+    ...row,
+    ...commitBetween(row, next, act === "commit" ? partOf(part, FLAG_MOVES_FROM, 1) : part, readable),
+    stripes: joined(next.stripes, old),
+    covered: joined(next.covered, row.covered),
+    records: next.records.slice(0, end),
+    end,
+    edge,
+    front,
+    changed,
+  };
+}
+
+// What one frame shows. A member changes when its line begins to move, unless it waits for that line to arrive.
+export function frameOf({ step, next, part, time }) {
+  const moved = part && partOf(part, 1 - next.share, 1);
+  const coming = moved ? next : step;
+  const rows = step.rows.map((row, at) => rowBetween(row, next.rows[at], moved, next.act));
+  const members = coming.members.map((member, at) => (member[2] && !step.members[at][2] ? step.members[at] : member));
+  return { time: Math.ceil(time), rows, members, moved, step, coming };
+}

@@ -1,0 +1,298 @@
+"""The frames between the steps of a replay of Groups show what the trace says, in its order."""
+
+import re
+from functools import cache
+from itertools import combinations, groupby, pairwise
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+import minikafka as mk
+from minikafka.viz import Groups
+from tests.viz.javascript import evaluated
+
+from .frames import frames_of, seconds_of, texts_in
+from .log_programs import PROTOCOLS, Cook, kitchen, shop
+
+pytestmark = pytest.mark.slow
+EVERY_MS = 100
+
+
+def replay_of(view, width=810):
+    return frames_of(view, width, EVERY_MS)
+
+
+def under(frames, words):
+    return [frame for frame in frames if words in frame["sentence"] and frame is not frames[-1]]
+
+
+def sentences_of(view):
+    return [step["sentence"] for step in view.film["steps"][:-1]]
+
+
+def changes_of(values):
+    return [value for value, _ in groupby(values)]
+
+
+def dots_in(frame):
+    """The heads of the lines and trails that move."""
+    return [it for it in frame["shapes"] if it["tag"] == "circle" and "stroke" not in it]
+
+
+def arcs_in(frame):
+    return [it["d"] for it in frame["shapes"] if " A " in it.get("d", "")]
+
+
+def cells_in(frame, lane):
+    """The cells of a log in a wide picture. Half of a cell that was read twice is not one."""
+    y = texts_in(frame, f"meals-{lane}")[0]["y"] - 4
+    right = texts_in(frame, "group [a-z]+")[0]["x"]
+    boxes = [it for it in frame["shapes"] if it["tag"] == "rect" and it["x"] < right]
+    on_lane = [it for it in boxes if abs(it["y"] + it["height"] / 2 - y) < 0.3]
+    return [it for it in on_lane if it["fill"] != "none"]
+
+
+def flags_in(frame):
+    posts = [it for it in frame["shapes"] if it["tag"] == "line" and it.get("stroke-width") == 2]
+    return {round((it["y1"] + it["y2"]) / 2 + 4): it["x1"] for it in posts}
+
+
+def selling(partitions, gap_ms, seed=3, most=1_000):
+    async def sell(app):
+        producer = app.producer()
+        for number in range(most):
+            await producer.send("meals", b"r%d" % number, partition=number % partitions)
+            await app.sleep(gap_ms)
+
+    sim = mk.Simulator(seed)
+    sim.broker()
+    sim.admin().create_topics([mk.NewTopic("meals", partitions)])
+    sim.process(sell, "till")
+    return sim
+
+
+@cache
+def random_group(seed):
+    random = Random(seed)
+    sim = selling(random.randint(1, 4), random.choice([1_500, 3_000]), seed, most=18)
+    protocol = random.choice([*PROTOCOLS])
+    acts = ["join", "kill", "leave", "slow", "pause", "restart"]
+    living = []
+    for number, act in enumerate(["join", "join", *random.choices(acts, k=random.randint(1, 5))]):
+        cook = random.choice(living) if living else None
+        if act == "join" or not cook:
+            living.append(Cook(sim, f"c{number}", protocol, max_poll_interval_ms=7_000))
+            living[-1].commits = random.random() < 0.7
+        elif act == "pause":
+            cook.process.pause()
+            sim.run(random.choice([2_000, 9_000]))
+            cook.process.resume()
+        elif act == "restart":
+            cook.process.kill()
+            cook.process.restart()
+        else:
+            living.remove(cook)
+            cook.runs = act != "leave"
+            cook.sleep_ms = 100_000 * (act == "slow")
+            if act == "kill":
+                cook.process.kill()
+        sim.run(random.choice([500, 4_000, 12_000]) if number else 8_000)
+    return sim, Groups(sim)
+
+
+SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(4, 40))]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_logs_follow_the_clock_and_each_label_agrees_with_its_flag(seed):
+    sim, view = random_group(seed)
+    frames = replay_of(view)
+    times = [frame["time"] for frame in frames]
+    assert times == sorted(times) and len(frames) * EVERY_MS <= 30_100
+    points = [point["time"] for step in view.film["steps"] for point in step["way"]]
+    appends = [it for it in sim.trace.of("append") if it.what["topic"] == "meals"]
+    for frame in frames:
+        # A record is shown on the way to the first point at which it exists.
+        last = max(time for time in [0, *points] if time < frame["time"] or not time)
+        coming = min(time for time in [*points, sim.now + 1] if time > frame["time"])
+        for lane in range(len(view.film["lanes"])):
+            if not texts_in(frame, f"meals-{lane}")[1:]:
+                continue
+            cells = cells_in(frame, lane)
+            own = [it.time for it in appends if it.what["partition"] == lane]
+            assert sum(it < last for it in own) <= len(cells) <= sum(it <= coming for it in own)
+            check_flag(frame, lane, cells)
+
+
+def check_flag(frame, lane, cells):
+    y = round(texts_in(frame, f"meals-{lane}")[0]["y"])
+    flag = next((x for at, x in flags_in(frame).items() if abs(at - y) <= 1), None)
+    if flag is None or len(cells) < 2:
+        return
+    offset = (flag - cells[0]["x"]) / (cells[1]["x"] - cells[0]["x"])
+    assert all(cell["fill"] != "surface" for cell in cells[: int(offset + 0.8)])
+    for label in texts_in(frame, r"group lag \d+"):
+        if abs(label["y"] - y) <= 1:
+            assert int(label["text"].split()[-1]) == pytest.approx(len(cells) - offset, abs=0.6)
+    for label in texts_in(frame, r"committed \d+") if lane == 0 else ():
+        assert int(label["text"].split()[-1]) == pytest.approx(offset, abs=0.6)
+
+
+LABELS = """({ frames }) => frames.map(labels => labels.map(({ text, x, y, ...look }) => {
+  const size = look["font-size"], wide = textWidth(text, size, look["font-weight"]);
+  const left = x - wide * ({ middle: 0.5, end: 1 }[look["text-anchor"]] ?? 0);
+  return [text, left, y - 0.75 * size, left + wide, y + 0.15 * size];
+}))"""
+
+
+@pytest.mark.parametrize("width", [300, 810])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_labels_overlap_between_the_steps(seed, width):
+    _, view = random_group(seed)
+    texts = [texts_in(frame, ".+") for frame in frames_of(view, width)]
+    for labels in evaluated("groups", LABELS, frames=texts):
+        assert all(left >= -2 and right <= width + 2 for _, left, _, right, _ in labels)
+        for a, b in combinations(labels, 2):
+            overlap = min(a[3], b[3]) - max(a[1], b[1]), min(a[4], b[4]) - max(a[2], b[2])
+            assert min(overlap) <= 1, f"{a[0]!r} overlaps {b[0]!r}"
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_nothing_happens_that_the_sentence_of_a_wait_denies(seed):
+    sim, view = random_group(seed)
+    steps = [step for step in view.film["steps"] if step["kind"] == "wait"]
+    for step in steps:
+        since = [point["time"] for point in step["way"] if not point.get("isEarly")][-1]
+        reads = [it for it in sim.reads() if since < it["read_ms"] * 1_000 < step["time"]]
+        who = re.search(r"c\d", step["sentence"])[0]
+        unread = step["sentence"].partition("nobody read")[2]
+        assert not any("any" in unread or str(it["partition"]) in unread for it in reads)
+        if "the old" not in step["sentence"]:
+            assert not any(it["consumer"] == who for it in reads)
+
+
+def test_the_lag_grows_and_a_timer_runs_while_a_rebalance_waits_for_a_dead_member():
+    sim = selling(2, 2_000)
+    _, bob = (Cook(sim, name, session_timeout_ms=30_000) for name in ("Ann", "Bob"))
+    sim.run(11_000)
+    bob.process.kill()
+    Cook(sim, "Cy")
+    sim.run(20_000)
+    view = Groups(sim)
+    frames = replay_of(view)
+    sentence = "The rebalance waited for Bob, and nobody read any partition."
+    waiting = under(frames, sentence)
+    lags = [
+        sum(int(it["text"][10:]) for it in texts_in(each, r"group lag \d+")) for each in waiting
+    ]
+    assert changes_of(lags) == [*range(lags[0], lags[0] + 9)]
+    assert len(changes_of(map(arcs_in, waiting))) > 0.8 * len(waiting)
+    assert max(sentences_of(view), key=lambda words: len(under(frames, words))) == sentence
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_partition_comes_back_from_a_killed_member_and_goes_to_the_next(protocol):
+    frames = replay_of(Groups(kitchen("kill", protocol, partitions=2)))
+    assert seconds_of(frames, "No heartbeat came from Bob", EVERY_MS) >= 4.5
+    back = [dot for frame in under(frames, "removed Bob") for dot in dots_in(frame)]
+    assert {dot["fill"] for dot in back} == {"who-2"} and back[0]["cx"] > back[-1]["cx"] + 50
+    (ann,) = texts_in(frames[-1], "Ann")[:1]
+    *_, last = (dot for frame in under(frames, "Ann got") for dot in dots_in(frame))
+    assert last["fill"] == "who-1"
+    assert (last["cx"], last["cy"]) == pytest.approx((ann["x"] - 12, ann["y"] - 4), abs=6)
+
+
+def test_repeated_records_travel_to_their_second_reader_one_at_a_time():
+    frames = under(replay_of(Groups(kitchen("kill", partitions=2))), "2 uncommitted records again")
+    captions = [it["text"] for frame in frames for it in texts_in(frame, ".* read twice")]
+    assert changes_of(captions) == ["1 record read twice", "2 records read twice"]
+    places = [dot["cx"] for frame in frames for dot in dots_in(frame)]
+    assert len(places) > 20 and sum(later < x for x, later in pairwise(places)) == 1
+
+
+def test_a_slow_member_has_a_timer_before_it_leaves():
+    frames = replay_of(Groups(kitchen("slow", partitions=2)))
+    stalled = under(frames, "Bob kept its membership, but did not call poll.")
+    assert len(stalled) > 40 and all(texts_in(it, "no poll") and arcs_in(it) for it in stalled)
+    assert not any(map(arcs_in, under(frames, "did not poll within")))
+
+
+def test_a_pause_that_the_group_does_not_notice_has_steps():
+    sim = selling(2, 2_000)
+    _, bob = Cook(sim, "Ann"), Cook(sim, "Bob")
+    sim.run(9_000)
+    bob.process.pause()
+    sim.run(4_000)
+    bob.process.resume()
+    sim.run(3_000)
+    view = Groups(sim)
+    assert sentences_of(view)[-3:] == [
+        "Bob was paused, and sent no heartbeats.",
+        "No heartbeat came from Bob, and nobody read partition 1.",
+        "Bob resumed.",
+    ]
+    frames = replay_of(view)
+    assert all(map(arcs_in, under(frames, "No heartbeat"))) and not arcs_in(frames[-1])
+
+
+def handover(commits):
+    sim, _ = shop()
+    configs = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+    for name in "AB":
+        with sim.consumer(client_id=name, max_poll_records=2, **configs) as member:
+            member.subscribe("meals")
+            member.poll(10_000)
+            if commits:
+                member.commit()
+    return Groups(sim)
+
+
+def test_the_commit_before_a_handover_travels_to_its_offset():
+    view = handover(commits=True)
+    told = [it for it in sentences_of(view) if re.search("read|commit", it)]
+    assert told == [
+        "A read 2 records.",
+        "A committed offset 2.",
+        "B began at the committed offset 2.",
+    ]
+    frames = under(replay_of(view), "A committed")
+    places = [dot["cx"] for frame in frames for dot in dots_in(frame)]
+    assert places == sorted(places, reverse=True) and places[0] > 600
+    assert not flags_in(frames[0]) and [*flags_in(frames[-1]).values()] == [places[-1]]
+    assert "committed offset" not in str(sentences_of(handover(commits=False)))
+
+
+def test_a_storm_is_told_once():
+    sim = selling(4, 1_000)
+    Cook(sim, "Ann")
+    Cook(sim, "Bob", max_poll_interval_ms=3_000).sleep_ms = 6_000
+    sim.run(90_000)
+    view = Groups(sim)
+    assert re.fullmatch(r"First, the group rebalanced \d+ times.", sentences_of(view)[0])
+    assert len(frames_of(view)) / 4 <= 30.25
+
+
+def test_the_bars_of_a_large_run_grow():
+    sim = selling(3, 5, most=3_000)
+    _, bob = Cook(sim, "Ann"), Cook(sim, "Bob")
+    sim.run(9_000)
+    bob.process.kill()
+    sim.run(12_000)
+    frames = under(frames_of(Groups(sim)), "No heartbeat came from Bob")
+    lags = [texts_in(frame, ".* in log.*")[-1]["text"] for frame in frames]
+    assert len(set(lags)) > 0.8 * len(lags)
+
+
+CLICKS = """({ state, scenes }) => scenes.map(scene => {
+  const film = filmOf({ ...state, scene });
+  return momentOf(film, film.from + 1e-6).sentence;
+})"""
+
+
+def test_a_click_begins_with_the_sentence_about_what_it_has_done():
+    view = Groups()
+    said = evaluated("groups", CLICKS, state={"films": view.films}, scenes=[*view.films])
+    words = {"join": "asked to join.", "leave": "left, and told the group.", "kill": "was killed."}
+    assert said == [f"{name} {words[what]}" for what, name in map(str.split, view.films)]
