@@ -186,9 +186,10 @@ Fetching(work(sim, max_poll_records=2), title="Six orders, two at a time")
 #
 # If billing is a million orders behind, it cannot take them all into its memory. So a fetch has a
 # limit too, in bytes: a response has at most `max.partition.fetch.bytes` from each partition, which
-# is 1 MiB by default. We make it tiny. **Move the slider** down to 50, which is less than one
-# order, and see whether billing still gets anything. (The mark `//` means that the picture leaves
-# out some time.)
+# is 1 MiB by default. We make it tiny, and the picture draws it as a line. An order that would
+# cross the line stays in the log for the next fetch. **Move the slider** down to 50, which is less
+# than one order, and see whether billing still gets anything. (The mark `//` means that the picture
+# leaves out some time.)
 
 # %%
 from ipywidgets import IntSlider

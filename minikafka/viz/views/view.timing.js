@@ -13,7 +13,6 @@ export const INSTRUMENTS = { microscope, space_time: spaceTime };
 export const STRIP_TALL = 84;
 const MOST_BREAKS = 5;
 const MOST_CAPTIONS = 6;
-const MOST_STEPS = 8;
 const READABLE = 26; // the least width of a span that needs no break in the axis
 const ROOMY = 120; // the width that breaks try to give it
 const BREAKS = { roomPerSpan: 1.5, shrinking: 0.7, leastGain: 2 }; // how far pauses shrink at a time, and when it pays
@@ -177,22 +176,6 @@ export function drawOutages({ p, x, put, scene, now }, rowOf) {
     const middle = Math.max(left + OUTAGE.labelInset, (left + right) / 2);
     put(middle, top + OUTAGE.labelDrop, [past, `${broker} is ${state}`, state], "lost-text", look);
   }
-}
-
-// The film of Fetching, from `events`, which are [time, kind, sentence]. If there are many, it tells the first of each kind.
-export function filmFrom(scene, events, summary) {
-  const down = outagesIn(scene).flatMap(({ since, until, broker, state }) => [
-    [since, "outage", `${broker} is ${state}.`],
-    [until ?? Infinity, "back", `${broker} runs again.`],
-  ]);
-  const all = [...down, ...events]
-    .map(([time, kind, sentence]) => ({ time: Math.max(time, scene.since), kind, sentence }))
-    .filter(({ time }) => time <= scene.until)
-    .sort((a, b) => a.time - b.time);
-  const firsts = all.filter(step => step === all.find(({ kind }) => kind === step.kind));
-  const told = all.length > MOST_STEPS ? firsts.slice(0, MOST_STEPS + 2) : all;
-  const steps = told.filter((step, i) => step.time !== told[i - 1]?.time || step.kind !== told[i - 1].kind);
-  return { key: "", steps: [...steps, { time: scene.until, sentence: summary, ms: 2000 }] };
 }
 
 export class TimedView extends View {

@@ -79,7 +79,7 @@ def test_the_story_opens_with_all_its_records(show):
     says(page, "12 records with 4 fetches")
     assert page.locator("circle[r='7']").count() == 12
     click(page, "replay")
-    says(page, "only 200 of 800 bytes")
+    says(page, "The fetch has too few bytes, so it waits.")
 
 
 @on_both

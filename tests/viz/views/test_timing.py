@@ -85,9 +85,9 @@ def test_more_has_counted_each_return_batch_and_acknowledgement_when_the_view_sh
 
 def test_more_shows_the_fetch_that_has_just_returned(show):
     page = show(Fetching(), is_live=False)
-    for _ in range(3):
+    for _ in range(2):
         click(page, "step")
-    says(page, "has enough bytes, and returns 4 records")
+    says(page, "gets enough bytes, and returns 4 records")
     click(page, "more")
     says(page, "1 fetch returned")
     assert "enough bytes" in page.locator(".mk-picture").text_content()

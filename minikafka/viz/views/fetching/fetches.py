@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, NamedTuple, TypedDict
 
 from minikafka.node import MS, Channel, Request
@@ -65,6 +66,7 @@ class Fetch:
     reason: str = "waiting"
     error: str = ""
     limits: dict[str, int] = field(default_factory=dict)  # the settings that have kept records out
+    left_behind: Callable[[], Iterable[Piece]] = tuple  # the batches that they have kept out
     refused: int | None = None  # an offset that is out of range
     jump: Jump | None = None  # if the next fetch does not go on where this one ends
     pieces: list[Piece] = field(default_factory=list)
@@ -245,6 +247,8 @@ class Fetches:
             elif result.records and key in fetch.asked:
                 self._add_records(fetch, key, result, moment, request.max_bytes - size_bytes)
 
+        if fetch.limits:
+            fetch.left_behind = partial(self._left_behind, fetch, results, moment)
         fetch.until = event.time
         if code:
             fetch.error = ErrorCode.of(code).name
@@ -274,8 +278,7 @@ class Fetches:
             used_bytes += header.size_bytes
 
         following = log.batch_with(fetch.ends.get(key, -1), moment)
-        end = result.last_stable_offset if fetch.request.isolation_level else result.high_watermark
-        if following and following.end <= end:
+        if following and following.end <= _readable_end(fetch, result):
             if used_bytes + following.size_bytes > entry.partition_max_bytes:
                 fetch.limits["max_partition_fetch_bytes"] = entry.partition_max_bytes
             elif following.size_bytes > room:
@@ -287,16 +290,30 @@ class Fetches:
             return
         for key, entry in fetch.asked.items():
             log = self._log(fetch, key)
-            offset = entry.fetch_offset
             end = log.high_watermark.at(moment)
             if fetch.request.isolation_level:
                 end = log.stable_at(moment)
-            while offset < end and (batch := log.batch_with(offset, moment)):
-                time = self._readable_at(log, batch, moment)
-                label = self._label(fetch, batch)
-                offsets = () if label else range(offset, batch.end)
-                fetch.pieces.append(Piece(time, batch.size_bytes, offsets, batch, label))
-                offset = batch.end
+            fetch.pieces += self._pieces_in(fetch, log, range(entry.fetch_offset, end), moment)
+
+    def _left_behind(self, fetch: Fetch, results: dict[Key, Any], moment: int) -> Iterator[Piece]:
+        """Yield the readable batches that a response lacks, first those that follow its own."""
+        for key in sorted(fetch.asked, key=lambda key: key not in fetch.ends):
+            if key in results and not results[key].error_code:
+                start = fetch.ends.get(key, fetch.asked[key].fetch_offset)
+                offsets = range(start, _readable_end(fetch, results[key]))
+                yield from self._pieces_in(fetch, self._log(fetch, key), offsets, moment)
+
+    def _pieces_in(self, fetch: Fetch, log: Log, span: range, moment: int) -> Iterator[Piece]:
+        """Yield the batches that a log has at these offsets, as this fetch would read them."""
+        offset = span.start
+        while offset < span.stop and (batch := log.batch_with(offset, moment)):
+            time = self._readable_at(log, batch, moment)
+            label = self._label(fetch, batch)
+            offsets = () if label else range(offset, batch.end)
+            kept = [each for each in offsets if log.compacted.get(each, moment) >= moment]
+            if kept or label:
+                yield Piece(time, batch.size_bytes, kept, batch, label)
+            offset = batch.end
 
     def _label(self, fetch: Fetch, batch: Batch | None) -> str:
         if batch and batch.marker:
@@ -314,3 +331,9 @@ class Fetches:
     def _log(self, fetch: Fetch, key: Key) -> Log:
         partition = self._history.partitions.get(key)
         return partition.logs[fetch.broker] if partition else Log()
+
+
+def _readable_end(fetch: Fetch, result: Any) -> int:
+    """The offset up to which a fetch may read a partition, according to its response."""
+    end: int = result.last_stable_offset if fetch.request.isolation_level else result.high_watermark
+    return end

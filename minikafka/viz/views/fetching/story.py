@@ -10,7 +10,7 @@ from __future__ import annotations
 from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import groupby
+from itertools import groupby, islice
 from math import ceil
 from typing import NotRequired, TypedDict
 
@@ -40,16 +40,26 @@ ENLARGED = 8
 """How many fetches are drawn if a route has over `MOST_FETCHES`, or over `MOST_BUSY` with data."""
 MOST_PIECES = 20
 MOST_POLLS = 20
+MOST_COUNTED = 500  # of the batches that a byte limit leaves behind
 
 
 class Bar(TypedDict):
     """One batch in a fetch, or several batches if the fetch has too many to draw."""
 
+    number: int  # the same in each fetch that begins a bar with this batch
     time: int  # from when consumers could read its last batch
     size: int  # in bytes
     count: int  # of records
     label: NotRequired[str]  # what it holds instead of records
     records: NotRequired[list[Texts]]  # each key and value, if there are at most three
+
+
+class LeftBehind(TypedDict):
+    """What a byte limit has kept out of a fetch."""
+
+    bar: Bar  # the first batch that did not fit
+    count: int  # of records, in that batch and in all later ones
+    has_more: bool  # there are too many to count, or the fetch omits a drawn partition
 
 
 class Poll(TypedDict):
@@ -63,9 +73,10 @@ class DrawnFetch(TypedDict):
     since: int  # when it reached the broker
     until: int | None  # when it was answered or given up; None while it waits
     back: int | None  # when the response reached the consumer; None if it has not
-    reason: str  # why it has ended: a key of REASONS in fetching.js, or else "waiting"
+    reason: str  # why it has ended: a key of REASONS in fetching.words.js, or else "waiting"
     error: str  # the name of the response's error, or ""
     limit: str  # the byte limit that has kept records out, by its setting's name, or ""
+    left_behind: LeftBehind | None
     refused: int | None  # the offset that was out of range, if any
     jump: Jump | None  # set if the next fetch does not continue at this one's end
     records: int  # how many it holds
@@ -109,6 +120,7 @@ class Scene(TypedDict):
     overall: int  # how many records it has got from all brokers; 0 without other brokers
     has_polls: bool  # it records its polls, or the story is built in
     least: int  # fetch.min.bytes, in bytes
+    limit: int  # the byte limit that has kept records out, or 0; see `_limit_of`
     wait: int  # fetch.max.wait.ms, in µs
     start: int  # the offset at which reading began, or 0; see `Story._start`
     fetches: list[DrawnFetch]
@@ -129,6 +141,7 @@ class Story:
         self.run = run
         self.is_built_in = is_built_in
         self.all_fetches = Fetches(run).found
+        self.bar_numbers: dict[object, int] = {}  # by each bar's first batch
         consumers = {fetch.consumer for fetch in self.all_fetches}
         self.choice = Choice(run, client, "max_poll_records", consumers)
         self.clients = None if client is None else self.choice.nodes
@@ -204,6 +217,7 @@ class Story:
             overall=_total(self.run, self.consumer_fetches)["records"] if self.other_keys else 0,
             has_polls=bool(self.first.settings) or self.is_built_in,
             least=self.request.min_bytes,
+            limit=_limit_of(self.drawn),
             wait=self.request.max_wait_ms * MS,
             start=self._start(),
             fetches=fetches,
@@ -344,6 +358,7 @@ class Story:
             reason="lost" if is_killed else fetch.reason,
             error=fetch.error,
             limit=min(fetch.limits, default="").replace("_", "."),
+            left_behind=self._left_behind(fetch),
             refused=fetch.refused,
             jump=fetch.jump,
             records=fetch.records,
@@ -352,6 +367,14 @@ class Story:
             polls=_polls(fetch) if has_polls else None,
             done=max(times),
         )
+
+    def _left_behind(self, fetch: Fetch) -> LeftBehind | None:
+        pieces = list(islice(fetch.left_behind(), MOST_COUNTED + 1))
+        if not pieces:
+            return None
+        count = sum(len(piece.offsets) for piece in pieces[:MOST_COUNTED])
+        has_more = len(pieces) > MOST_COUNTED or len(fetch.asked) < len(self.keys)
+        return LeftBehind(bar=self._bar(pieces[:1]), count=count, has_more=has_more)
 
     def _bars(self, fetch: Fetch) -> list[Bar]:
         pieces = sorted(fetch.pieces, key=lambda piece: piece.time)
@@ -363,7 +386,8 @@ class Story:
         time, _, offsets, batch, label = pieces[-1]
         count = sum(len(piece.offsets) for piece in pieces)
         size_bytes = sum(piece.size_bytes for piece in pieces)
-        bar = Bar(time=time, size=size_bytes, count=count)
+        number = self.bar_numbers.setdefault(pieces[0].batch or object(), len(self.bar_numbers))
+        bar = Bar(number=number, time=time, size=size_bytes, count=count)
         if not count and all(piece.label == label for piece in pieces):
             bar["label"] = label
         if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_built_in:
@@ -435,6 +459,19 @@ def _outages_on(run: Run, route: list[Fetch]) -> Iterator[Outage]:
         latest = route[max(0, bisect(times, outage["since"]) - 1)]
         if latest.broker == outage["broker"]:
             yield outage
+
+
+def _limit_of(fetches: list[Fetch]) -> int:
+    """The byte limit that has kept records out, if one line in the picture can show it, or else 0.
+
+    A limit for each partition has no such line if a fetch has the bytes of several partitions.
+    """
+    limits = {limit for fetch in fetches for limit in fetch.limits.items()}
+    if len(limits) != 1:
+        return 0
+    ((name, size_bytes),) = limits
+    is_whole = name == "fetch_max_bytes" or all(len(fetch.ends) <= 1 for fetch in fetches)
+    return size_bytes if is_whole else 0
 
 
 def _has_reset(fetches: list[Fetch]) -> bool:

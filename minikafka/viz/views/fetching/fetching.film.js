@@ -1,0 +1,124 @@
+// The film of Fetching. The time passes in it, and each sentence covers a stretch of that time.
+//
+//     events (fetching.events.js) ─► the first of each kind, with the other outcomes counted between them ─► steps
+
+import { scheduleOf } from "../view.motion.js";
+import { sum } from "../view.shapes.js";
+import { eventsOf, RANK, repeatsText } from "./fetching.events.js";
+import { timetableOf, WITHIN_US } from "./fetching.moves.js";
+import { SLACK_US, summaryOf } from "./fetching.words.js";
+
+const LONGEST_MS = 29500; // of a replay; the least important events give way
+const MOVE_MS = { ask: 300, entry: 600, refusal: 1800, answer: 900, poll: 900 };
+const MS = { mostForSentence: 7000, mostForRepeats: 4000, repeat: 1000, gap: 600, least: 40, instant: 1 };
+const WHOLE_WAIT_US = 3000; // a shorter stretch of time counts as a part of such a wait
+const MOST_MOVES = 32; // that get a time of their own under one sentence
+const BLINK_US = WITHIN_US.first / 2; // shows a sudden event, but no move of its µs
+
+// ---- pace --------------------------------------------------------------------------------------
+
+// The moves between two times. Of too many, only the answers remain, or none.
+function movesBetween(moves, from, to) {
+  const all = moves.filter(({ start, end }) => start < to && end > from);
+  const answers = all.filter(({ kind }) => kind === "answer");
+  return [all, answers, []].find(some => some.length <= MOST_MOVES);
+}
+
+// The steps from one time to another. Each move has its own time, and the µs that pass take `waitMs` together.
+function wayOf(moves, from, to, waitMs) {
+  const some = movesBetween(moves, from, to);
+  const inner = some.flatMap(({ start, end }) => [start, end]).filter(time => from < time && time < to);
+  const times = [...new Set([...inner, to])].sort((a, b) => a - b);
+  const way = times.map((time, i) => {
+    const before = times[i - 1] ?? from;
+    const move = some.findLast(({ start, end }) => start <= before && time <= end);
+    const passingMs = (waitMs * (time - before)) / Math.max(WHOLE_WAIT_US, to - from);
+    const leastMs = time - before < 1 ? MS.instant : MS.least;
+    return { time, ms: Math.max(passingMs, move ? MOVE_MS[move.kind] : leastMs) };
+  });
+  const faster = Math.max(1, sum(way.map(({ ms }) => ms)) / Math.max(MS.mostForSentence, waitMs));
+  return way.map(({ time, ms }) => ({ time, ms: ms / faster }));
+}
+
+// ---- what is told ------------------------------------------------------------------------------
+
+const isOutcome = ({ fetch, poll }) => Boolean(fetch ?? poll);
+
+// A state is told until the first of the `later` events begins.
+function endOfState(scene, state, later) {
+  const startOf = ({ from, wait }) => (wait?.from > state.from ? wait.from : from);
+  const next = Math.min(state.to, scene.until, ...later.map(startOf));
+  return Math.max(next, state.from + BLINK_US);
+}
+
+// One stretch for some `outcomes`, if there are any. `before` has the events that come before them.
+function repeatsOf(scene, outcomes, before) {
+  const areFirst = !before.some(event => event.fetch && !outcomes.includes(event));
+  const sentence = repeatsText(scene, outcomes, areFirst);
+  const waitMs = Math.min(MS.mostForRepeats, MS.repeat * outcomes.length);
+  return sentence ? [{ from: 0, to: outcomes.at(-1).to, sentence, waitMs }] : [];
+}
+
+// The `chosen` events as stretches of time, with a stretch for the other outcomes between them. A wait is never told
+// without its end.
+function stretchesOf(scene, events, chosen) {
+  const shown = events.filter(event => chosen.includes(event) || isOutcome(event));
+  const stretches = [];
+  let untold = [];
+  shown.forEach((event, i) => {
+    const isWaitTold = chosen.includes(event.wait);
+    if (!chosen.includes(event) && !isWaitTold) return untold.push(event);
+    const stretch = { ...event, ...(!isWaitTold && event.joint) };
+    if (event.isState) stretch.to = endOfState(scene, event, shown.slice(i + 1));
+    // An outcome that ends while a fetch waits is seen during that wait, and is not counted.
+    const earlier = untold.filter(({ to }) => to <= (event.poll ? event.to : stretch.from));
+    stretches.push(...repeatsOf(scene, earlier, shown.slice(0, i)), stretch);
+    untold = [];
+  });
+  return [...stretches, ...repeatsOf(scene, untold, shown)];
+}
+
+// ---- steps -------------------------------------------------------------------------------------
+
+function stepsOf(scene, moves, stretches) {
+  const steps = [{ time: scene.since }];
+  const wayTo = (time, waitMs) => wayOf(moves, steps.at(-1).time, Math.max(time, steps.at(-1).time), waitMs);
+  function tell(sentence, time, waitMs) {
+    steps.push(...wayTo(time, waitMs).map(step => ({ ...step, isEarly: true })));
+    steps.at(-1).sentence = sentence;
+  }
+  // The time before an event passes quickly, and the sentence before it stays.
+  function pass(time) {
+    if (steps.length > 1) steps.push(...wayTo(time, MS.gap));
+    else tell("A fetch asks the broker for records.", time, MS.gap);
+  }
+  for (const { from, to, sentence, waitMs = 0, isState } of stretches) {
+    if (from - steps.at(-1).time >= (isState ? BLINK_US : SLACK_US)) pass(from);
+    tell(sentence, to, waitMs);
+  }
+  const end = scene.until + 1 - BLINK_US;
+  if (!stretches.length) pass(end);
+  steps.push(...wayTo(end, MS.gap));
+  steps.at(-1).sentence = summaryOf(scene);
+  return steps;
+}
+
+const lengthOf = steps => sum(scheduleOf({ steps }, 0, true).map(([, , ms]) => ms));
+
+// The first event of each kind, by rank. A run with trouble is about that trouble, so its usual fetches are only counted.
+function candidatesOf(events) {
+  const firsts = events.filter(event => event === events.find(({ kind }) => kind === event.kind));
+  const hasTrouble = firsts.some(({ rank }) => rank === RANK.trouble);
+  return firsts.filter(({ rank }) => !hasTrouble || rank <= RANK.main).sort((a, b) => a.rank - b.rank);
+}
+
+// Besides its steps, the film has the `fetches` with their moves. It tells every trouble, and whatever else fits.
+export function filmOfScene(scene) {
+  const { fetches, moves } = timetableOf(scene);
+  const events = eventsOf(scene, fetches);
+  const stepsWith = some => stepsOf(scene, moves, stretchesOf(scene, events, some));
+  const chosen = [];
+  for (const event of candidatesOf(events))
+    if (event.rank === RANK.trouble || lengthOf(stepsWith([...chosen, event])) <= LONGEST_MS) chosen.push(event);
+  return { key: "", steps: stepsWith(chosen), fetches };
+}
