@@ -25,7 +25,9 @@ README = Path(__file__).parents[2] / "README.md"
 CODE_WIDTH, GAP, VIEW_WIDTH, TOP, HEIGHT = 402, 28, 402, 34, 450
 CODE_SIZE, LETTER_WIDTH, LINE_HEIGHT, PADDING = 13, 7.8, 23, 10
 COLOURS = {Comment: "ink-3", Keyword: "rule-text", Number: "read-text", String: "commit-text"}
-MOVING_FRAMES, STEP_FRAMES, FRAMES_PER_WORD = 3, 7, 2
+FILM_MS_PER_FRAME = 240  # a frame stays for 100 ms, so this is faster than the film
+LONGEST_MOVE_MS = 1_000
+STEP_FRAMES, FRAMES_PER_WORD = 4, 2
 LABEL = (
     "Python code cuts off a leader and kills it. With acks=1, an acknowledged order is lost. "
     'With acks="all", the producer sends it again, and it survives.'
@@ -87,13 +89,13 @@ def positions(view: View) -> list[tuple[float, int]]:
     """Positions in the view's film, each with the number of frames for which it stays."""
     found: list[tuple[float, int]] = []
     steps = run(view.files, "filmOf", **view._shown)["steps"]
-    for index in range(1, len(steps)):
-        if found:
-            found += [(index - 1 + part / MOVING_FRAMES, 1) for part in range(1, MOVING_FRAMES)]
-        words = steps[index].get("sentence", "").split()
-        is_result = index >= len(steps) - 2  # the last event, and the summary
-        frames = 1 + FRAMES_PER_WORD * len(words)
-        found.append((index, frames if is_result else min(frames, STEP_FRAMES)))
+    told = [index for index, step in enumerate(steps) if "sentence" in step]
+    for index in range(told[1], len(steps)):
+        count = round(min(steps[index]["ms"], LONGEST_MOVE_MS) / FILM_MS_PER_FRAME) if found else 0
+        found += [(index - 1 + (part + 0.5) / count, 1) for part in range(count)]
+        if index in told:
+            frames = 1 + FRAMES_PER_WORD * len(steps[index]["sentence"].split())
+            found.append((index, frames if index in told[-2:] else STEP_FRAMES))
     return found
 
 

@@ -55,7 +55,9 @@ def click(page, name):
 FRAMES = """({ state, width }) => filmOf(state).steps.flatMap((step, position, steps) => {
   const moving = still({ ...state, width, position: Math.min(position + 0.5, steps.length - 1) });
   const { shapes } = still({ ...state, width, position });
-  const labels = shapes.filter(it => it.tag === "text" && !it.attributes.stroke).map(it => {
+  const isLabel = ({ tag, attributes }) => tag === "text" && !attributes.stroke;
+  const isPassing = it => it.attributes.opacity === 0.97; // a message of Replication or Failover
+  const labels = shapes.filter(it => isLabel(it) && !isPassing(it)).map(it => {
     const { x, y, "font-size": size, "font-weight": bold, "text-anchor": anchor } = it.attributes;
     const wide = textWidth(it.text, size, bold);
     const left = x - wide * ({ middle: 0.5, end: 1 }[anchor] ?? 0);

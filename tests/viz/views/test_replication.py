@@ -53,7 +53,7 @@ def test_the_times_of_replication_are_those_of_the_trace(kafka):
 def test_the_high_watermark_is_drawn_after_the_copies_and_before_the_acknowledgement():
     steps = steps_of(Replication(delay_ms=200))
     discs = ["".join(sorted(filter(str.isdigit, step["labels"]))) for step in steps]
-    assert discs == ["", "1", "12", "122", "1223", "12234", "12234"]
+    assert discs == ["", "1", "12", "12", "122", "122", "1223", "12234", "12234"]
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@
 
 import { AMONG_OTHERS, aroundHub, nodesOf } from "../view.links.js";
 import { between, partOf } from "../view.shapes.js";
-import { capital } from "../replica_logs/three_logs.steps.js";
+import { capital } from "../replica_logs/three_logs.words.js";
 import { DOWN, HARMS, idOf, listOf, lookAt, PAUSED, rowAt } from "../../instruments/theatre/theatre.state.js";
 import { UP, valueAt } from "../../instruments/theatre/theatre.state.js";
 

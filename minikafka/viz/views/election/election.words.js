@@ -2,7 +2,7 @@
 
 import { duration } from "../view.shapes.js";
 import { heardAt, isRefusedForLog, isVote, nodeAt, nodesWord, nodeWord } from "./election.steps.js";
-import { capital, sentences } from "../replica_logs/three_logs.steps.js";
+import { capital, sentences } from "../replica_logs/three_logs.words.js";
 
 const namesOf = steps => [...new Set(steps.map(step => step.name))].sort();
 

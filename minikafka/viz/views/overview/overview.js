@@ -79,6 +79,15 @@ function labelledOf(bars, pitch) {
   return chosen;
 }
 
+// Each of the `words` is [text, colour].
+function drawWords(p, words, left, y) {
+  let x = left;
+  for (const [text, colour] of words) {
+    p.text(x, y, text, colour, 12, { bold: colour !== "ink-2" });
+    x += widest([text], true) + 10;
+  }
+}
+
 function drawTopics(p, topics) {
   const isNarrow = p.width < 560;
   const all = topics.flatMap(topic => topic.bars);
@@ -106,12 +115,9 @@ function drawTopics(p, topics) {
       p.text(0, y, nameOf(bar), "ink-2");
       crown(p, leaderX, y - 5, bar.leader ? "rule" : "edge");
       p.text(leaderX + 12, y, leaderOf(bar), bar.leader ? "ink-2" : "lost-text");
-      let wordsX = x(pitch < 13 ? longest : bar.end + bar.lost) + 12;
+      const wordsX = x(pitch < 13 ? longest : bar.end + bar.lost) + 12;
       if (pitch < 13) p.line(x(bar.end + bar.lost) + 4, y - 4, wordsX - 4, y - 4, { stroke: "line" });
-      for (const [text, colour] of wordsOf(bar, isNarrow)) {
-        p.text(wordsX, y, text, colour, 12, { bold: colour !== "ink-2" });
-        wordsX += widest([text], true) + 10;
-      }
+      drawWords(p, wordsOf(bar, isNarrow), wordsX, y);
     });
   }
 }

@@ -83,8 +83,9 @@ def status_of(replicas: Replicas, write: Write) -> Timeline[str]:
     """A write's status over time, such as "waiting" or "lost" (see three_logs.producer.js)."""
     status = Timeline("")
     if not write.attempts:
-        last = "failed" if write.outcome == "failed" else "unsent"
-        status.set(write.ended or replicas.run.last, last)
+        status.set(write.opened, "unsent")
+        if write.outcome == "failed":
+            status.set(write.ended or replicas.run.last, "failed")
         return status
 
     milestones = replicas.milestones[write]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from minikafka.node import MS
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.sends import Write
 from minikafka.viz.shared.labels import NEW_TIMESTAMP, records_text
@@ -66,6 +67,11 @@ class SmallPrint:
             yield f"{records_text(unsent)} never left the producer."
         if self.is_fast and len(self.partition.logs) > 1:
             yield FAST_FAILOVER
+
+    def timeouts_us(self) -> dict[str, int]:
+        """How long a broker may be silent ("session"), and a follower may be behind ("lag")."""
+        names = {"session": "broker.session.timeout.ms", "lag": "replica.lag.time.max.ms"}
+        return {key: (self._of_broker(name) or 0) * MS for key, name in names.items()}
 
     def _awaited_timeouts(self) -> Iterator[str]:
         """The names of the timeouts after which a broker may have left the ISR."""

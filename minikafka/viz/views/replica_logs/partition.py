@@ -36,7 +36,7 @@ class Replicas:
         self.writes.sort(key=departure_of)
         self._keep_one_topic()
         self.life = range(self.created, self.run.last + 1)  # of the topic
-        self.milestones = {write: _milestones_of(write) for write in self.writes}
+        self.milestones = {write: self.milestones_of(write) for write in self.writes}
 
     def _keep_one_topic(self) -> None:
         """Narrow the span and the writes to one topic, if a topic of this name was deleted.
@@ -65,6 +65,30 @@ class Replicas:
         """The machines of the partition's cluster."""
         broker = min(self.partition.logs)
         return self.run.sim.cluster_hosts(cluster_of(broker))
+
+    @staticmethod
+    def milestones_of(write: Write) -> Milestones:
+        milestones = Milestones()
+        for attempt in write.attempts:
+            if attempt.known and attempt.error == "NOT_ENOUGH_REPLICAS":
+                milestones.setdefault("refused", attempt.known)
+        if write.is_written_twice:
+            milestones["twice"] = write.kept[1].written
+        if write.lost:
+            milestones["lost"] = write.lost
+        elif write.first_lost:
+            milestones["regained"] = write.first_lost
+        if write.ended and write.outcome == "failed":
+            milestones["abandoned"] = write.ended
+        if write.ended and write.outcome == "acknowledged":
+            milestones["acknowledged"] = write.ended
+            *earlier, last = write.attempts
+            if earlier and last.broker != earlier[0].broker:
+                milestones["redirected"] = write.ended
+            was_stored = any(attempt.written for attempt in earlier)
+            if was_stored and not last.written and not write.is_written_twice:
+                milestones["recognised"] = write.ended
+        return milestones
 
     def having(self, milestone: Milestone) -> list[Write]:
         """The writes that have reached a milestone, such as "lost", in the span."""
@@ -122,27 +146,3 @@ def departure_of(write: Write) -> int:
 def _last_seen(write: Write) -> int:
     attempt = write.attempts[-1]
     return attempt.written or attempt.left
-
-
-def _milestones_of(write: Write) -> Milestones:
-    milestones = Milestones()
-    for attempt in write.attempts:
-        if attempt.known and attempt.error == "NOT_ENOUGH_REPLICAS":
-            milestones.setdefault("refused", attempt.known)
-    if write.is_written_twice:
-        milestones["twice"] = write.kept[1].written
-    if write.lost:
-        milestones["lost"] = write.lost
-    elif write.first_lost:
-        milestones["regained"] = write.first_lost
-    if write.ended and write.outcome == "failed":
-        milestones["abandoned"] = write.ended
-    if write.ended and write.outcome == "acknowledged":
-        milestones["acknowledged"] = write.ended
-        *earlier, last = write.attempts
-        if earlier and last.broker != earlier[0].broker:
-            milestones["redirected"] = write.ended
-        was_stored = any(attempt.written for attempt in earlier)
-        if was_stored and not last.written and not write.is_written_twice:
-            milestones["recognised"] = write.ended
-    return milestones

@@ -10,17 +10,18 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from itertools import groupby
+from itertools import groupby, permutations
 from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
 
-from minikafka.record.batch import read_header
+from minikafka.record.batch import batches, read_header
 from minikafka.simulator.account.history import Copy, Log, Timeline
+from minikafka.simulator.account.reads import results_of
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import LIFE
 from minikafka.viz.views.replica_logs import amounts as amounts
 from minikafka.viz.views.run import Texts, first_few, texts_of
-from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
@@ -38,7 +39,8 @@ CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermar
 T = TypeVar("T")
 Rows = list[tuple[int, T]]
 Fault = tuple[int, str, str] | tuple[int, str, str, str]  # when, what, and a node or a link's two
-Fetch = tuple[int, int, str, str, int]  # left, arrived, follower, leader, offset
+Fetch = tuple[int, int | None, str, str, int]  # left, arrived, follower, leader, offset
+Stranded = tuple[int, str, str, int, int]  # left, leader, follower, first offset, end offset
 Milestone = Literal["refused", "abandoned", "redirected", "recognised", "twice", "lost", "regained"]
 
 
@@ -72,11 +74,13 @@ class Try(TypedDict, total=False):
     written: int
     answered: int
     known: int  # the response has reached the producer
+    broken: int  # the producer has lost the connection instead
 
 
 class DrawnWrite(Group, Milestones):
     acks: int | None  # 0, 1, or -1 for "all"
-    tries: list[Try]
+    opened: int  # when it got its first record
+    tries: list[Try]  # empty if it has never left
     status: Rows[str]  # keys of STATUSES in three_logs.producer.js
 
 
@@ -103,6 +107,15 @@ class Cell(TypedDict):
     sequence: NotRequired[int]  # its sequence number, only if a leader has recognised a retry
 
 
+class Reader(TypedDict):
+    """The consumer that has read the partition last."""
+
+    name: str
+    first: int  # the first offset that it has read
+    positions: Rows[int]
+    stopped: int | None  # when the high watermark first kept it from the rest of the log
+
+
 class Scene(TypedDict):
     """What three_logs.js draws. A *write* is a producer's batch, named by its index in `writes`."""
 
@@ -122,6 +135,7 @@ class Scene(TypedDict):
     has_moved_on: bool  # a fault, a write or a new leader has come after the focus
     writes: list[DrawnWrite]
     listed: list[tuple[int, Texts]]  # the records in the producer's box, each with its write
+    called_us: list[int]  # when `send` was called for each of those records
     totals: dict[str, Group]  # the partition's records with each `Milestone`, "kept" and "waiting"
     losses: Rows[Group]  # the records that were lost at each moment
     states: dict[str, Rows[str]]  # "there", "removed" or "unknown"; by broker, like the next six
@@ -141,7 +155,11 @@ class Scene(TypedDict):
     minimum: NotRequired[int]  # min.insync.replicas in the end
     faults: list[Fault]
     voters: list[str]  # the nodes of the controller quorum
+    timeouts_us: NotRequired[dict[str, int]]  # the brokers' "session" and the followers' "lag"
+    latencies_us: dict[str, int]  # of each link as it is now, under a key like "shop>broker-1"
     fetches: list[Fetch]
+    stranded: list[Stranded]  # the copies that have left the leader, but were not appended
+    reader: Reader | None
     times: Rows[int]  # the time of each moment, in µs since the run began
 
 
@@ -187,11 +205,14 @@ class Excerpt:
             self._time_commits(log)
         keys = {send.key and bytes(send.key) for write in self.numbers for send in write.sends}
         counts = amounts.counts_of(self.replicas)
+        network = self.run.sim.network
+        place = network.place(self.focus.producer)
+        links = permutations([place, *logs], 2)
 
         scene = Scene(
             name=self.partition.name,
             producer=self.focus.producer,
-            place=self.run.sim.network.place(self.focus.producer),
+            place=place,
             producers=len({write.producer for write in self.replicas.writes}),
             since_us=self.run.since,
             until_us=self.run.until,
@@ -204,6 +225,7 @@ class Excerpt:
             has_moved_on=self.replicas.has_moved_on(self.focus),
             writes=list(map(self._write, self.numbers)),
             listed=[(self.numbers[write], texts_of(send)) for write, send in self.listed],
+            called_us=[self._called_us(write, send) for write, send in self.listed],
             totals=self._totals(),
             losses=list(self._losses()),
             states={name: self._states(name) for name in logs},
@@ -217,8 +239,11 @@ class Excerpt:
             isr=self._rows(self._isr()),
             faults=list(self._faults(nodes)),
             voters=sorted(nodes.intersection(self._voters())),
+            latencies_us={">".join(link): network.latency_us(*link) for link in links},
             fetches=self._fetches(nodes),
+            stranded=list(self._stranded(logs)),
             # These come last, because they need the moments of all others.
+            reader=self._reader(),
             starts={name: self._sampled(logs[name].start) for name in logs},
             ends={name: self._sampled(logs[name].end) for name in logs},
             high={name: self._sampled(logs[name].high_watermark) for name in logs},
@@ -271,7 +296,7 @@ class Excerpt:
     def _listed(self) -> list[tuple[Write, Send]]:
         """The records that the picture lists in the producer's box, each with its write."""
         records: list[tuple[Write, Send]] = []
-        for write in self.replicas.writes:
+        for write in self.replicas.writes + self.replicas.unsent:
             if write is self.focus:
                 place = len(records)
             if write.producer == self.focus.producer:
@@ -279,9 +304,14 @@ class Excerpt:
         first = self._first_shown(place, len(records))
         return records[first : first + self.most]
 
+    def _called_us(self, write: Write, send: Send) -> int:
+        if write.is_foreign or send.sent_us is None:
+            return self.history.time_of(write.opened)
+        return send.sent_us
+
     def _write(self, write: Write) -> DrawnWrite:
         """A write as it is drawn. Consecutive tries with the same broker and error become one."""
-        milestones = self.replicas.milestones[write].copy()
+        milestones = self.replicas.milestones_of(write)
         if write.lost:
             milestones["lost"] = self.replicas.settled(write.lost)
         for moment in milestones.values():
@@ -289,12 +319,18 @@ class Excerpt:
         alike = groupby(write.attempts, lambda each: (each.broker, each.error or each.left))
         tries = [self._try(next(attempts)) for _, attempts in alike]
         status = self._rows(amounts.status_of(self.replicas, write))
-        group = _group_of([write])
-        return DrawnWrite(**group, **milestones, acks=write.acks, tries=tries, status=status)
+        return DrawnWrite(
+            **_group_of([write]),
+            **milestones,
+            acks=write.acks,
+            opened=self._timed(write.opened),
+            tries=tries,
+            status=status,
+        )
 
     def _try(self, attempt: Attempt) -> Try:
         drawn = Try(to=attempt.broker, error=attempt.error)
-        for stage in "left", "arrived", "written", "answered", "known":
+        for stage in "left", "arrived", "written", "answered", "known", "broken":
             moment = getattr(attempt, stage)
             if moment is not None:
                 drawn[stage] = self._timed(moment)
@@ -386,12 +422,12 @@ class Excerpt:
         for copy in log.copies:
             if copy.removed in self.life and self.writes_in(copy.batch):
                 removed[copy.removed].append(copy.batch)
-        for moment, batches in removed.items():
+        for moment, gone in removed.items():
             event = self.events[moment]
-            first = batches[0].base
+            first = gone[0].base
             if event.kind not in CUTTING or event.what.get("offset", 0) > first:
                 continue  # they have gone from the start
-            writes = [write for batch in batches for write in self.writes_in(batch)]
+            writes = [write for batch in gone for write in self.writes_in(batch)]
             newest = {write.appends[-1] for write in writes}
             yield Deletion(
                 **_group_of(writes),
@@ -399,7 +435,7 @@ class Excerpt:
                 broker=event.node,
                 offset=first,
                 is_truncation=event.kind == "truncate",
-                is_old_copy=newest.isdisjoint(batches),
+                is_old_copy=newest.isdisjoint(gone),
             )
 
     # --- the cluster ---
@@ -452,19 +488,71 @@ class Excerpt:
             if event.what["role"] != "Observer":
                 yield event.node
 
+    # --- the followers' messages, and a consumer ---
     def _fetches(self, nodes: set[str]) -> list[Fetch]:
-        """Each follower's first fetch from each offset in the picture."""
-        fetches = {}
-        for moment, event in self.run.events_so_far("delivered"):
+        """Each follower's fetch from each offset in the picture: the first that has arrived.
+
+        If none has arrived, it is the last that has left.
+        """
+        arrivals = {event.cause: moment for moment, event in self.run.events_so_far("delivered")}
+        departures: dict[tuple[str, str, int], int] = {}
+        for moment, event in self.run.events_so_far("sent"):
+            if event.node in nodes and moment in self.life:
+                offset = self._fetch_offset(event.what.body)
+                key = (event.node, event.what.channel.server.partition(":")[0], offset)
+                if offset in self.offsets and departures.get(key) not in arrivals:
+                    departures[key] = moment
+        fetches: list[Fetch] = []
+        for key, left in departures.items():
+            arrived = arrivals.get(left)
+            fetches.append((self._timed(left), arrived and self._timed(arrived), *key))
+        return fetches
+
+    def _stranded(self, logs: dict[str, Log]) -> Iterator[Stranded]:
+        """The fetch responses with drawn records that their follower has not appended."""
+        deliveries = [
+            self.events[copy.appended].cause
+            for log in logs.values()
+            for copy in log.copies
+            if copy.appended <= self.run.last
+        ]
+        stored = {self.events[moment].cause for moment in deliveries}
+        for moment, event in self.run.events("sent"):
             message = event.what
-            follower = message.channel.client
-            if follower not in nodes or moment not in self.life:
+            if moment in stored or not isinstance(message.body, FetchResponse):
                 continue
-            offset = self._fetch_offset(message.body)
-            key = (follower, event.node, offset)
-            if offset in self.offsets and key not in fetches:
-                fetches[key] = (self._timed(event.cause), self._timed(moment), *key)
-        return list(fetches.values())
+            follower = message.channel.client
+            if event.node not in logs or follower not in logs:
+                continue
+            for key, result in results_of(self.history, message.body):
+                if result.records and key == (self.partition.topic, self.partition.index):
+                    for _, header in batches(result.records):
+                        if shown := self._shown(range(header.base_offset, header.next_offset)):
+                            yield self._timed(moment), event.node, follower, shown.start, shown.stop
+
+    def _reader(self) -> Reader | None:
+        reads = [
+            read
+            for read in self.run.account.reads.all
+            if read.partition is self.partition and read.moment in self.life
+        ]
+        if not reads:
+            return None
+        reads = [read for read in reads if read.consumer == reads[-1].consumer]
+        positions = Timeline(0)
+        stopped = None
+        for read in reads:
+            positions.set(read.moment, read.offset + 1)
+            log = self.partition.log_at(read.moment)
+            if read.offset + 1 == log.high_watermark.at(read.moment) < log.end.at(read.moment):
+                stopped = stopped or self._timed(read.moment)
+        self._timed(reads[0].moment)
+        return Reader(
+            name=reads[0].consumer,
+            first=reads[0].offset,
+            positions=self._sampled(positions),
+            stopped=stopped,
+        )
 
     def _fetch_offset(self, body: object) -> int:
         if not isinstance(body, FetchRequest):

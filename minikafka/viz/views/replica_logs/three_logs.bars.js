@@ -7,8 +7,9 @@
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { cross, GROUNDS } from "../../widgets/glyphs.js";
 import { valueAt } from "../../instruments/theatre/theatre.state.js";
-import { CENTRED } from "../view.shapes.js";
-import { deletedOf, hasReplica, lagOf, named, partingOf, stretchesAt } from "./three_logs.steps.js";
+import { between, CENTRED } from "../view.shapes.js";
+import { hasReplica, JUST, lagOf, partingOf, stretchesAt } from "./three_logs.state.js";
+import { deletedOf, named } from "./three_logs.words.js";
 
 const TALL = 28;
 export const THINNEST = 4;
@@ -26,8 +27,25 @@ const PARTS = {
   lost: [LOST, "inv", count => [`${count} lost`]],
 };
 
+// A log's stretches. While a truncation plays, the log gets shorter, and while a loss plays, it spreads from the left.
+function changingStretches(p, name) {
+  const stretches = stretchesAt(p.run, name, p.moment);
+  const going = stretches.filter(each => p.progressOf("deletion", each.until));
+  const limit = going.length ? Math.round(between(going.at(-1).end, going[0].base, p.change.part)) : Infinity;
+  return stretches.flatMap(each => {
+    const end = Math.min(each.end, limit);
+    const edge = Math.round(between(each.base, end, p.progressOf("loss", each.lost + JUST)));
+    const isLost = each.lost && each.lost < p.moment;
+    return [
+      { ...each, end: edge, isLost: true },
+      { ...each, base: edge, end, isLost },
+    ];
+  });
+}
+
 // The parts of a broker's bar. Neighbours of one kind are one part.
-function partsOf({ run, moment, leader }, name) {
+function partsOf(p, name) {
+  const { run, moment, leader } = p;
   const parts = [];
   function add(kind, base, end) {
     if (base >= end) return;
@@ -39,8 +57,8 @@ function partsOf({ run, moment, leader }, name) {
   // Who has led is not marked beside a loss or a repeat, which must stand out.
   const showsLeaders = run.leaders[1]?.[0] <= moment && !run.counts.lost && !run.counts.twice;
   if (hasReplica(run, name, moment)) add("deleted", 0, valueAt(run.starts[name], moment));
-  for (const { kind, base, end, lost } of stretchesAt(run, name, moment)) {
-    if (lost && lost < moment) add("lost", base, end);
+  for (const { kind, base, end, isLost } of changingStretches(p, name)) {
+    if (isLost) add("lost", base, end);
     else if (kind === "repeated") add(kind, base, end);
     else {
       add(kind === "missed" || (kind === "led" && showsLeaders) ? kind : "plain", base, Math.min(end, committed));
@@ -54,22 +72,26 @@ function partsOf({ run, moment, leader }, name) {
 
 export function drawBar(p, name) {
   const parts = partsOf(p, name);
+  // A bar that is losing records has no numbers, because they would contradict the sentence.
+  const isChanging = p.run.stretches[name].some(
+    each => p.progressOf("deletion", each.until) || p.progressOf("loss", each.lost + JUST),
+  );
   for (const kind of Object.keys(PARTS))
-    for (const part of parts.filter(each => each.kind === kind)) drawPart(p, part, p.yOf(name));
+    for (const part of parts.filter(each => each.kind === kind)) drawPart(p, part, p.yOf(name), isChanging);
   // A loss that is too thin for its words has them after the log.
   const count = parts.filter(each => each.kind === "lost").reduce((sum, { base, end }) => sum + end - base, 0);
   const words = `${count} lost`;
-  if (!count || count * p.cell >= textWidth(words, 12) + 8) return;
+  if (!count || isChanging || count * p.cell >= textWidth(words, 12) + 8) return;
   const x = p.xOf(parts.at(-1).end) + 12;
   p.text(x, p.yOf(name) + 5, fitting([words], p.right - x - 8, 14, true), "lost-text", 14, { bold: 1 });
 }
 
-function drawPart(p, { kind, base, end }, y) {
+function drawPart(p, { kind, base, end }, y, isChanging) {
   const [look, colour, wordingsOf] = PARTS[kind];
   const left = p.xOf(base);
   const wide = Math.max(THINNEST, p.xOf(end) - left);
   const middle = left + wide / 2;
-  const words = fitting(wordingsOf(end - base), wide - 8, 12);
+  const words = isChanging ? "" : fitting(wordingsOf(end - base), wide - 8, 12);
   p.rect(left, y - TALL / 2, wide, TALL, { rx: 2, ...look });
   // Stripes divide the records, or several of them if they are too thin.
   const stripes = [];

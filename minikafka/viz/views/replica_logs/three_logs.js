@@ -1,42 +1,31 @@
-// What Replication and Failover share: a producer, the logs of a partition, and the messages between them, in one frame
-// (scene.py). An offset has the same column in each log. In a narrow picture, the producer is below.
+// The layout that Replication and Failover share: a producer, and the logs of a partition, in one frame (scene.py). An
+// offset has the same column in each log. In a narrow picture, the producer is below.
 //
 //                      │ broker 1   tea  cake │
 //      shop  ── pie ─► │ broker 2 ♛ tea  cake │
 //                      │ broker 3   tea       │
 
-import { fitting, Picture } from "../../widgets/drawing.js";
+import { Picture } from "../../widgets/drawing.js";
 import { View } from "../view.js";
-import { between, CENTRED, clipped, pointAlong, recordAt, shortNames, straightArrow } from "../view.shapes.js";
-import { crack, cross, crown, cut, DEAD, GROUNDS, tick } from "../../widgets/glyphs.js";
-import { drawBar } from "./three_logs.bars.js";
+import { between, straightArrow } from "../view.shapes.js";
 import { tallestProducer } from "./three_logs.producer.js";
-import {
-  cellsAt,
-  harmOf,
-  hasReplica,
-  isCut,
-  isCutOff,
-  isInSync,
-  isUnknown,
-  isVacant,
-  JUST,
-  leaderAt,
-  momentBefore,
-  recoveryOf,
-  stretchesAt,
-  timeOf,
-  who,
-} from "./three_logs.steps.js";
+import { harmOf, hasReplica, isCut, isVacant, JUST, leaderAt, momentBefore, timeOf } from "./three_logs.state.js";
 
-const ROW = 44;
-const CELL_TALL = 32;
-const NARROWEST_CELL = 34;
-const WIDEST_CELL = 104;
+const WIDE_FROM = 640; // from this width on, the producer stands beside the logs
+const ROOMY_FROM = 760;
+const MARGIN = 7;
+const ROW = { tall: 44, low: 39, gap: 34, wideGap: 42, arrowInset: 16 };
+const CELL = { narrowest: 34, widest: 104 };
+const SHOP = { wide: 204, leastRows: 140, arrowSlope: 0.2, narrowArrowX: 8 };
+const LEFT = { narrow: 22, labels: 146, narrowLabels: 84 };
+const SPARE = { roomy: 30, tight: 14 }; // at the end of a row
+// The room between the producer and the logs, as a share of the width. Many columns need most of it for themselves.
+const WAY = { labelled: 0.135, plain: 0.12, crowded: 0.07, mostColumns: 4 };
+const BELOW = { axis: 17, deletion: 32, reader: 26, end: 5 };
 const DETOUR = 20;
-const BROKEN = { stroke: "edge", stroke_width: 2, stroke_dasharray: "3 4" };
-const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 2 };
-const ACKNOWLEDGEMENT = { fill: "commit-soft", stroke: "commit", stroke_width: 2 };
+
+export const REQUESTS = -10; // the shifts that keep the two directions of the producer's link apart
+export const ANSWERS = 10;
 
 // The brokers by rack and id. If there is a `middle` one, the others stand around it.
 function rowsOf({ logs, racks }, middle) {
@@ -47,31 +36,56 @@ function rowsOf({ logs, racks }, middle) {
   return brokers;
 }
 
+function wayShareOf(run, middle) {
+  if (middle) return WAY.labelled;
+  return run.is_long || run.reach <= WAY.mostColumns ? WAY.plain : WAY.crowded;
+}
+
 export class ThreeLogs extends Picture {
-  // The rows begin at `top`. A `middle` broker has more room for its messages.
-  constructor(run, { time, step, next }, width, top, middle) {
+  // The rows begin at `top`. A `middle` broker has more room for its messages, and a `reader` has a line of its own.
+  constructor(run, { time, step, next, part }, width, { top, middle, reader }) {
     super(width);
     const moment = time > step.time ? Math.min(momentBefore(run, time) + JUST, next.moment) : step.moment;
-    const brokers = rowsOf(run, middle);
-    Object.assign(this, { run, time, moment, brokers, leader: leaderAt(run, moment), isWide: width >= 640 });
-    this.row = brokers.length > 3 || !this.isWide ? ROW - 5 : ROW;
-    this.gap = middle && this.row === ROW ? 42 : 34;
-    this.shopWide = this.isWide ? 204 : width - 7;
-    this.left = this.isWide ? this.shopWide + (middle ? 0.135 : 0.07) * width : 22;
-    this.right = width - 7 - (middle || brokers.length < 3 ? 0 : DETOUR);
-    this.logLeft = this.left + (this.isWide ? 146 : 84);
-    const room = this.right - (width > 760 ? 30 : 14) - this.logLeft;
+    Object.assign(this, { run, time, moment, leader: leaderAt(run, moment), isWide: width >= WIDE_FROM });
+    this.brokers = rowsOf(run, middle);
+    // While a change plays, the picture has the state before it.
+    this.change = part && next.change ? { name: next.change, moment: next.moment, part } : {};
+    this.placeColumns(middle);
+    this.placeRows(top, middle);
+    this.placeFooter(top, middle, reader);
+  }
+
+  placeColumns(middle) {
+    const { run, width, isWide } = this;
+    this.shopWide = isWide ? SHOP.wide : width - MARGIN;
+    this.left = isWide ? SHOP.wide + wayShareOf(run, middle) * width : LEFT.narrow;
+    this.hasDetour = !middle && this.brokers.length > 2;
+    this.right = width - MARGIN - (this.hasDetour ? DETOUR : 0);
+    this.logLeft = this.left + (isWide ? LEFT.labels : LEFT.narrowLabels);
+    const room = this.right - (width > ROOMY_FROM ? SPARE.roomy : SPARE.tight) - this.logLeft;
     const columns = run.theatre ? run.listed.length : 0; // the same for each choice in a built-in story
-    this.cell = Math.min(WIDEST_CELL, room / Math.max(columns, run.reach));
-    this.isToScale = run.is_long || (this.cell < NARROWEST_CELL && !run.theatre);
-    const rows = brokers.length * (this.row + this.gap) - this.gap;
+    this.cell = Math.min(CELL.widest, room / Math.max(columns, run.reach));
+    this.isToScale = run.is_long || (this.cell < CELL.narrowest && !run.theatre);
+  }
+
+  placeRows(top, middle) {
+    const { brokers, isWide } = this;
+    const isTall = isWide && brokers.length <= 3;
+    this.row = isTall ? ROW.tall : ROW.low;
+    this.gap = middle && isTall ? ROW.wideGap : ROW.gap;
     this.shopTall = tallestProducer(this);
-    this.top = top + (this.isWide ? Math.max(0, Math.max(this.shopTall, middle ? 140 : 0) - rows) / 2 : 0);
+    const rows = brokers.length * (this.row + this.gap) - this.gap;
+    const tallest = Math.max(rows, this.shopTall, middle ? SHOP.leastRows : 0);
+    this.top = top + (isWide ? (tallest - rows) / 2 : 0);
     this.bottom = this.top + rows;
-    const hasDeletion = run.deletions.some(each => each.broker === brokers.at(-1));
-    this.axis = this.bottom + (hasDeletion && !middle ? 32 : 17);
-    this.shopTop = this.isWide ? this.top + (rows - this.shopTall) / 2 : this.axis + 7;
-    this.height = Math.max(this.axis + 5, this.shopTop + this.shopTall + 2, this.bottom + this.top - top);
+  }
+
+  placeFooter(top, middle, reader) {
+    const hasDeletion = !middle && this.run.deletions.some(each => each.broker === this.brokers.at(-1));
+    this.axis = this.bottom + (hasDeletion ? BELOW.deletion : BELOW.axis);
+    this.lastLine = this.axis + (reader ? BELOW.reader : 0);
+    this.shopTop = this.isWide ? (this.top + this.bottom - this.shopTall) / 2 : this.lastLine + MARGIN;
+    this.height = Math.max(this.lastLine + BELOW.end, this.shopTop + this.shopTall + 2, this.bottom + this.top - top);
   }
 
   // The left edge of an offset's column.
@@ -83,17 +97,19 @@ export class ThreeLogs extends Picture {
     return this.top + this.row / 2 + this.brokers.indexOf(broker) * (this.row + this.gap);
   }
 
-  // The way from the producer to a broker. `shift` keeps the two directions apart.
+  // The middle of the gap beside a broker's row, on the side of another broker.
+  besideOf(broker, other) {
+    return this.yOf(broker) + (Math.sign(this.yOf(other) - this.yOf(broker)) * (this.row + this.gap)) / 2;
+  }
+
+  // The way from the producer to a broker.
   wayTo(broker, shift = 0) {
     const y = this.yOf(broker) + shift;
     const end = [this.left - 3, y];
-    if (this.isWide) return [[this.shopWide + 4, between(this.shopTop + this.shopTall / 2 + shift, y, 0.2)], end];
-    return [[8 + shift / 3, this.shopTop - 2], [8 + shift / 3, y], end];
-  }
-
-  arrow(way, idea) {
-    if (way.length > 2) this.path(["M", ...way.slice(0, -1).flat()], { stroke: idea, stroke_width: 2 });
-    straightArrow(this, ...way.slice(-2).flat(), idea);
+    const middle = this.shopTop + this.shopTall / 2 + shift;
+    if (this.isWide) return [[this.shopWide + 4, between(middle, y, SHOP.arrowSlope)], end];
+    const x = SHOP.narrowArrowX + shift / 3;
+    return [[x, this.shopTop - 2], [x, y], end];
   }
 
   // The gap between two rows, from one's edge to the other's. Nothing if they are not neighbours.
@@ -105,40 +121,26 @@ export class ThreeLogs extends Picture {
   // The way between two rows. It passes the rows between them on the right.
   wayBetween(from, to) {
     const gap = this.gapOf(from, to);
-    if (gap) return gap.map(y => [this.left + 16, y]);
+    if (gap) return gap.map(y => [this.left + ROW.arrowInset, y]);
     const corner = name => [this.right + DETOUR, this.yOf(name)];
     return [[this.right + 1, this.yOf(from)], corner(from), corner(to), [this.right + 1, this.yOf(to)]];
   }
 
-  // The cut links between neighbours, and the others that can be told apart.
-  cuts(hasLabels = true) {
-    const { run, brokers } = this;
-    const hasDetour = this.right + DETOUR < this.width;
-    const pairs = brokers.flatMap((one, i) => brokers.slice(i + 1).map(other => [one, other]));
-    for (const pair of pairs.filter(each => isCut(run, ...each, this.moment))) {
-      const gap = this.gapOf(...pair);
-      if (!gap && !(hasDetour && brokers.length === 3)) continue;
-      const way = this.wayBetween(...pair);
-      const [x, y] = pointAlong(way, gap ? 0.5 : 0.3);
-      this.path(["M", ...way.flat()], BROKEN);
-      cut(this, x, y);
-      if (gap && hasLabels) this.text(x + 12, y + 4, "link cut", "lost-text", 12);
-    }
+  arrow(way, idea, look = {}) {
+    if (way.length > 2) this.path(["M", ...way.slice(0, -1).flat()], { stroke: idea, stroke_width: 2, ...look });
+    straightArrow(this, ...way.slice(-2).flat(), idea, look);
   }
 
-  // Arrows from the producer to the leader, and on to its followers.
-  flows(hasLabels = true) {
-    const { run, leader, moment } = this;
-    for (const name of this.brokers.filter(each => this.follows(each) && run.logs[leader])) {
-      const way = this.wayBetween(leader, name);
-      const [x, y] = pointAlong(way, 0.5);
-      this.arrow(way, "write");
-      if (this.gapOf(leader, name) && hasLabels) this.text(x + 12, y + 4, "copies", "write-text", 12);
-    }
-    const isTried = run.writes.some(({ tries }) => tries.some(({ to, left }) => to === leader && left <= moment));
-    if (!isTried && stretchesAt(run, leader, moment).at(-1)?.kind !== "led") return;
-    if (!harmOf(run, leader, moment) && !isVacant(run, moment)) this.arrow(this.wayTo(leader), "write");
-    if (isCut(run, run.place, leader, moment)) cut(this, ...pointAlong(this.wayTo(leader), 0.5));
+  // Make the shapes that `draw` adds translucent.
+  faded(opacity, draw) {
+    const first = this.shapes.length;
+    draw();
+    for (const shape of this.shapes.slice(first)) shape.attributes.opacity = +opacity.toFixed(2);
+  }
+
+  // How far the change with this name has come if it is the one at this moment, and otherwise 0.
+  progressOf(name, moment = this.change.moment) {
+    return this.change.name === name && this.change.moment === moment ? this.change.part : 0;
   }
 
   // The last time that each log has lost its end.
@@ -152,107 +154,6 @@ export class ThreeLogs extends Picture {
     const { run, leader, moment } = this;
     if (name === leader || isVacant(run, moment) || !hasReplica(run, name, moment)) return false;
     return !harmOf(run, name, moment) && !harmOf(run, leader, moment) && !isCut(run, name, leader, moment);
-  }
-
-  // Wordings, the longest first.
-  rolesOf(name, follower) {
-    const { run, moment, leader } = this;
-    const harm = harmOf(run, name, moment) || (name !== leader && isCutOff(run, name, moment) && "cut off");
-    const hasLed = run.leaders.some(([at, each]) => at <= moment && each === name);
-    if (name === leader && !harm && isVacant(run, moment)) return ["no longer leads", "last leader"];
-    const recovery = !harm && recoveryOf(run, name, moment);
-    if (name === leader && recovery) return [`leads, ${recovery}`, "leader"];
-    if (name === leader) return harm ? [harm] : run.leaders[1]?.[0] <= moment ? ["new leader", "leader"] : ["leader"];
-    if (!hasReplica(run, name, moment)) return harm ? [harm] : ["no replica here", "no replica"];
-    if (recovery && isInSync(run, name, moment)) return [`${recovery}, in sync`, recovery];
-    if (isInSync(run, name, moment)) return harm ? [harm] : [...(hasLed ? ["now a follower"] : []), ...follower];
-    return harm ? [`${harm}, ${hasLed ? "replaced" : "out of sync"}`, harm] : ["out of sync"];
-  }
-
-  // `isNew(cell)` says which records have the colour of a new write.
-  broker(name, isNew, follower = ["follower"]) {
-    const { run, moment, left, right, row } = this;
-    const y = this.yOf(name);
-    const harm = harmOf(run, name, moment);
-    const leads = name === this.leader && !harm && !isVacant(run, moment);
-    const isOut = harm || !isInSync(run, name, moment);
-    const outline = isOut ? DEAD : { stroke: leads ? "rule" : "edge", stroke_width: leads ? 2.4 : 1.2 };
-    const colour = leads ? "rule-text" : isOut ? "lost-text" : "ink-2";
-    const indent = leads ? 26 : 8;
-    const room = this.logLeft - left - 2;
-    const [top, bottom] = [y - row / 2, y + row / 2];
-    if (["killed", "lost power"].includes(harm)) {
-      this.path(["M", right, top, "H", left, "V", bottom, "H", right], { fill: "surface", ...DEAD });
-      crack(this, right, top, bottom);
-    } else this.rect(left, top, right - left, row, { rx: 8, fill: "surface", ...outline });
-    if (leads) crown(this, left + 15, y + 9);
-    this.text(left + 8, y - 3, clipped(who(name), room - 8, 14, true), "ink", 14, { bold: 1 });
-    const role = fitting(this.rolesOf(name, follower), room - indent, 12);
-    this.text(left + indent, y + 13, role, colour, 12, { bold: leads });
-    if (isUnknown(run, name, moment)) {
-      const words = fitting(["its disk may have lost records", "may have lost records"], right - this.logLeft - 10);
-      this.text(this.logLeft + 4, y + 4, words, "lost-text", 12);
-    } else if (this.isToScale) drawBar(this, name);
-    else {
-      for (const cell of cellsAt(run, name, moment)) this.record(cell, y, isNew(cell));
-      for (const { base, end } of stretchesAt(run, name, moment).filter(each => each.kind === "repeated"))
-        for (let offset = base; offset < end; offset++) this.twice(this.xOf(offset + 1) - 14, y - 21);
-    }
-  }
-
-  record({ offset, record: [key, value], write, sequence }, y, isNew) {
-    const isLost = this.run.writes[write]?.lost < this.moment;
-    const look = isLost ? LOST : isNew ? GROUNDS.landing : GROUNDS.committed;
-    const wide = this.cell - (this.isWide ? 7 : 3);
-    const hasKey = key && (this.run.has_keys || value === null) && clipped(key, wide - 6, 11) !== "…";
-    const number = sequence >= 0 && fitting([`sequence ${sequence}`, `#${sequence}`], wide - 8, 11);
-    const caption = number || (hasKey ? key : null);
-    const label = value && this.labelOf(value, wide - 2);
-    recordAt(this, [this.xOf(offset + 0.5), y], [caption, label], { wide, tall: CELL_TALL, look });
-    if (isLost) cross(this, this.xOf(offset + 1) - 6, y - 14, 5);
-  }
-
-  // Values that differ keep different labels.
-  labelOf(value, width) {
-    const cells = Object.values(this.run.logs).flat();
-    const values = [...new Set(cells.map(cell => cell.record[1] ?? ""))];
-    this.labels ??= shortNames(values, width, 11);
-    return this.labels[values.indexOf(value)];
-  }
-
-  twice(x, y) {
-    this.rect(x - 13, y - 8, 26, 16, { rx: 8, fill: "ink" });
-    this.text(x, y + 4, "×2", "inv", 11, { bold: 1, ...CENTRED });
-  }
-
-  // How far a message has come, which leaves and arrives at these moments.
-  partOfWay(from, to) {
-    const left = timeOf(this.run, from);
-    return Math.min(1, (this.time - left) / (timeOf(this.run, to) - left || 1));
-  }
-
-  // The requests, copies and answers that are on their way. At a step they are left out, because they would hide labels.
-  trips() {
-    const { run, moment } = this;
-    const during = (from, to, draw) => from < moment && moment < to && draw(this.partOfWay(from, to));
-    for (const name of this.brokers)
-      for (const cell of this.follows(name) && !this.isToScale ? run.logs[name] : [])
-        during(cell.left, cell.since, part =>
-          this.record(cell, between(this.yOf(cell.source), this.yOf(name), part), true),
-        );
-    for (const number of new Set(run.listed.map(([each]) => each)))
-      for (const { to, left, arrived, answered, known, error } of run.writes[number].tries) {
-        if (isCut(run, run.place, to, moment)) continue;
-        during(left, arrived, part =>
-          recordAt(this, pointAlong(this.wayTo(to, -10), part), run.writes[number].records[0]),
-        );
-        during(answered, known, part => {
-          const [x, y] = pointAlong(this.wayTo(to, 10), 1 - part);
-          this.circle(x, y, 13, error ? LOST : ACKNOWLEDGEMENT);
-          if (error) cross(this, x, y, 5);
-          else tick(this, x, y);
-        });
-      }
   }
 }
 

@@ -145,6 +145,7 @@ class ThreeLogs(StoryView, instrument=Theatre):
         scene = Excerpt(chosen, focus, offset).scene()
         small_print = SmallPrint(chosen, focus, scene)
         scene["minimum"] = int(small_print.of_topic("min.insync.replicas") or 1)
+        scene["timeouts_us"] = small_print.timeouts_us()
 
         notes = list(small_print.notes())
         written.remove(chosen)

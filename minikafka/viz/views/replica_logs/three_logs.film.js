@@ -1,0 +1,177 @@
+// The film of Replication and Failover: the steps that it tells (three_logs.steps.js), and the points on the way to each.
+//
+// A message takes milliseconds and a timeout takes seconds, so the film's time is not the run's. Each departure and
+// arrival is a point on the way, and the way between two points lasts according to how much moves on it.
+//
+// `motions` holds the run's `messages` (three_logs.messages.js) and `silences` (three_logs.silences.js).
+
+import { readingMs, scheduleOf } from "../view.motion.js";
+import { between, sum } from "../view.shapes.js";
+import { valueAt } from "../../instruments/theatre/theatre.state.js";
+import { BARRIER, shareAt } from "./three_logs.messages.js";
+import { waitWords } from "./three_logs.silences.js";
+import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state.js";
+import { inOrder } from "./three_logs.steps.js";
+import { sentences } from "./three_logs.words.js";
+
+const STEPS = { most: 9, fewest: 3 };
+const LONGEST_MS = 30_000; // a longer film is told in fewer steps
+const MS = { step: 1200, wait: 3000, slowestTrip: 5000, untoldTrip: 800, mostUntold: 2400 };
+const WAIT_RANKS = { leader: 0.7, follower: 1.3 };
+const AFTERMATH = 0.25; // the share of the next step that passes while the sentence of a sudden step is read
+const TOGETHER = 0.75; // a message that has come this far when another one arrives is told with it
+const TRIPS_WORTH = 2; // a whole timer, or the whole growth of a log, counts as this many trips
+
+// Where a film opens: just before this moment and the faults at its time, but in the span, and when the partition has a
+// leader.
+export function openingBefore(run, moment) {
+  const [led] = run.leaders[0];
+  const [fault = moment] = run.faults.find(([at]) => timeOf(run, at) === timeOf(run, moment)) ?? [];
+  return {
+    moment: Math.max(run.before + JUST, led, Math.min(fault, moment) - JUST),
+    time: Math.max(run.since_us, timeOf(run, Math.max(led, moment))),
+  };
+}
+
+const pointAt = (run, time) => ({ time, moment: momentBefore(run, time) + JUST });
+const isSudden = step => step.begins === undefined && !step.change;
+const beginningOf = step => step.begins ?? step.time;
+const stopsIn = (messages, from, to) =>
+  messages.flatMap(({ stops }) => stops.map(([time]) => time)).filter(time => from < time && time < to);
+
+// ---- what is told ------------------------------------------------------------------------------
+
+// The longest part of a silence that no step covers. It begins when the messages of the step before have ended.
+function quietPartOf(silence, steps, messages) {
+  const gaps = steps.slice(1).map((next, after) => {
+    const [from, to] = [Math.max(steps[after].time, silence.from), Math.min(beginningOf(next), silence.full)];
+    return { silence, after, from, to };
+  });
+  const gap = gaps.reduce((longest, each) => (each.to - each.from > longest.to - longest.from ? each : longest));
+  return { ...gap, from: Math.max(gap.from, ...stopsIn(messages, gap.from, (gap.from + gap.to) / 2)) };
+}
+
+// A step for each long wait between these steps.
+function waitSteps(run, { messages, silences }, steps) {
+  const longest = [...silences].sort((a, b) => b.to - b.from - (a.to - a.from)).slice(0, STEPS.most);
+  const parts = longest.map(each => quietPartOf(each, steps, messages)).filter(({ from, to }) => to - from >= LONG_US);
+  return [...grouped(parts, part => part.after).values()].map(together => {
+    const begins = Math.max(...together.map(part => part.from));
+    const end = pointAt(run, Math.min(...together.map(part => part.to).filter(to => to > begins)));
+    const running = silences.filter(({ from, to }) => from <= begins && end.time <= to);
+    const rank = running.some(each => each.isLeader) ? WAIT_RANKS.leader : WAIT_RANKS.follower;
+    const words = waitWords(run, running, pointAt(run, between(begins, end.time, AFTERMATH)).moment, end.moment);
+    return { ...end, begins, rank, words, isWait: true };
+  });
+}
+
+// Messages that arrive at almost the same time share a step.
+function withTripsJoined(steps) {
+  const told = [];
+  for (const step of steps) {
+    const last = told.at(-1);
+    const isTogether = last?.tell && step.tell && last.time >= between(step.begins, step.time, TOGETHER);
+    if (!isTogether) {
+      told.push(step);
+      continue;
+    }
+    const both = { ...step, begins: Math.min(beginningOf(last), step.begins), about: [...last.about, ...step.about] };
+    const isAlike = last.topic === step.topic;
+    const words = isAlike ? step.tell(both.about) : `${last.words}, and ${step.words}`;
+    told.splice(-1, 1, { ...both, words, tell: isAlike && step.tell });
+  }
+  return told;
+}
+
+// The most important steps, each with its sentence. A fault that is left out may be the cause of the next step.
+function chosenSteps(steps, count) {
+  const kept = new Set([...steps].sort((a, b) => a.rank - b.rank).slice(0, count));
+  const told = [];
+  let hasGap = false;
+  for (const step of steps) {
+    if (kept.has(step)) told.push(hasGap ? { ...step, words: `after other changes, ${step.words}`, tell: null } : step);
+    hasGap = !kept.has(step) && (hasGap || (step.rank <= 1 && step.begins === undefined));
+  }
+  return withTripsJoined(told).map(step => ({ ...step, sentence: sentences(step.words) }));
+}
+
+// ---- how it moves ------------------------------------------------------------------------------
+
+// How much moves from one point to the next, in whole trips of a message.
+function movementOf(run, { messages, silences }, from, to) {
+  const trips = messages.map(
+    each => (shareAt(each, to.time) - shareAt(each, from.time)) / (each.barrier ? BARRIER : 1),
+  );
+  const timers = silences.map(
+    each => (Math.min(each.full, to.time) - Math.max(each.from, from.time)) / (each.full - each.from),
+  );
+  const growths = Object.values(run.ends).map(
+    rows => (valueAt(rows, to.moment) - valueAt(rows, from.moment)) / run.reach,
+  );
+  return Math.max(0, ...trips, TRIPS_WORTH * Math.max(0, ...timers, ...(run.is_long && run.reach ? growths : [])));
+}
+
+// The points from one point to another, each with its `movement`.
+function wayOf(run, motions, from, to) {
+  const times = [...new Set(stopsIn(motions.messages, from.time, to.time))].sort((a, b) => a - b);
+  const points = [...times.map(time => pointAt(run, time)), to];
+  return points.map((point, i) => ({ ...point, movement: movementOf(run, motions, points[i - 1] ?? from, point) }));
+}
+
+const movementIn = way => sum(way.map(point => point.movement));
+
+// The same points, which take these milliseconds in all.
+function paced(way, ms, isEarly) {
+  const whole = movementIn(way);
+  const shareOf = (movement, i) => (whole ? movement / whole : Number(i === way.length - 1));
+  return way.map(({ movement, ...point }, i) => ({ ...point, ms: ms * shareOf(movement, i), isEarly }));
+}
+
+// The point at which a step's own movement begins. After a sudden step, a part of it passes earlier.
+function startOf(run, step, last) {
+  if (step.begins === undefined) return { time: step.time, moment: Math.max(last.moment, step.moment - JUST) };
+  const isUnderWay = step.isWait || step.begins < last.time;
+  const begins = Math.max(step.begins, last.time);
+  const time = last.isSudden && isUnderWay ? between(begins, step.time, AFTERMATH) : begins;
+  return time > last.time ? pointAt(run, time) : { time, moment: last.moment };
+}
+
+// The points before a step's own movement. They pass under the sentence of the `last` step.
+function leadIn(run, motions, last, start, step) {
+  const way = wayOf(run, motions, last, start);
+  if (last.isSudden) return paced(way, readingMs(last.sentence), false);
+  if (movementIn(way)) return paced(way, Math.min(MS.mostUntold, MS.untoldTrip * movementIn(way)), false);
+  return isSudden(step) ? [] : [{ ...start, ms: 0, isEarly: true }];
+}
+
+function pointsFor(run, motions, opening, steps) {
+  const points = [opening];
+  for (const step of steps) {
+    const { time, moment, sentence, change, slower = 1 } = step;
+    const start = startOf(run, step, points.at(-1));
+    points.push(...leadIn(run, motions, points.at(-1), start, step));
+    if (isSudden(step)) points.push({ time, moment, sentence, ms: 0, isSudden: true });
+    else {
+      const way = wayOf(run, motions, start, { time, moment, sentence, change });
+      points.push(...paced(way, step.isWait ? MS.wait : Math.min(MS.slowestTrip, MS.step * slower), true));
+    }
+  }
+  return points;
+}
+
+const lengthOf = steps => sum(scheduleOf({ steps }, 0, steps[1].isEarly).map(([, , ms]) => ms));
+
+// The points of a film from `opening` to the `summary`, with as many of the `candidates` as its time allows.
+export function filmSteps(run, motions, opening, candidates, summary) {
+  const ending = { moment: run.end, time: run.until_us, sentence: summary };
+  const timed = candidates.map(step => ({ time: timeOf(run, step.moment), ...step }));
+  const isInFilm = ({ moment, time }) =>
+    opening.moment < moment && moment <= run.end && opening.time <= time && time <= run.until_us;
+  const events = inOrder(timed.filter(isInFilm));
+  const all = [...events, ...waitSteps(run, motions, [opening, ...events, ending])];
+  all.sort((a, b) => a.moment - b.moment || a.time - b.time);
+  for (let count = STEPS.most; ; count--) {
+    const points = pointsFor(run, motions, opening, [...chosenSteps(all, count), ending]);
+    if (count === STEPS.fewest || lengthOf(points) <= LONGEST_MS) return points;
+  }
+}

@@ -1,0 +1,77 @@
+// The words that the sentences and labels of Replication and Failover share.
+
+import { plural } from "../../widgets/drawing.js";
+import { nodesOf } from "../view.links.js";
+import { clipped, duration, nameOf, sum } from "../view.shapes.js";
+import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { harmOf, lagOf, leaderAt, peersOf, timeOf } from "./three_logs.state.js";
+
+const WIDEST_NAME = 280; // a line on a phone
+const LONGEST_LIST = 32; // in letters; a longer list of values is replaced by their number
+
+export const capital = words => words[0].toUpperCase() + words.slice(1);
+export const who = name => clipped(name.replace(/(broker|controller)-(\d+)$/, "$1 $2"), WIDEST_NAME);
+export const whoOf = names => listOf(names.map(who));
+export const sentences = (...parts) =>
+  parts
+    .filter(Boolean)
+    .map(part => `${capital(part)}.`)
+    .join(" ");
+export const elapsed = (run, from, to) => duration(timeOf(run, to) - timeOf(run, from));
+export const producerOf = ({ producer, theatre }) => `the ${theatre ? producer : "producer"}`; // only "shop" is surely a noun
+export const itOf = ({ count }) => (count > 1 ? "them" : "it");
+
+// A group of records by their values, if those are few, short and different.
+export function named({ count, records }) {
+  const names = [...new Set(records.map(nameOf))];
+  return names.length === count && (count === 1 || names.join().length < LONGEST_LIST)
+    ? listOf(names)
+    : `${count} records`;
+}
+export const joined = groups => ({
+  count: sum(groups.map(each => each.count)),
+  records: groups.flatMap(each => each.records),
+});
+export const namedAre = group => `${named(group)} ${group.count > 1 ? "are" : "is"}`;
+export const lossOf = group => `${namedAre(group)} lost: the leader does not have ${itOf(group)}`;
+export const deletedOf = group => `${group.is_old_copy ? "its old copy of " : ""}${named(group)}`;
+
+export function leaderWords(run, moment) {
+  const leader = leaderAt(run, moment);
+  return `${who(leader)} ${harmOf(run, leader, moment) ? "has failed" : "leads"}`;
+}
+
+// The words for the followers that are furthest behind in the end.
+export function lagWords(run) {
+  const lags = Object.keys(run.logs).map(name => [name, lagOf(run, name, run.end)]);
+  const most = Math.max(...lags.map(([, lag]) => lag));
+  const names = lags.filter(([, lag]) => lag === most).map(([name]) => name);
+  return most > 0 && `${whoOf(names)} ${names.length > 1 ? "are" : "is"} ${plural(most, "offset")} behind`;
+}
+
+// Wordings for an ISR that is below its minimum in the end, or none.
+export function shortageOf(run, moment) {
+  const count = valueAt(run.isr, moment, []).length;
+  if (moment < run.end || !count || count >= run.minimum) return [];
+  const inSync = `${count} in sync`;
+  return [`only ${inSync}, but min.insync.replicas is ${run.minimum}`, `${inSync}, ${run.minimum} needed`];
+}
+
+// The nodes at the other ends of the links of `hub`.
+function othersOf(run, hub, others) {
+  const brokers = peersOf(run, hub);
+  const controllers = run.voters.filter(name => name.includes("controller-"));
+  const hasAll = names => names.length > 0 && names.every(name => others.includes(name));
+  if (run.logs[hub] && brokers.length > 1 && hasAll(brokers))
+    return `the other brokers${hasAll(controllers) ? " and the controller" : ""}`;
+  return others.length > 2 ? `${others.length} other nodes` : whoOf(others);
+}
+
+// The words for links that are all cut, or all repaired. `is` and `are` give the tense.
+export function linkWords(run, { hub, links }, is, are) {
+  const [[, kind, node, to]] = links;
+  const [verb, change] = kind === "cut" ? ["cut", "cut off from"] : ["repaired", "reconnected to"];
+  if (links.length === 1) return `the link from ${who(node)} to ${who(to)} ${is} ${verb}`;
+  const others = nodesOf(links).filter(name => name !== hub);
+  return hub ? `${who(hub)} ${is} ${change} ${othersOf(run, hub, others)}` : `several links ${are} ${verb}`;
+}
