@@ -219,6 +219,21 @@ def test_a_much_longer_wait_gets_the_most_time():
     assert longest == "The next fetch has too few bytes, so it waits much longer."
 
 
+def test_a_second_outage_does_not_play_under_the_end_of_the_first():
+    sim = shop(1)
+    (broker,) = sim.broker_hosts()
+    consumer = sim.consumer(fetch_max_wait_ms=100)
+    consumer.assign([("orders", 0)])
+    for act in (broker.pause, broker.resume) * 2:
+        consumer.poll(400)
+        act()
+    consumer.poll(400)
+    view = Fetching(sim)
+    second = view.scene["outages"][1]
+    during = [it for it in frames_of(view) if second["since"] < it["time"] < second["until"]]
+    assert during and all("More trouble follows." in frame["sentence"] for frame in during)
+
+
 @pytest.mark.parametrize("fault", ["kill", "pause", "cut", "reassign"])
 def test_a_trouble_is_drawn_as_long_as_it_is_told_and_not_before(fault):
     frames = frames_of(Fetching(failover(fault)))

@@ -4,7 +4,7 @@ import { thousands } from "../../widgets/drawing.js";
 import { GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { duration, recordText } from "../view.shapes.js";
 import { bytesText, counted, joined, waitText } from "../view.timing.js";
-import { bytesIn, hasBegun, partAt } from "./fetching.moves.js";
+import { bytesIn, hasBegun, leavesBehind, partAt } from "./fetching.moves.js";
 import { enoughText, limitText } from "./fetching.places.js";
 
 const BOX = { emptyTall: 20, thin: 8, leastWide: 3, gap: 2, padding: 5 };
@@ -14,6 +14,8 @@ const BASELINE = 4; // below the middle of a label
 const RING = { radius: 8, drop: 13, labelGap: 16, fullest: 0.995 };
 const LINE_OVERHANG = 8;
 const BATCH = { rx: 2, ...GROUNDS.landing, stroke_width: 1.3 };
+const ENOUGH_LINE = { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" };
+const LIMIT_LINE = { stroke: "rule", stroke_width: 1.3 };
 const LOW_BATCH = { fill: "write", opacity: 0.7 };
 const LEFT_BEHIND = { rx: 2, fill: "none", stroke: "write", stroke_width: 1.3, stroke_dasharray: "3 2" };
 
@@ -69,10 +71,10 @@ function drawBars(frame, box, bars) {
 }
 
 // The bytes of a fetch, if they matter. Where a batch that did not fit may lie on its pile, they stand below it.
-function labelBytes({ put, yOf, scene, top, boxTop, floor, last }, { left, right, isThin, roomBelow }, bytes) {
+function labelBytes({ put, yOf, scene, top, floor, last }, { left, right, isThin, roomBelow }, bytes) {
   function placeOf() {
     const y = yOf(bytes) - BOX.padding;
-    if (boxTop > top) return [right + BYTES.gap, floor + RING.drop, { room: roomBelow - BYTES.gap }];
+    if (leavesBehind(scene)) return [right + BYTES.gap, floor + RING.drop, { room: roomBelow - BYTES.gap }];
     if (yOf(bytes) - top <= BYTES.freeTall || right - left <= BYTES.freeWide)
       return [right, top - BOX.padding, { align: isThin ? 0.5 : 1 }];
     return [right - BOX.padding, y, { align: 1, ground: isOnLine(yOf, scene.least, y - BASELINE) && "read-soft" }];
@@ -116,13 +118,12 @@ export function drawLines({ p, x, put, yOf, scene }) {
   function drawLine(bytes, [words, brief], colour, look) {
     const y = yOf(bytes);
     const style = { bold: 1, ground: "surface" };
-    p.line(x.left - LINE_OVERHANG, y, p.width, y, { stroke_width: 1.3, ...look });
+    p.line(x.left - LINE_OVERHANG, y, p.width, y, look);
     if (!put(0, y + BASELINE, [words, brief], colour, { ...style, room: x.left + 2 }))
       put(p.width, y - BOX.padding, [words], colour, style);
   }
-  if (scene.least > 1)
-    drawLine(scene.least, [enoughText(scene), "enough"], "ink", { stroke: "ink", stroke_dasharray: "6 4" });
-  if (scene.limit) drawLine(scene.limit, [limitText(scene), "limit"], "rule-text", { stroke: "rule" });
+  if (scene.least > 1) drawLine(scene.least, [enoughText(scene), "enough"], "ink", ENOUGH_LINE);
+  if (scene.limit) drawLine(scene.limit, [limitText(scene), "limit"], "rule-text", LIMIT_LINE);
 }
 
 // The ring of the fetch that waits, with the time that it has left. The label takes the side with more room.

@@ -2,8 +2,8 @@
 // important ones. Its sentence is true `from` one time `to` another, and the time that passes there takes `waitMs`.
 //
 // A *state*, such as an outage, begins suddenly. It is told until the next event, and at most up to its `to`.
-// An *outcome* is the end of a `fetch`, or a `poll`. A film counts those that it does not tell. The end of a fetch may have
-// a `wait`, which is an event too, and a `joint` form that tells both in one sentence.
+// An *outcome* is the end of a `fetch`, a `poll`, or a state that `isFault`. A film counts those that it does not tell.
+// The end of a fetch may have a `wait`, which is an event too, and a `joint` form that tells both in one sentence.
 
 import { counted, outagesIn } from "../view.timing.js";
 import { bytesIn, hasMemory, isHeld, killsIn, turnsOf } from "./fetching.moves.js";
@@ -19,6 +19,7 @@ const stateOf = (kind, from, sentence, to = Infinity) => ({
   to,
   sentence,
   isState: true,
+  isFault: !["back", "restart", "jump"].includes(kind),
   rank: RANK.trouble,
   waitMs: WAIT_MS[kind] ?? WAIT_MS.state,
 });
@@ -141,7 +142,8 @@ function pollSentence({ count, left }, before, hasWait) {
   if (before - count > left) return "The records wait in memory, and each poll() takes some of them.";
   if (!hasWait) return `poll() takes ${counted(count, "record")}, and leaves the rest in memory.`;
   if (left) return `The records wait in memory, until poll() takes ${count} of them.`;
-  return `${count > 1 ? "The records wait" : "The record waits"} in memory, until poll() takes ${count > 1 ? "them" : "it"}.`;
+  if (count === 1) return "The record waits in memory, until poll() takes it.";
+  return "The records wait in memory, until poll() takes them.";
 }
 
 function* pollsOf({ answer, polls, records, done }) {
@@ -220,5 +222,7 @@ export function repeatsText(scene, outcomes, areFirst) {
   const fetches = outcomes.flatMap(({ fetch }) => fetch ?? []);
   const polls = outcomes.some(({ poll }) => poll) && "poll() takes records from memory.";
   const sentences = [fetches.length && repeatedFetchesText(scene, fetches, areFirst), polls].filter(Boolean);
-  return (outcomes[0]?.poll ? sentences.reverse() : sentences).join(" ");
+  if (outcomes[0]?.poll) sentences.reverse();
+  if (outcomes.some(({ isFault }) => isFault)) sentences.unshift("More trouble follows.");
+  return sentences.join(" ");
 }

@@ -42,9 +42,9 @@ function wayOf(moves, from, to, waitMs) {
 
 // ---- what is told ------------------------------------------------------------------------------
 
-const isOutcome = ({ fetch, poll }) => Boolean(fetch ?? poll);
+const isOutcome = ({ fetch, poll, isFault }) => Boolean(fetch ?? poll ?? isFault);
 
-// A state is told until the first of the `later` events begins.
+// A state is told until the first of the `later` events begins, or the wait that belongs to that event.
 function endOfState(scene, state, later) {
   const startOf = ({ from, wait }) => (wait?.from > state.from ? wait.from : from);
   const next = Math.min(state.to, scene.until, ...later.map(startOf));
@@ -67,7 +67,8 @@ function stretchesOf(scene, events, chosen) {
   let untold = [];
   shown.forEach((event, i) => {
     const isWaitTold = chosen.includes(event.wait);
-    if (!chosen.includes(event) && !isWaitTold) return untold.push(event);
+    if (!chosen.includes(event) && !isWaitTold)
+      return untold.push(event.isState ? { ...event, to: event.from } : event);
     const stretch = { ...event, ...(!isWaitTold && event.joint) };
     if (event.isState) stretch.to = endOfState(scene, event, shown.slice(i + 1));
     // An outcome that ends while a fetch waits is seen during that wait, and is not counted.
@@ -105,7 +106,7 @@ function stepsOf(scene, moves, stretches) {
 
 const lengthOf = steps => sum(scheduleOf({ steps }, 0, true).map(([, , ms]) => ms));
 
-// The first event of each kind, by rank. A run with trouble is about that trouble, so its usual fetches are only counted.
+// The first event of each kind, by rank. A run with trouble is about that trouble, so its fetches are only counted.
 function candidatesOf(events) {
   const firsts = events.filter(event => event === events.find(({ kind }) => kind === event.kind));
   const hasTrouble = firsts.some(({ rank }) => rank === RANK.trouble);

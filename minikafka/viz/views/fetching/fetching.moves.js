@@ -1,9 +1,9 @@
 // What moves in a replay of Fetching, and when.
 //
-// An *ask* goes up to the broker. At an *entry*, a batch comes from the log into the fetch, and at a *refusal*, it does not
-// fit. An *answer* goes down to the consumer, and a *poll* takes records from its memory to the program.
+// An *ask* goes up to the broker. At an *entry*, a batch comes from the log into the fetch, and at a *refusal*, it does
+// not fit. An *answer* goes down to the consumer, and a *poll* takes records from its memory to the program.
 //
-// Much can happen in one µs, so the moves of a µs share it, one after another. Each has a `kind`, a `start` and an `end`.
+// Much can happen in one µs, so the moves of a µs share it, in turn. Each has a `kind`, a `start` and an `end`.
 
 import { partOf, sum } from "../view.shapes.js";
 
@@ -15,6 +15,7 @@ export const isBuiltIn = scene => "origin" in scene;
 export const isEmpty = ({ bars, error, back }) => !bars.length && !error && back !== null;
 export const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
 export const hasMemory = scene => !isBuiltIn(scene) && scene.fetches.some(isHeld);
+export const leavesBehind = scene => scene.fetches.some(fetch => fetch.left_behind);
 export const killsIn = ({ kills, since, until }) => kills.filter(({ time }) => since <= time && time <= until);
 
 export const partAt = ({ start, end }, time) => partOf(time, start, end);
@@ -40,8 +41,8 @@ function shareOut(claims) {
   }
 }
 
-// The scene's `fetches` with their moves, and all those `moves` in order. A fetch gets an `ask`, and may get a `refusal`
-// and an `answer`. Each of its bars gets an `entry`, and each of its polls a `move`.
+// The scene's `fetches` with their moves, and all those `moves` in order. A fetch gets an `ask`, and may get a
+// `refusal` and an `answer`. Each of its bars gets an `entry`, and each of its polls a `move`.
 export function timetableOf(scene) {
   const claims = new Map();
   const moves = [];

@@ -3,7 +3,8 @@
 import { textWidth } from "../../widgets/drawing.js";
 import { sum } from "../view.shapes.js";
 import { bytesText, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../view.timing.js";
-import { bytesIn, hasMemory, isBuiltIn, isEmpty, isHeld, killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
+import { bytesIn, hasMemory, isBuiltIn, isEmpty, isHeld, leavesBehind } from "./fetching.moves.js";
+import { killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
 import { SLACK_US } from "./fetching.words.js";
 
 const RIGHT_MARGIN = 14;
@@ -45,7 +46,7 @@ function heightsOf(scene) {
   const needed = most * perByte + FETCH_TALL.headroom;
   const usual = Math.max(least > 1 ? FETCH_TALL.leastWithLine : FETCH_TALL.least, needed);
   if (isBuiltIn(scene)) return { perByte, boxTall: FETCH_TALL.builtIn, tall: FETCH_TALL.builtIn };
-  if (!fetches.some(fetch => fetch.left_behind)) return { perByte, boxTall: usual, tall: usual };
+  if (!leavesBehind(scene)) return { perByte, boxTall: usual, tall: usual };
   return { perByte, boxTall: most * perByte, tall: Math.max(usual, needed + FETCH_TALL.leftBehind) };
 }
 
