@@ -162,9 +162,10 @@ def test_no_labels_overlap_between_the_steps(seed, width):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_nothing_happens_that_the_sentence_of_a_wait_denies(seed):
     sim, view = random_group(seed)
-    steps = [step for step in view.film["steps"] if step["kind"] == "wait"]
-    for step in steps:
-        since = [point["time"] for point in step["way"] if not point.get("isEarly")][-1]
+    for before, step in pairwise(view.film["steps"]):
+        if step["kind"] != "wait":
+            continue
+        since = max(point["time"] for point in [before, *step["way"]] if not point.get("isEarly"))
         reads = [it for it in sim.reads() if since < it["read_ms"] * 1_000 < step["time"]]
         who = re.search(r"c\d", step["sentence"])[0]
         unread = step["sentence"].partition("nobody read")[2]
@@ -214,7 +215,7 @@ def test_repeated_records_travel_to_their_second_reader_one_at_a_time():
 
 def test_a_slow_member_has_a_timer_before_it_leaves():
     frames = replay_of(Groups(kitchen("slow", partitions=2)))
-    stalled = under(frames, "Bob kept its membership, but did not call poll.")
+    stalled = under(frames, "Bob was still a member, but did not call poll.")
     assert len(stalled) > 40 and all(texts_in(it, "no poll") and arcs_in(it) for it in stalled)
     assert not any(map(arcs_in, under(frames, "did not poll within")))
 
@@ -264,6 +265,19 @@ def test_the_commit_before_a_handover_travels_to_its_offset():
     assert "committed offset" not in str(sentences_of(handover(commits=False)))
 
 
+@pytest.mark.parametrize("seed", SEEDS)
+def test_any_span_of_a_run_plays_forwards(seed):
+    sim, _ = random_group(seed)
+    random = Random(seed)
+    for _ in range(20):
+        since_ms, until_ms = sorted(random.choice(sim.trace.events).time / 1_000 for _ in "ab")
+        view = Groups(sim, since_ms=since_ms, until_ms=until_ms)
+        points = [point for step in view.film.get("steps", ()) for point in step["way"]]
+        times = [point["time"] for point in points]
+        assert times == sorted(times) and all(point["ms"] >= 0 for point in points)
+    assert view.missing or len(frames_of(view)) / 4 <= 30.25
+
+
 def test_a_storm_is_told_once():
     sim = selling(4, 1_000)
     Cook(sim, "Ann")
@@ -280,8 +294,12 @@ def test_the_bars_of_a_large_run_grow():
     sim.run(9_000)
     bob.process.kill()
     sim.run(12_000)
-    frames = under(frames_of(Groups(sim)), "No heartbeat came from Bob")
-    lags = [texts_in(frame, ".* in log.*")[-1]["text"] for frame in frames]
+    frames = replay_of(Groups(sim))
+    for frame in frames:
+        ends = [it["x"] - 7 for it in texts_in(frame, ".* in log.*")]
+        assert max(flags_in(frame).values(), default=0) <= max(ends, default=0) + 0.2
+    silence = under(frames, "No heartbeat came from Bob")
+    lags = [texts_in(frame, ".* in log.*")[-1]["text"] for frame in silence]
     assert len(set(lags)) > 0.8 * len(lags)
 
 

@@ -43,16 +43,29 @@ function changedRangeOf(old, coming) {
   return borders.some(differs) ? [borders.find(differs), borders[borders.findLastIndex(differs) + 1]] : [0, 0];
 }
 
+// The stripes, with neighbours that look alike as one.
+function merged(stripes) {
+  const all = [];
+  for (const stripe of stripes) {
+    const last = all.at(-1);
+    if (last?.end === stripe.first && lookOf(last) === lookOf(stripe)) last.end = stripe.end;
+    else all.push({ ...stripe });
+  }
+  return all;
+}
+
 // A row's stripes, followed by the records that the `next` row adds, which nobody has read yet.
 function withNewRecords(row, next) {
   const asWritten = ({ first, end, mark }) => ({ first, end, mark: AS_WRITTEN.includes(mark) ? mark : "unread" });
   return [...row.stripes, ...stripesWithin(next.stripes, row.end, next.end).map(asWritten)];
 }
 
-// Where the commit's flag stands, and the numbers that agree with it. A first commit has nowhere to come from.
-function commitBetween(row, next, part, readable) {
+// Where the commit's flag stands, and the numbers that agree with it. A first commit has nowhere to come from, so it
+// appears when the records before it are `done`.
+function commitBetween(row, next, part, { readable, done }) {
   const slides = row.committed >= 0 && next.committed >= 0;
-  const flag = slides ? between(row.committed, next.committed, part) : (part ? next : row).committed;
+  const isThere = part > 0 && next.committed <= done;
+  const flag = slides ? between(row.committed, next.committed, part) : (isThere ? next : row).committed;
   const committed = Math.round(flag);
   const hasLag = committed >= 0 && (row.lag > 0 || next.lag > 0);
   return { flag, committed, lag: hasLag ? Math.max(0, readable - committed) : 0 };
@@ -79,11 +92,12 @@ function rowBetween(row, next, part, act) {
   const changed = changedRangeOf(old, next.stripes);
   const front = frontOf(changed, next, part, act);
   const passed = Math.min(end, Math.ceil(front));
-  const joined = (done, rest) => [...stripesWithin(done, 0, passed), ...stripesWithin(rest, passed, end)];
+  const joined = (early, late) => merged([...stripesWithin(early, 0, passed), ...stripesWithin(late, passed, end)]);
+  const done = front < changed[1] ? front : edge;
   const readable = Math.ceil(counted(row.readable, next.readable, part));
   return {
     ...row,
-    ...commitBetween(row, next, act === "commit" ? partOf(part, FLAG_MOVES_FROM, 1) : part, readable),
+    ...commitBetween(row, next, act === "commit" ? partOf(part, FLAG_MOVES_FROM, 1) : part, { readable, done }),
     stripes: joined(next.stripes, old),
     covered: joined(next.covered, row.covered),
     records: next.records.slice(0, end),

@@ -28,6 +28,8 @@ const ACTS = { join: "add", leave: "stop", kill: "kill" };
 const MEMBER = { shareOfSlot: 0.88, stripe: 7, nameX: 12, stateMargin: 9 };
 const RING = { wide: 3.5, gap: 3, almostFull: 0.999 };
 const LABEL_PITCH = 12; // logs that are closer together cannot all have a label
+const CELL_GAP = 4;
+const HEADING_Y = 13;
 const MOST_NAMED_LOGS = 4;
 
 // The clock of the built-in story begins when its group has formed, as it does in "more".
@@ -80,7 +82,7 @@ function drawMember(p, at, frame, layout) {
 function drawRecords(p, row, top, { axis, tall, hasNames }) {
   const hasName = ({ mark = "unread" }) => (mark === "marker" ? axis.wide >= MARKER : hasNames || mark !== "unread");
   const isGrowing = offset => offset + 1 > row.edge;
-  const lookAt = offset => isGrowing(offset) && { width: Math.max(0, axis.x(row.edge) - axis.x(offset) - 4) };
+  const lookAt = offset => isGrowing(offset) && { width: Math.max(0, axis.x(row.edge) - axis.x(offset) - CELL_GAP) };
   const records = row.records.map((record, offset) => !isGrowing(offset) && record);
   drawLog(p, { ...row, records }, axis, [top, tall], { hasName, lookAt });
   drawMarks(p, row, axis, top - Math.min(3, tall / 8));
@@ -92,10 +94,12 @@ function drawRow(p, at, frame, layout) {
   const row = frame.rows[at];
   const y = layout.middles[at];
   const x = axis.x(row.edge) + TAIL_GAP;
-  // If only some logs have room for their labels, the one with the largest group lag is among them.
-  const lags = layout.lastRows.map(it => it.lag);
+  // If only some logs have room for their labels, the one with the largest group lag at the next step is among them.
+  const lags = layout.toldRows.map(it => it.lag);
   const hasRoom = (at - lags.indexOf(Math.max(...lags))) % Math.ceil(LABEL_PITCH / stride) === 0;
-  const tail = hasRoom ? tailOf(row, isNarrow) : [];
+  const wanted = tailOf(row, isNarrow);
+  // The layout has room for the text at each step. On the way, a passing lag may not fit.
+  const tail = hasRoom && x + widest(wanted, 11, true) < layout.bendX ? wanted : [];
   if (hasRoom) p.text(0, y + 4, margin.labels[at], "ink", margin.size, { bold: 1 });
   tail.forEach((words, i) => p.text(x, y + (isNarrow ? 11 * i - 2 : 4), words, "ink", 11, { bold: row.lag > 0 }));
   drawOwner(p, at, [x + widest(tail, 11, row.lag > 0) + TAIL_GAP, y], frame, layout);
@@ -120,7 +124,7 @@ function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked, isN
   const early = !isNarrow && isAtFlag && line.take(flagX, wide);
   const parts = isDense ? [rows] : rows.map((row, at) => (!at || marked[at] ? [row] : []));
   parts.forEach((part, at) => drawCaptions(p, part, axis, yOf(at), memberX - 4, at ? undefined : line));
-  if (!isNarrow) p.text(0, 13, "records", "ink-2", 11);
+  if (!isNarrow) p.text(0, HEADING_Y, "records", "ink-2", 11);
   const x = early || line.take(flagX, wide, isAtFlag ? wide / 2 + 2 : Infinity);
   if (x) p.text(x, yOf(0) - 7, words, "ink-2", 11, CENTRED);
 }
@@ -128,10 +132,11 @@ function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked, isN
 export function pictureOf(state, width, moment, film) {
   const p = new Picture(width);
   const hasNames = !state.is_built_in && film.lanes.length <= MOST_NAMED_LOGS;
-  const layout = { ...layoutOf(film, width), hasNames, lastRows: film.steps.at(-1).rows };
+  const told = film.steps.find(({ sentence }, i) => sentence && i >= moment.index + moment.part);
+  const layout = { ...layoutOf(film, width), hasNames, toldRows: told.rows };
   const frame = frameOf(moment);
   const room = width - layout.memberX;
-  p.text(layout.memberX, 13, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
+  p.text(layout.memberX, HEADING_Y, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
   frame.rows.forEach((row, at) => row.end >= 0 && drawRow(p, at, frame, layout));
   drawNotes(p, frame.rows, layout);
   frame.members.forEach(([, state], at) => state && drawMember(p, at, frame, layout));

@@ -55,8 +55,9 @@ function columnsOf(film, width, sizes) {
   const names = shortNames(fullNames, width * sizes.nameShare, 12, true);
   const memberX = width - boxWidthOf(film, names, width);
   const bendX = memberX - sizes.bend;
-  const tails = new Set(steps.flatMap(step => step.rows).flatMap(row => tailOf(row, width < PHONE)));
-  const right = bendX - widest([...tails], 11, true) - 2 * TAIL_GAP;
+  const toldRows = steps.flatMap(step => (step.sentence ? step.rows : []));
+  const tails = toldRows.flatMap(row => tailOf(row, width < PHONE));
+  const right = bendX - widest(tails, 11, true) - 2 * TAIL_GAP;
   const axis = axisOf(Math.max(...lanes.map(({ end }) => end)), margin.left, right, WIDEST_CELL);
   return { margin, names, memberX, bendX, axis };
 }

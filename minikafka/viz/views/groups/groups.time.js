@@ -2,7 +2,7 @@
 
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { CENTRED, clipped, duration, roundUp, tickOf, unitOf } from "../view.shapes.js";
-import { Line, strongOf } from "../offsets/offsets.logs.js";
+import { Line, PHONE, strongOf } from "../offsets/offsets.logs.js";
 import { whoLook } from "../../widgets/glyphs.js";
 import { rebalanceMark } from "../../instruments/group_view/group_view.picture.js";
 
@@ -31,6 +31,10 @@ export const EVENTS = {
 const DEATHS = ["killed", "crashed", "disconnected", "cut"];
 const LINE = 14;
 const LEAST_GAP = 7; // so that a pause of a millisecond is visible
+const LANES = { height: 104, mostPitch: 22, labelPitch: 12, namedFrom: 13, briefOwner: 5, margin: 6, gapAbove: 10 };
+const TICKS = { most: 4.9, mostOnPhone: 4, leastUs: 100, left: 36, reach: 30, length: 4, labelDrop: 17 };
+const TOTALS = { drop: 35, column: 195, line: 16, oneLineFrom: 570, height: 39, stackedHeight: 71 };
+const GAP_WORDS = { hatch: 40, padding: 16 }; // the least hatching beside a gap's words, and the room around them
 
 // The events that have room for a label, each with its place. Equal events share a label.
 function labelsOf(events, x, width) {
@@ -51,7 +55,7 @@ function labelsOf(events, x, width) {
 function drawOwned(p, { who, colour, x0, x1 }, y, tall, isNamed) {
   p.rect(x0, y, x1 - x0, tall, { fill: whoLook(colour).fill });
   p.rect(x0, y + tall * 0.9, x1 - x0, tall * 0.1, { fill: strongOf(colour) });
-  if (isNamed && tall >= 13)
+  if (isNamed && tall >= LANES.namedFrom)
     p.text(x0 + 8, y + tall / 2 + 3, fitting([who], x1 - x0 - 14, 11, true), "ink", 11, { bold: 1 });
 }
 
@@ -63,9 +67,10 @@ function drawGap(p, gap, y, tall) {
   const fill = gap.who ? whoLook(gap.colour).fill : "surface";
   p.rect(x, y, wide, tall, { fill, stroke: wide > LEAST_GAP ? "none" : "ink" });
   p.hatch(x, y, wide, tall, gap.who ? strongOf(gap.colour) : "ink", wide > LEAST_GAP ? 5 : 2.5);
-  const words = tall >= 13 && fitting([`no ${gap.lacks} for ${duration(gap.length)}`], wide - 40, 11, true);
+  const wording = `no ${gap.lacks} for ${duration(gap.length)}`;
+  const words = tall >= LANES.namedFrom && fitting([wording], wide - GAP_WORDS.hatch, 11, true);
   if (!words) return false;
-  const room = textWidth(words, 11, true) + 16;
+  const room = textWidth(words, 11, true) + GAP_WORDS.padding;
   p.rect(centre - room / 2, y, room, tall, { fill });
   p.text(centre, y + tall / 2 + 4, words, "ink", 11, { bold: 1, ...CENTRED });
   return true;
@@ -83,23 +88,23 @@ function drawLane(p, lane, [now, x], y, tall) {
   owned.forEach((span, i) => drawOwned(p, span, y, tall, span.who !== owned[i - 1]?.who));
   const gaps = lacking.map(gap => ({ ...gap, hasWords: drawGap(p, gap, y, tall) }));
   const brief = owned.filter(it => it.x1 - it.x0 < LEAST_GAP);
-  for (const { x0, colour } of brief) p.rect(x0, y, 5, tall, { fill: strongOf(colour) });
+  for (const { x0, colour } of brief) p.rect(x0, y, LANES.briefOwner, tall, { fill: strongOf(colour) });
   return gaps;
 }
 
 function drawTicks(p, { since, until }, x, y) {
   const [unit, size] = unitOf(Math.max(until - since, Math.min(until, 1e6)));
-  const least = Math.max(100, (until - since) / (p.width < 500 ? 4 : 4.9)) / size;
+  const least = Math.max(TICKS.leastUs, (until - since) / (p.width < PHONE ? TICKS.mostOnPhone : TICKS.most)) / size;
   const step = roundUp(least);
-  const line = new Line(36, p.width);
-  p.text(0, y + 17, "time", "ink-2", 11);
+  const line = new Line(TICKS.left, p.width);
+  p.text(0, y + TICKS.labelDrop, "time", "ink-2", 11);
   p.line(x(since), y, x(until), y, { stroke: "edge" });
   for (let count = Math.ceil(since / size / step); count * step * size <= until; count++) {
     const at = x(count * step * size);
     const words = tickOf(count * step, unit);
-    const centre = line.take(at, textWidth(words, 11), 30);
-    p.line(at, y, at, y + 4, { stroke: "edge" });
-    if (centre) p.text(centre, y + 17, words, "ink-2", 11, CENTRED);
+    const centre = line.take(at, textWidth(words, 11), TICKS.reach);
+    p.line(at, y, at, y + TICKS.length, { stroke: "edge" });
+    if (centre) p.text(centre, y + TICKS.labelDrop, words, "ink-2", 11, CENTRED);
   }
 }
 
@@ -114,8 +119,8 @@ function drawTotals(p, [count, protocol], gaps, x, y) {
   gaps.sort((a, b) => b.length - a.length);
   for (const gap of [gaps.find(it => it.who), gaps.find(it => !it.who)]) {
     if (!gap || gap.hasWords) continue;
-    if (x) x += 195;
-    else y += 16;
+    if (x) x += TOTALS.column;
+    else y += TOTALS.line;
     drawGap(p, { ...gap, x0: x, x1: x + 14 }, y - 10, 12);
     p.text(x + 19, y, `no ${gap.lacks} for up to ${duration(gap.length)}`, "ink", 12);
   }
@@ -125,13 +130,13 @@ function drawTotals(p, [count, protocol], gaps, x, y) {
 export function drawTimes(p, times, now, margin, origin) {
   const { since, until, lanes, protocol } = times;
   if (!times.events.length && lanes.every(lane => lane.length === 1 && !lane[0].lacks)) return;
-  const scale = (p.width - 6 - margin.left) / Math.max(1, until - since);
+  const scale = (p.width - LANES.margin - margin.left) / Math.max(1, until - since);
   const x = time => margin.left + scale * Math.max(0, time - since);
   const labels = labelsOf(times.events, x, p.width);
-  const top = p.height + 10 + LINE * Math.max(0, ...labels.map(it => it.level + 1));
-  const pitch = Math.min(22, 104 / lanes.length);
+  const top = p.height + LANES.gapAbove + LINE * Math.max(0, ...labels.map(it => it.level + 1));
+  const pitch = Math.min(LANES.mostPitch, LANES.height / lanes.length);
   const tall = pitch - Math.min(2, pitch / 6);
-  const bottom = top + pitch * lanes.length + 6;
+  const bottom = top + pitch * lanes.length + LANES.margin;
   const toneOf = kind => (DEATHS.includes(kind) ? "lost-text" : "ink");
   for (const { time, kind } of times.events)
     if (time <= now) p.line(x(time), top - 7, x(time), bottom, { stroke: toneOf(kind), stroke_width: 1.5 });
@@ -140,13 +145,13 @@ export function drawTimes(p, times, now, margin, origin) {
 
   const gaps = lanes.flatMap((lane, at) => {
     const y = top + at * pitch;
-    if (at % Math.ceil(12 / pitch) === 0) p.text(0, y + tall / 2 + 4, margin.labels[at], "ink-2", 11);
+    if (at % Math.ceil(LANES.labelPitch / pitch) === 0) p.text(0, y + tall / 2 + 4, margin.labels[at], "ink-2", 11);
     return drawLane(p, lane, [now, x], y, tall);
   });
   const rebalances = times.rebalances.filter(time => time <= now);
   drawTicks(p, { since: since - origin, until: until - origin }, time => x(origin + time), bottom);
   for (const time of rebalances) rebalanceMark(p, x(time), bottom, protocol);
-  const isNarrow = p.width < margin.left + 570;
-  drawTotals(p, [times.earlier + rebalances.length, protocol], gaps, isNarrow ? 0 : margin.left, bottom + 35);
-  p.height = bottom + (isNarrow ? 71 : 39);
+  const isNarrow = p.width < margin.left + TOTALS.oneLineFrom;
+  drawTotals(p, [times.earlier + rebalances.length, protocol], gaps, isNarrow ? 0 : margin.left, bottom + TOTALS.drop);
+  p.height = bottom + (isNarrow ? TOTALS.stackedHeight : TOTALS.height);
 }

@@ -83,8 +83,8 @@ class Pace:
         self._moments = sorted(moments)  # at which the picture changes
 
     def part(self, kind: str, sentence: str, acts: list[int], is_sudden: bool = False) -> Part:
-        few = (*acts[:-1][: MOST_ACTS - 1], acts[-1])
-        return Part(self._before(acts[0]), self._at(acts[-1]), kind, sentence, few, is_sudden)
+        few = (*acts[:-1][: min(MOST_ACTS, self._most_points) - 1], acts[-1])
+        return Part(self.before(acts[0]), self._at(acts[-1]), kind, sentence, few, is_sudden)
 
     def between(self, begin: Instant, end: Instant, share: float) -> Instant:
         time = begin.time + int(share * (end.time - begin.time))
@@ -107,7 +107,7 @@ class Pace:
     def _at(self, moment: int) -> Instant:
         return Instant(moment, min(self.end.time, self._history.time_of(moment)))
 
-    def _before(self, moment: int) -> Instant:
+    def before(self, moment: int) -> Instant:
         """The instant just before a moment, so that the time chart does not show its event yet."""
         return Instant(moment - 1, max(self._at(moment).time - 1, self._at(moment - 1).time))
 
@@ -138,7 +138,7 @@ class Pace:
         points = [] if part.acts else self._way(part.begin, part.end, self._own_ms(part))
         reached = part.begin
         for moment in part.acts:
-            before = self._before(moment)
+            before = self.before(moment)
             if reached < before:
                 points += self._way(reached, before, self._way_ms(reached, before))
             reached = self._at(moment)

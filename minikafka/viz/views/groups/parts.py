@@ -26,6 +26,7 @@ LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
 MOST_TRIED = 24  # of a run's less important parts
 MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin")  # these move partitions' lines
+OPTIONAL = ("again", "freeze", "resume", "seek")  # the group does not change with these
 MERGED = ("join", "rejoin", "revoke", "assign", "unplugged", "again")  # across members
 
 Series = list[Change]  # the changes that one sentence tells
@@ -48,9 +49,17 @@ class Parts:
         for bundle in self._bundles(timers):
             new = [part for part in bundle if not any(map(part.overlaps, chosen))]
             trial = sorted(chosen + new)
+            if not new or self._has_hole(trial):
+                continue
             if self.pace.length_ms(self._with_opening(trial)) <= LONGEST_MS:
                 chosen = trial
         return self._with_opening(chosen)
+
+    def _has_hole(self, parts: list[Part]) -> bool:
+        """Whether a change between the first of these parts and the latest rebalance is untold."""
+        first = parts[0].end.moment
+        between = (part for part in self.events if first < part.end.moment <= self.plot.before)
+        return any(part.kind not in OPTIONAL and part not in parts for part in between)
 
     def _bundles(self, timers: list[Timer]) -> Iterator[list[Part]]:
         """Lists of parts that are told together or not at all, the most important first."""
@@ -65,16 +74,18 @@ class Parts:
         ends = [*focus[:1], *recent[:1], *focus[-1:], *repeats[:1]]
         main = [*ends, *pauses[:4], *firsts.values(), *lasts.values(), *focus[:MOST_TRIED]]
         yield from ([part] for part in [*main, *repeats[:4], *recent[:4]])
-        yield from map(self._events_of, self.plot.told)
+        yield from map(self._events_of, self.plot.told[:-1])
         handover = [part for part in self._handover() if part.begin >= self.pace.start]
         yield handover
         yield [part for part in handover if part.kind == "commit"]
         for episode in self.plot.episodes[::-1][:MOST_TRIED]:
             events = self._events_of(episode)
-            if not self.plot.group.readers_at(episode[0].moment - 1):
+            if episode is self.plot.episodes[0] and not self.plot.group.readers_at(
+                self.pace.start.moment
+            ):
                 events = [part for part in events if part.kind != "join"]
             yield events
-        yield from ([part] for part in [*waits, *repeats, *pauses][:MOST_TRIED])
+        yield from ([part] for part in sorted([*waits, *repeats, *pauses])[::-1][:MOST_TRIED])
 
     def _with_opening(self, parts: list[Part]) -> list[Part]:
         """The parts, after one that passes quickly through the time before them."""
@@ -156,8 +167,9 @@ class Parts:
         partition, (old, got, new, taken) = max(handovers, key=lambda pair: self._rank(*pair))
         committed = plot.committed(partition, taken)
         moment = partition.commits[plot.group.name].since(taken)
-        if self._has_sent(old, partition, committed, range(got, moment + 1)):
-            yield self.pace.part("commit", self.say.commit(old, partition, committed), [moment])
+        if sent := self._request(old, partition, committed, range(got, moment + 1)):
+            commit = self.pace.part("commit", self.say.commit(old, partition, committed), [moment])
+            yield commit._replace(begin=self.pace.before(sent))
 
         reads = sorted(chain(*plot.readings[partition].reads.values()), key=moment_of)
         before = [read for read in reads if read.consumer == old and got < read.moment < taken]
@@ -178,16 +190,16 @@ class Parts:
     def _poll(self, read: Read, sentence: str) -> Part:
         return self.pace.part("read", sentence, [read.moment])
 
-    def _has_sent(self, who: str, partition: Partition, offset: int, moments: range) -> bool:
-        """Whether a member has asked to commit this offset at one of these moments."""
+    def _request(self, who: str, partition: Partition, offset: int, moments: range) -> int | None:
+        """The last of these moments at which a member has asked to commit this offset."""
         for moment in reversed(moments):
             _, node, kind, _, what = self.plot.run.trace.events[moment]
             body = getattr(what, "body", None)
             if (node, kind) == (who, "sent") and isinstance(body, OffsetCommitRequest):
                 for (_, index), entry in partitions_of(body).items():
                     if (index, entry.committed_offset) == (partition.index, offset):
-                        return True
-        return False
+                        return moment
+        return None
 
 
 def _subject_of(change: Change) -> object:

@@ -139,7 +139,8 @@ class Sentences:
         group = self.group
         who = self.name(timer.who)
         if timer.lacks == "poll":
-            return f"{who} kept its membership, but did not call poll."
+            is_member = group.states[timer.who].at(first) == "member"
+            return f"{who} {'was still a member, but ' * is_member}did not call poll."
         if group.states[timer.who].since(last) > timer.first:
             who = f"the old {who}"
         said = f"No heartbeat came from {who}"
