@@ -53,6 +53,7 @@ def click(page, name):
 
 
 FRAMES = """({ state, width }) => filmOf(state).steps.flatMap((step, position, steps) => {
+  if (!step.sentence) return [];
   const moving = still({ ...state, width, position: Math.min(position + 0.5, steps.length - 1) });
   const { shapes } = still({ ...state, width, position });
   const isLabel = ({ tag, attributes }) => tag === "text" && !attributes.stroke;
@@ -64,7 +65,7 @@ FRAMES = """({ state, width }) => filmOf(state).steps.flatMap((step, position, s
     return [it.text, left, y - 0.75 * size, left + wide, y + 0.15 * size];
   });
   const drawn = [...shapes, ...moving.shapes].map(it => [it.text, Object.values(it.attributes)]);
-  return step.sentence ? [{ ...step, labels, drawn: drawn.join() }] : [];
+  return [{ ...step, labels, drawn: drawn.join() }];
 })"""
 
 

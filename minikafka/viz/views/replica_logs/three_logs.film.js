@@ -17,7 +17,7 @@ import { sentences } from "./three_logs.words.js";
 const STEPS = { most: 9, fewest: 3 };
 const LONGEST_MS = 30_000; // a longer film is told in fewer steps
 const MS = { step: 1200, wait: 3000, slowestTrip: 5000, untoldTrip: 800, mostUntold: 2400 };
-const WAIT_RANKS = { leader: 0.7, follower: 1.3 };
+const WAIT_RANKS = { leader: 0.7, follower: 1.3, repeat: 0.5 };
 const AFTERMATH = 0.25; // the share of the next step that passes while the sentence of a sudden step is read
 const TOGETHER = 0.75; // a message that has come this far when another one arrives is told with it
 const TRIPS_WORTH = 2; // a whole timer, or the whole growth of a log, counts as this many trips
@@ -55,11 +55,16 @@ function quietPartOf(silence, steps, messages) {
 function waitSteps(run, { messages, silences }, steps) {
   const longest = [...silences].sort((a, b) => b.to - b.from - (a.to - a.from)).slice(0, STEPS.most);
   const parts = longest.map(each => quietPartOf(each, steps, messages)).filter(({ from, to }) => to - from >= LONG_US);
-  return [...grouped(parts, part => part.after).values()].map(together => {
+  return [
+    ...grouped(
+      parts.sort((a, b) => a.after - b.after),
+      part => part.after,
+    ).values(),
+  ].map((together, i) => {
     const begins = Math.max(...together.map(part => part.from));
     const end = pointAt(run, Math.min(...together.map(part => part.to).filter(to => to > begins)));
     const running = silences.filter(({ from, to }) => from <= begins && end.time <= to);
-    const rank = running.some(each => each.isLeader) ? WAIT_RANKS.leader : WAIT_RANKS.follower;
+    const rank = running.some(each => each.isLeader) ? WAIT_RANKS.leader : WAIT_RANKS.follower + i * WAIT_RANKS.repeat;
     const words = waitWords(run, running, pointAt(run, between(begins, end.time, AFTERMATH)).moment, end.moment);
     return { ...end, begins, rank, words, isWait: true };
   });

@@ -20,7 +20,7 @@ const SHOP = { wide: 204, leastRows: 140, arrowSlope: 0.2, narrowArrowX: 8 };
 const LEFT = { narrow: 22, labels: 146, narrowLabels: 84 };
 const SPARE = { roomy: 30, tight: 14 }; // at the end of a row
 // The room between the producer and the logs, as a share of the width. Many columns need most of it for themselves.
-const WAY = { labelled: 0.135, plain: 0.12, crowded: 0.07, mostColumns: 4 };
+const WAY = { labelled: 0.135, plain: 0.11, crowded: 0.07, mostColumns: 4 };
 const BELOW = { axis: 17, deletion: 32, reader: 26, end: 5 };
 const DETOUR = 20;
 

@@ -12,11 +12,13 @@ import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { placeInList } from "./three_logs.producer.js";
 import { cellWidth, drawLossMark, drawRecord, LOST, sequenceWords } from "./three_logs.rows.js";
 import { isHeld, isInSync, sequenceOf } from "./three_logs.state.js";
+import { joined } from "./three_logs.words.js";
 
 const PARCEL = { narrowest: 52, widest: 84, padding: 10, tall: 32 };
 const ANSWER = { radius: 13, look: { fill: "commit-soft", stroke: "commit", stroke_width: 2 } };
 const STOPPED = { fill: "surface", ...DEAD }; // only a message is lost, so it differs from a lost record
 const OUTSIDE = 0.88; // the share of its time that a request spends outside the row, where it hides nothing
+const NEAR = 0.1; // requests whose shares differ by less are drawn as one
 const CLEARANCE = 7; // between a message and the cut that stops it
 const OPACITY = 0.97; // a message may pass over a label
 
@@ -39,8 +41,8 @@ function stopOn(way, barrier, wide) {
 }
 
 // A request leaves its line in the producer's box. If it is written, it goes on to its place in the log.
-function requestTrip(p, { number, attempt, to, barrier }) {
-  const write = p.run.writes[number];
+function requestTrip(p, { number, attempt, to, barrier }, others) {
+  const write = joined([number, ...others.map(each => each.number)].map(each => p.run.writes[each]));
   const parcel = parcelOf(write, sequenceOf(p.run, number));
   const stop = stopOn(p.wayTo(to, REQUESTS), barrier, parcel.wide);
   const cell = p.run.logs[to]?.find(each => each.write === number && each.since === attempt.written);
@@ -108,19 +110,36 @@ function isInPicture(p, { kind, from, to, left, arrived }) {
   return kind in TRIPS && hasRow(from) && hasRow(to) && left <= p.moment && p.moment < (arrived ?? Infinity);
 }
 
-export function drawTrips(p, messages) {
-  const current = messages.filter(message => isInPicture(p, message)).sort((a, b) => a.left - b.left);
-  const drawings = new Map(); // of several messages at one place, only the last is drawn
-  for (const message of p.isToScale ? current.filter(isFirstOfBatch) : current) {
+// The messages in groups that are drawn as one, each with the `share` of its first.
+function convoysOf(p, messages) {
+  const convoys = [];
+  for (const message of messages) {
     const share = between(shareAt(message, p.time), 1, p.progressOf("entry", message.arrived ?? null));
     const isStopped = message.barrier && share === BARRIER;
     if (isStopped && !stays(p, message)) continue;
-    const trip = TRIPS[message.kind](p, message);
-    const [x, y] = pointOf(trip, message.barrier, share);
+    const isAlike = first =>
+      ["kind", "to", "barrier", "isLost"].every(key => first[key] === message[key]) && first.number !== message.number;
+    const own =
+      message.kind === "request" && convoys.find(each => isAlike(each.first) && Math.abs(each.share - share) < NEAR);
+    if (own) own.others.push(message);
+    else convoys.push({ first: message, others: [], share, isStopped });
+  }
+  return convoys;
+}
+
+export function drawTrips(p, messages) {
+  const current = messages.filter(message => isInPicture(p, message)).sort((a, b) => a.left - b.left);
+  const drawings = new Map(); // of several messages at one place, only the last is drawn
+  for (const { first, others, share, isStopped } of convoysOf(
+    p,
+    p.isToScale ? current.filter(isFirstOfBatch) : current,
+  )) {
+    const trip = TRIPS[first.kind](p, first, others);
+    const [x, y] = pointOf(trip, first.barrier, share);
     const point = [Math.max(x, trip.wide / 2 + 1), y];
-    const isOnLink = isStopped && message.attempt; // the producer's link has room for only one
-    const place = isOnLink ? message.attempt.to : point.map(Math.round).join();
-    drawings.set(place, () => drawTrip(p, trip, point, isStopped && message.isLost));
+    const isOnLink = isStopped && first.attempt; // the producer's link has room for only one
+    const place = isOnLink ? first.attempt.to : point.map(Math.round).join();
+    drawings.set(place, () => drawTrip(p, trip, point, isStopped && first.isLost));
   }
   for (const draw of drawings.values()) p.faded(OPACITY, draw);
 }
