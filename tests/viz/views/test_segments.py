@@ -402,7 +402,7 @@ def test_it_draws_what_the_recovery_of_a_tiny_broker_has_cut_off(whole, rest):
     broker.restart()
     sim.run(100)
     cut = Segments(sim).log["steps"][-1]["cut"]
-    assert (cut["cause"], cut["offsets"]) == ("A power failure", [whole, 4])
+    assert (cut["cause"], cut["offsets"]) == ("power", [whole, 4])
     assert cut["torn"] == ([rest, 71] if rest else [])
 
 
@@ -419,6 +419,71 @@ def test_a_purged_file_is_not_measured_against_a_later_limit():
     sim.admin().alter_configs({("topic", "meals"): {"retention.ms": 20_000}})
     labels = " ".join(labels_of(Segments(sim)))
     assert "had another limit then" in labels and "retention.ms:" not in labels
+
+
+def aged_shop():
+    """A log with files that were closed and deleted by age."""
+    return shop(4, pause_ms=2_500, segment_ms=2_000, retention_ms=5_000)[0]
+
+
+@pytest.mark.parametrize(
+    ("resource", "configs"),
+    [
+        (("topic", "meals"), {"delete.retention.ms": 1_234}),
+        (("topic", "meals"), {"retention.bytes": 10**9}),
+        (("topic", "meals"), {"segment.index.bytes": 10**6}),
+        (("topic", "meals"), {"segment.bytes": 10**7}),
+        (
+            ("broker", ""),
+            {"log.retention.ms": 10**6, "log.roll.ms": 10**6},
+        ),  # the topic has its own
+        (("broker", "1"), {"log.segment.delete.delay.ms": 5}),
+    ],
+)
+def test_another_config_changes_no_reason_and_no_limit(resource, configs):
+    sim = aged_shop()
+    sim.admin().alter_configs({resource: configs})
+    assert {
+        "deleted: its newest record was older than retention.ms",
+        "closed: older than segment.ms",
+        "retention.ms: 5 s",
+    } <= {*steps_of(Segments(sim))[-1]["labels"]}
+
+
+def test_a_limit_that_has_its_old_value_again_is_not_another_limit():
+    sim = aged_shop()
+    for retention_ms in 60_000, 5_000:
+        sim.admin().alter_configs({("topic", "meals"): {"retention.ms": retention_ms}})
+    assert "another limit" not in Segments(sim).svg()
+
+
+def test_a_span_has_the_limits_of_its_own_time():
+    sim = aged_shop()
+    until_ms = sim.now / 1_000
+    sim.admin().alter_configs({("topic", "meals"): {"retention.ms": 60_000}})
+    view = Segments(sim, until_ms=until_ms)
+    assert "retention.ms = 5 s" in view.settings and "retention.ms: 5 s" in view.svg()
+    assert "another limit" not in view.svg() and "another limit" in Segments(sim).svg()
+
+
+def test_a_changed_broker_default_is_another_limit_in_any_unit():
+    sim = mk.Simulator(seed=1)
+    sim.broker(log_retention_minutes=1, log_retention_check_interval_ms=10_000)
+    sim.producer().send("orders", b"tea").result()
+    sim.run(80_000)
+    sim.admin().alter_configs({("broker", ""): {"log.retention.ms": 60_000}})
+    assert "another limit" not in Segments(sim).svg()
+    sim.admin().alter_configs({("broker", ""): {"log.retention.ms": 600_000}})
+    assert "another limit" in Segments(sim).svg()
+
+
+def test_a_roll_for_the_compaction_lag_is_not_blamed_on_segment_ms():
+    sim, producer = shop(0, cleanup_policy="compact", max_compaction_lag_ms=1_000)
+    for _ in range(2):
+        producer.send("meals", b"tea", key=b"ann").result()
+        sim.run(1_500)
+    view = Segments(sim)
+    assert "in 2 files" in view.text() and "segment.ms" not in view.svg()
 
 
 @pytest.mark.slow

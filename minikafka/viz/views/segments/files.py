@@ -13,17 +13,17 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterator
 from itertools import accumulate, pairwise
 from operator import attrgetter
 from typing import Any, NotRequired, TypedDict, TypeVar
 
-from minikafka.engine.log.config import LogConfig
+from minikafka.engine.log.config import UNLIMITED, LogConfig
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.history import NOT_YET, Copy, Partition, Segment, cluster_of
 from minikafka.simulator.account.log_history import Timeline
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
 from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_text, texts_of
+from minikafka.viz.views.segments.configs import configs_of
 
 T = TypeVar("T")
 MOST_FILES = 4
@@ -32,8 +32,8 @@ FEW_FILES = 3
 MOST_BOXES = 120
 MOST_ENTRIES = 20
 MOST_VALUES = 12
-POWER_FAILURE = "A power failure"
-RETENTIONS = ("retention.ms", "retention.bytes")
+RETENTIONS = {"retention.ms": "ms", "retention.bytes": "bytes"}
+"""The reasons that the broker reports when retention deletes a file, each with its unit."""
 SETTINGS = (
     "segment_bytes", "internal_segment_bytes", "segment_ms", "index_interval_bytes",
     "retention_ms", "retention_bytes", "flush_messages", "flush_ms",
@@ -51,6 +51,7 @@ class File(TypedDict):
     entries: int  # how many its index has, even if `index` is only a sample
     records: NotRequired[list[list[Texts]]]  # the keys and values of each batch, if they are few
     deleted: NotRequired[str]  # why it was deleted, such as "retention.ms"
+    hadOtherLimit: NotRequired[bool]  # the limit that deleted it has changed since
     flushed: NotRequired[list[int]]  # an offset and a place, up to which it is on the disk
     closed: NotRequired[str | None]  # why: "size", "time" or "other"; None for the active file
 
@@ -58,7 +59,7 @@ class File(TypedDict):
 class Cut(TypedDict):
     """The removal of a log's last batches by a truncation, a power failure or a recovery."""
 
-    cause: str  # the subject of its sentence, such as "A truncation"
+    cause: str  # "truncation", "power" or "recovery"
     offsets: list[int]  # the new end, and the old one
     base: int  # of the file that has the new end
     place: int  # the byte position of the new end in that file
@@ -69,15 +70,27 @@ class Cut(TypedDict):
 
 
 class Step(TypedDict):
-    kind: str  # "begin", "open", "delete", "crash", "cut" or "end"
-    moment: int
-    row: int  # of the file that the step is about
+    """A log's state after an event.
+
+    Its `kind` is "begin" or "end"; "open" or "delete" for a file; "crashed", "killed", "stopped" or
+    "started" for the broker; "cut"; "trim" for DeleteRecords; "limit" for a change of retention; or
+    "way" for a state between two such events.
+    """
+
+    kind: str
+    time: int  # in µs
     files: list[File]
     start: int  # the log start offset
     end: int  # the log end offset
     count: int  # of all files, including those without a row
+    opened: int  # how many files the log has had so far
+    removed: int  # how many files were deleted so far in the span
+    appended: list[int]  # how many batches the log has got so far, and their bytes
     expired: int  # how many files retention has deleted so far in the span
     cut: Cut | None  # the latest so far, if any
+    loss: Cut | None  # the batches that a power failure has destroyed, until recovery cuts them off
+    recovers: bool  # the broker has just started, and is about to check the log
+    down: str  # "crashed", "killed" or "stopped" if the broker is not running, or else ""
     isOff: bool  # the broker has lost power, and has not restarted
     death: str  # how the broker died before the cut, or else last: "crashed", "killed" or ""
 
@@ -113,25 +126,27 @@ class Files:
         self.host: Any = next(host for host in hosts if host.name == self.broker)
         self.is_tiny = hasattr(self.host.node, "parts")
 
-        self.config = self._config()
-        self.roll_changed_us = self.configured_us("segment")
-        self.retention_changed_us = {name: self.configured_us(name) for name in RETENTIONS}
-
-        swaps = self._moments("segments_swapped")
+        swaps = self.moments("segments_swapped")
         self.last = swaps[0] - 1 if swaps else run.last
         if self.last < run.before:
             raise Missing("Compaction has rewritten these files. Draw them with SegmentBrowser.")
         self.span = range(run.before + 1, self.last + 1)
+        self.configs = self._configs()
+        self.config = self.configs.at(run.last)
 
         self.segments = [each for each in self.log.segments if each.opened <= self.last]
         self.kept = self._segments_at(self.last)
         self.gone = [each for each in self.segments if each.removed in self.span]
         self.copies = self._copies_by_file()
+        self.appends = [copy.appended for copy in self.log.copies]
+        self.appended_bytes = [0, *accumulate(copy.batch.size_bytes for copy in self.log.copies)]
 
         self.cuts = list(filter(self._is_cut, self._possible_cuts()))
-        self.crashes = self._moments("crashed")
-        self.starts = self._moments("started")
-        self.deaths = self._moments("crashed", "killed")
+        self.crashes = self.moments("crashed")
+        self.starts = self.moments("started")
+        self.deaths = self.moments("crashed", "killed")
+        self.ends = self.moments("crashed", "killed", "stopped")
+        self.recoveries = self.moments("recovered")
         self.flushes = self._flushes()
 
     @property
@@ -186,41 +201,41 @@ class Files:
         chosen = first_few(wanted, MOST_FILES if len(set(wanted)) <= MOST_FILES else FEW_FILES)
         return sorted(chosen, key=attrgetter("opened"))
 
-    def steps(self, segments: list[Segment]) -> Iterator[Step]:
-        """The log's state at each step: a file begins or goes, a crash, a cut, and the end."""
-        changes = {}
-        if self.crashes:
-            changes[self.crashes[-1]] = ("crash", 0)
-        for row, segment in enumerate(segments):
-            changes[self._beginning_of(segment)] = ("open", row)
-            changes[segment.removed] = ("delete", row)
-        if self.cuts:
-            changes[self.cuts[-1]] = ("cut", 0)
-        if self.log.end.at(self.run.before) > 0:
-            yield self._step(segments, self.run.before, "begin")
-        for moment, (kind, row) in sorted(changes.items()):
-            if moment in self.span:
-                yield self._step(segments, moment, kind, row)
-        yield self._step(segments, self.last, "end")
-
-    def _step(self, segments: list[Segment], moment: int, kind: str, row: int = 0) -> Step:
-        files = [self._file(each, moment) for each in segments if each.opened <= moment]
-        reasons = [self.why_deleted(each) for each in self.gone if each.removed <= moment]
+    def step(self, rows: list[Segment], moment: int, kind: str) -> Step:
+        gone = [file for file in self.gone if file.removed <= moment]
         cut = _latest(self.cuts, moment)
         death = _latest(self.deaths, moment if cut < 0 else cut)
+        start = _latest(self.starts, moment)
+        end = _latest(self.ends, moment)
+        checked = [_latest(self.starts, recovery) for recovery in self.recoveries]
         return Step(
             kind=kind,
-            moment=moment,
-            row=row,
-            files=list(map(_thinned, files)),
+            time=self._time_of(moment, kind),
+            files=[self._drawn(file, moment) for file in rows if file.opened <= moment],
             start=self.log.start.at(moment),
             end=self.log.end.at(moment),
             count=len(self._segments_at(moment)),
-            expired=sum(reason.startswith("retention") for reason in reasons),
+            opened=sum(file.opened <= moment for file in self.segments),
+            removed=len(gone),
+            appended=self.appended_until(moment),
+            expired=sum(self.why_deleted(file) in RETENTIONS for file in gone),
             cut=self._cut(cut) if cut >= 0 else None,
+            loss=self._loss(moment),
+            recovers=moment in checked,
+            down=self.events[end].kind if end > start else "",
             death=self.events[death].kind if death >= 0 else "",
-            isOff=_latest(self.crashes, moment) > _latest(self.starts, moment),
+            isOff=_latest(self.crashes, moment) > start,
         )
+
+    def appended_until(self, moment: int) -> list[int]:
+        """How many batches the log has got up to a moment, and their bytes."""
+        count = bisect_right(self.appends, moment)
+        return [count, self.appended_bytes[count]]
+
+    def _time_of(self, moment: int, kind: str) -> int:
+        if kind == "end" and moment == self.run.last:
+            return self.run.until
+        return max(self.run.since, self.run.history.time_of(max(0, moment)))
 
     # --- files ---
     def _segments_at(self, moment: int) -> list[Segment]:
@@ -240,7 +255,7 @@ class Files:
             copies[self.segments[place]].append(copy)
         return copies
 
-    def _beginning_of(self, segment: Segment) -> int:
+    def beginning_of(self, segment: Segment) -> int:
         """The moment at which the picture first shows a file.
 
         The log's first file, and a file that is opened for a batch, appear with their first batch.
@@ -254,6 +269,19 @@ class Files:
         """The batches in a file at a moment. A deleted file keeps the batches that it had last."""
         seen = min(moment, segment.removed - 1)
         return [copy for copy in self.copies[segment] if copy.appended <= seen < copy.removed]
+
+    def _drawn(self, segment: Segment, moment: int) -> File:
+        """A file, reduced to a sample of its batches' edges and index entries if it is large.
+
+        Its final size decides, so that its boxes and their labels do not change while it grows.
+        """
+        file, final = self._file(segment, moment), self._file(segment, self.last)
+        file["index"] = sample(file["index"], MOST_ENTRIES, final["entries"])
+        for edges in file["offsets"], file["places"]:
+            edges[:-1] = sample(edges[:-1], MOST_BOXES, final["batches"])
+        if "records" not in final:
+            file.pop("records", None)
+        return file
 
     def _file(self, segment: Segment, moment: int) -> File:
         copies = self.copies_in(segment, moment)
@@ -273,15 +301,19 @@ class Files:
             file["records"] = [list(map(texts_of, batch.records)) for batch in batches]
         if segment.removed <= moment:
             file["deleted"] = self.why_deleted(segment)
+            file["hadOtherLimit"] = self.had_other_limit(segment)
             return file
 
         later = [each for each in self._segments_at(moment) if each.opened > segment.opened]
         file["closed"] = self._why_rolled(copies, later[0]) if later else None
-        is_at_risk = segment is self.kept[-1] or moment in self.crashes
+        is_at_risk = segment is self.kept[-1] or self._is_active_at_a_crash(segment)
         if self.flushes and is_at_risk and not later:
             safe = bisect_right(offsets, self.flushes.at(moment), lo=1) - 1
             file["flushed"] = [offsets[safe], places[safe]]
         return file
+
+    def _is_active_at_a_crash(self, segment: Segment) -> bool:
+        return any(self._segments_at(crash)[-1:] == [segment] for crash in self.crashes[-1:])
 
     def _index(self, copies: list[Copy], places: list[int]) -> list[list[int]]:
         """A file's index entries, each with an offset and a byte position.
@@ -300,25 +332,34 @@ class Files:
         return index
 
     def why_deleted(self, segment: Segment) -> str:
-        """Why a file was deleted. It is "retention before" if the limit has changed since."""
-        event = self.events[segment.removed]
-        reason = str(event.what.get("reason", "other"))
-        if event.time < self.retention_changed_us.get(reason, 0):
-            return "retention before"
-        return reason
+        """The reason that the broker has reported for deleting a file."""
+        return str(self.events[segment.removed].what.get("reason", "other"))
+
+    def had_other_limit(self, segment: Segment) -> bool:
+        """Whether retention has deleted a file by a limit that has another value in the end."""
+        name = self.why_deleted(segment)
+        if name not in RETENTIONS:
+            return False
+        return self.limit_at(name, segment.removed) != self.limit_at(name, self.run.last)
+
+    def limit_at(self, name: str, moment: int) -> int:
+        """The value of one of the `RETENTIONS`."""
+        config = self.configs.at(moment)
+        return config.retention_ms if name == "retention.ms" else config.retention_bytes
 
     def _why_rolled(self, copies: list[Copy], following: Segment) -> str:
         """Why a file was closed: "size", "time" or "other".
 
-        The trace gives no reason, so a limit is named only if the next batch has exceeded it.
+        The trace gives no reason, so a limit is named only if the next batch has exceeded it, and
+        if it still has the value that it had then.
         """
         history = self.run.history
         batch = history.appended.get(following.opened + 1)
-        had_other_limits = history.time_of(following.opened) < self.roll_changed_us
-        if batch is None or not copies or had_other_limits:
+        then = self.configs.at(following.opened)
+        if batch is None or not copies:
             return "other"
-        if _size_of(copies) + batch.size_bytes > self.config.roll_bytes:
-            return "size"
+        if _size_of(copies) + batch.size_bytes > then.roll_bytes:
+            return "size" if then.roll_bytes == self.config.roll_bytes else "other"
         first = copies[0].batch
         if not first.data or not batch.data:
             return "other"
@@ -326,7 +367,7 @@ class Files:
             history.on_clock(read_header(each.data).max_timestamp, following.opened)
             for each in (first, batch)
         )
-        return "time" if last_ms - first_ms > self.config.roll_ms else "other"
+        return "time" if last_ms - first_ms > then.segment_ms == self.config.segment_ms else "other"
 
     # --- cuts ---
     def _possible_cuts(self) -> list[int]:
@@ -336,14 +377,14 @@ class Files:
         """
         if self.is_tiny:
             return [moment for moment, _ in self.log.end if moment <= self.run.last]
-        return self._moments("recovered", "truncate")
+        return self.moments("recovered", "truncate")
 
     def _found_bytes(self, cut: int) -> int:
         """How many bytes recovery has found after the last intact batch."""
         if not self.is_tiny or self.events[cut].kind == "truncate":
             return int(self.events[cut].what.get("truncated_bytes", 0))
         since = _latest(self.deaths, cut)
-        moments = [moment for moment in self._moments("cut_off") if since < moment <= cut]
+        moments = [moment for moment in self.moments("cut_off") if since < moment <= cut]
         return sum(self.events[moment].what["size_bytes"] for moment in moments)
 
     def _is_cut(self, moment: int) -> bool:
@@ -367,9 +408,16 @@ class Files:
             place=_size_of(self.copies_in(active, moment)),
             bytes=_size_of(removed),
             torn=[found_bytes, first_bytes] if is_torn else [],
-            wasInMemory=cause == POWER_FAILURE and found_bytes < first_bytes,
+            wasInMemory=cause == "power" and found_bytes < first_bytes,
             isLost=bool(writes) and all(write.lost for write in writes),
         )
+
+    def _loss(self, moment: int) -> Cut | None:
+        """The next cut, if its batches are missing from the disk since an earlier power failure."""
+        for cut in self.cuts[bisect_right(self.cuts, moment) :][:1]:
+            if _latest(self.crashes, cut) <= moment and (loss := self._cut(cut))["wasInMemory"]:
+                return loss
+        return None
 
     def _flushes(self) -> Timeline[int] | None:
         """The offset up to which the log is on the disk at each moment; None if it does not matter.
@@ -378,27 +426,28 @@ class Files:
         For the tiny Kafka it is always None.
         """
         has_died = len(self.partition.logs) == 1 and self.deaths
-        if self.is_tiny or not (has_died or "flush" in self.settings):
+        asks = min(self.config.flush_messages, self.config.flush_ms) < UNLIMITED
+        if self.is_tiny or not (has_died or asks):
             return None
         flushed = Timeline(0)
-        for moment in self._moments("flush", "recovered", "truncate"):
+        for moment in self.moments("flush", "recovered", "truncate"):
             event = self.events[moment]
             if event.kind == "flush":
                 flushed.set(moment, max(flushed.last, event.what["offset"]))
-            elif self._is_cut(moment) or self._why_cut(moment) == POWER_FAILURE:
+            elif self._is_cut(moment) or self._why_cut(moment) == "power":
                 flushed.set(moment, self.log.end.at(moment))
         return flushed
 
     def _why_cut(self, moment: int) -> str:
         if self.events[moment].kind == "truncate":
-            return "A truncation"
+            return "truncation"
         start = _latest(self.starts, moment)
         previous_start = _latest(self.starts, start - 1)
         has_crashed = _latest(self.crashes, moment) > previous_start
-        return POWER_FAILURE if has_crashed else "Recovery"
+        return "power" if has_crashed else "recovery"
 
     # --- the broker ---
-    def _moments(self, *kinds: str) -> list[int]:
+    def moments(self, *kinds: str) -> list[int]:
         """The moments of the events of these kinds that concern this log or its whole broker."""
         moments = []
         for moment, event in self.run.events_so_far(*kinds):
@@ -408,22 +457,10 @@ class Files:
                 moments.append(moment)
         return moments
 
-    def _config(self) -> LogConfig:
-        node = self.host.node
+    def _configs(self) -> Timeline[LogConfig]:
         if self.is_tiny:
-            return LogConfig(segment_bytes=node.config.log_segment_bytes)
-        key = self.partition.topic, self.partition.index
-        replica = hasattr(node, "replicas") and node.replicas.find(*key)
-        return replica.log.config if replica else LogConfig()
-
-    def configured_us(self, word: str) -> int:
-        """The time of the last change to a setting with this word in its name, or 0 without one."""
-        for event in reversed(self.run.trace.of("config_changed")):
-            what = event.what
-            applies = what["resource"] == self.partition.topic or what["config"].startswith("log.")
-            if applies and word in what["config"]:
-                return int(event.time)
-        return 0
+            return Timeline(LogConfig(segment_bytes=self.host.node.config.log_segment_bytes))
+        return configs_of(self.run.trace, self.host, self.partition)
 
 
 def walk(file: File, start: int, offset: int) -> Search:
@@ -445,17 +482,9 @@ def walk(file: File, start: int, offset: int) -> Search:
     )
 
 
-def _thinned(file: File) -> File:
-    """Reduce a large file to a sample of its batches' edges and of its index entries."""
-    file["index"] = _sample(file["index"], MOST_ENTRIES)
-    for edges in file["offsets"], file["places"]:
-        edges[:-1] = _sample(edges[:-1], MOST_BOXES)
-    return file
-
-
-def _sample(values: list[T], most: int) -> list[T]:
-    stride = len(values) // most + 1
-    return values[::stride]
+def sample(values: list[T], most: int, final_count: int = 0) -> list[T]:
+    """At most `most` evenly spaced values of a list, which may yet grow to `final_count`."""
+    return values[:: max(len(values), final_count) // most + 1]
 
 
 def _size_of(copies: list[Copy]) -> int:

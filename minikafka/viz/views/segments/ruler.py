@@ -30,6 +30,8 @@ class Bar(TypedDict):
     base: int  # the offset in its first file's name
     count: int  # of files
     isDeleted: bool
+    isEmpty: bool  # it has no record, and so no age
+    moved: int  # how far it has moved since it was deleted
 
 
 class Ruler(TypedDict):
@@ -45,18 +47,24 @@ class Rulers:
     def __init__(self, files: Files) -> None:
         self._files = files
         self._stamps = {copy: self._date_us(copy) for copy in files.log.copies}
-        self._configured_us = files.configured_us("retention")
-        self._reasons = [files.why_deleted(each) for each in files.gone]
+        self._end_us = files.run.until
+        if files.last < files.run.last:
+            self._end_us = files.run.history.time_of(files.last)
+        self._reach = {
+            unit: max((bar["far"] for bar in self._bars(unit, files.last, self._end_us)), default=0)
+            for unit in RETENTIONS.values()
+        }
+        self._outdated = {file.base for file in files.gone if files.had_other_limit(file)}
         self.unit = self._choose_unit()
 
-    def at(self, moment: int) -> Ruler:
-        bars = self._bars(self.unit, moment)
+    def at(self, moment: int, now: int) -> Ruler:
+        bars = self._bars(self.unit, moment, now)
         stride = ceil(len(bars) / MOST_BARS)
         merged = []
         for _, group in groupby(bars, key=lambda bar: bar["isDeleted"]):
             alike = list(group)
             merged += [_merged(alike[at : at + stride]) for at in range(0, len(alike), stride)]
-        limit = self._limit(self.unit, moment)
+        limit = self._limit(self.unit, moment, bars)
         backdated = self._backdated_us(moment)
         if self.unit != "ms" or limit is None or backdated < limit / 2:
             backdated = 0
@@ -69,12 +77,13 @@ class Rulers:
 
     def _choose_unit(self) -> str:
         files = self._files
-        for reason in reversed(self._reasons):
+        for reason in map(files.why_deleted, reversed(files.gone)):
             if reason in RETENTIONS:
-                return reason.removeprefix("retention.")
-        limits = {unit: self._limit(unit, files.last) for unit in ("ms", "bytes")}
+                return RETENTIONS[reason]
         shares = {
-            unit: self._share(unit, limit) for unit, limit in limits.items() if limit is not None
+            unit: self._reach[unit] / max(1, limit)
+            for unit in RETENTIONS.values()
+            if (limit := self._limit(unit, files.last, [])) is not None
         }
         if shares:
             return max(shares, key=lambda unit: shares[unit])
@@ -82,30 +91,25 @@ class Rulers:
             return "ms"
         return "bytes" if len(files.kept + files.gone) > MOST_FILES else ""
 
-    def _limit(self, unit: str, moment: int) -> int | None:
-        """The retention limit, or None if it is off, far away, or had another value at the time."""
-        config = self._files.config
+    def _limit(self, unit: str, moment: int, bars: list[Bar]) -> int | None:
+        """The retention limit at a moment, or None if it is off or far away.
+
+        It is None too if it has been raised beyond a file that the earlier limit has deleted.
+        """
+        config = self._files.configs.at(moment)
         limit = config.retention_ms * MS if unit == "ms" else config.retention_bytes
-        deletes = limit >= 0 and "delete" in config.cleanup_policy and not self._files.is_tiny
-        if not deletes or self._time_of(moment) < self._configured_us:
+        if limit < 0 or "delete" not in config.cleanup_policy or self._files.is_tiny:
             return None
-        is_raised = any(
-            bar["isDeleted"] and bar["near"] < limit for bar in self._bars(unit, moment)
-        )
-        if is_raised and "retention before" in self._reasons:
-            return None
-        return limit if self._share(unit, limit) >= NEAR else None
+        within = {bar["base"] for bar in bars if bar["isDeleted"] and bar["near"] < limit}
+        is_near = self._reach[unit] / max(1, limit) >= NEAR
+        return limit if is_near and not within & self._outdated else None
 
-    def _share(self, unit: str, limit: int) -> float:
-        """The fraction of a retention limit that the log has reached in the end."""
-        return max(bar["far"] for bar in self._bars(unit, self._files.last)) / max(1, limit)
-
-    def _bars(self, unit: str, moment: int) -> list[Bar]:
-        now = self._time_of(moment)
+    def _bars(self, unit: str, moment: int, now: int) -> list[Bar]:
         bars = []
         far = 0
         for segment, copies in reversed(self._contents(moment).items()):
             is_deleted = segment.removed <= moment
+            kept = copies
             if unit == "ms":
                 start = 0 if is_deleted else self._files.log.start.at(moment)
                 kept = [copy for copy in copies if copy.batch.end > start]
@@ -116,8 +120,25 @@ class Rulers:
             else:
                 near = far
                 far += sum(copy.batch.size_bytes for copy in copies)
-            bars.append(Bar(far=far, near=near, base=segment.base, count=1, isDeleted=is_deleted))
+            moved = self._moved(unit, segment.removed, moment, now) if is_deleted else 0
+            bars.append(
+                Bar(
+                    far=far,
+                    near=near,
+                    base=segment.base,
+                    count=1,
+                    isDeleted=is_deleted,
+                    isEmpty=not kept,
+                    moved=moved,
+                )
+            )
         return bars[::-1]
+
+    def _moved(self, unit: str, since: int, moment: int, now: int) -> int:
+        files = self._files
+        if unit == "ms":
+            return now - files.run.history.time_of(since)
+        return files.appended_until(moment)[1] - files.appended_until(since)[1]
 
     def _contents(self, moment: int) -> dict[Segment, list[Copy]]:
         """The batches of each file that exists, or was deleted from the log's start in the span."""
@@ -129,10 +150,6 @@ class Rulers:
             if each.opened <= moment and (moment < each.removed or has_expired):
                 contents[each] = files.copies_in(each, moment)
         return contents
-
-    def _time_of(self, moment: int) -> int:
-        run = self._files.run
-        return run.until if moment == run.last else run.history.time_of(moment)
 
     def _stamp_us(self, copy: Copy, moment: int) -> int:
         """A batch's timestamp, in µs since the run began.
@@ -157,4 +174,4 @@ class Rulers:
 def _merged(bars: list[Bar]) -> Bar:
     far = max(bar["far"] for bar in bars)
     near = min(bar["near"] for bar in bars)
-    return bars[0] | {"far": far, "near": near, "count": len(bars)}
+    return bars[0] | {"far": far, "near": near, "count": len(bars), "moved": bars[-1]["moved"]}

@@ -26,6 +26,7 @@ from minikafka.viz.views.segments.files import (
     Step,
     walk,
 )
+from minikafka.viz.views.segments.moments import moments_of
 from minikafka.viz.views.segments.ruler import Ruler, Rulers
 from minikafka.viz.views.view import ClickedView, Part
 from minikafka.viz.views.waiting import empty_text
@@ -50,7 +51,7 @@ class Scene(TypedDict):
     limit: int  # the size of a full file, in bytes
     files: list[File]  # in the last step
     steps: list[Step]
-    rulers: dict[str, Ruler]  # by the moment of each step, or empty
+    rulers: dict[str, Ruler]  # by the index of each step, or empty
     searches: list[Search] | dict[str, Search]  # by offset
     compacted: NotRequired[int]  # how many records the cleaner has removed after the last step
     later: NotRequired[int]  # how many offsets the log has got since then
@@ -148,17 +149,16 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         files = Files(run, _most_eventful(run))
         self._files = files
         chosen = files.choose(self.offset)
-        steps = list(files.steps(chosen))
+        moments = moments_of(files, chosen, is_replayed=self.offset is None)
+        steps = [files.step(chosen, moment, kind) for moment, kind in moments]
         last = steps[-1]
-        rulers = Rulers(files)
-        moments = [step["moment"] for step in steps if rulers.unit and self.offset is None]
         scene = Scene(
             name=files.partition.name,
             broker=files.broker,
             limit=files.config.roll_bytes,
             files=last["files"],
             steps=steps,
-            rulers={str(moment): rulers.at(moment) for moment in moments},
+            rulers=_rulers(files, moments, steps) if self.offset is None else {},
             searches=self._searches(),
         )
         if files.last < run.last:
@@ -273,6 +273,15 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             return walk(file, 0, found) | Search(whyNotDrawn=why)
         _, start = reads[0]
         return walk(file, start, found)
+
+
+def _rulers(files: Files, moments: list[tuple[int, str]], steps: list[Step]) -> dict[str, Ruler]:
+    rulers = Rulers(files)
+    return {
+        str(index): rulers.at(moment, steps[index]["time"])
+        for index, (moment, _) in enumerate(moments)
+        if rulers.unit
+    }
 
 
 def _notes(files: Files, drawn: list[File]) -> Iterator[str]:
