@@ -50,7 +50,7 @@ def _changes(trace: Trace, host: Any, topic: str) -> Iterator[tuple[int, Resourc
     A broker does not report what has changed while it was down, so other nodes' reports count then.
     """
     is_running = False
-    names = set()
+    names: set[str] = set()
     for moment, event in enumerate(trace.events):
         is_own = event.node == host.name
         if is_own and event.kind in ("started", "stopped", "killed", "crashed"):

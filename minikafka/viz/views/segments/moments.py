@@ -14,7 +14,7 @@ from minikafka.simulator.account.log_history import ABSENT
 from minikafka.viz.views.segments.files import RETENTIONS, Files, sample
 
 MOST_SINGLES = 40
-"""Up to this many batches each get a step. More arrive in `GROUPS`, which also end at long pauses."""
+"""Up to this many batches each get a step. More arrive in `GROUPS`, which end at long pauses."""
 GROUPS = 6
 LONG_PAUSE = 0.15
 """The share of the time from the first batch to the last from which a pause is long."""

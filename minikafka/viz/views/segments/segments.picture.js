@@ -1,24 +1,23 @@
 // One frame: a heading, the ruler, and a row for each file.
 
 import { fileName, fitting, Picture, sizeText, textWidth, thousands } from "../../widgets/drawing.js";
-import { crack, DEAD, GROUNDS, pin } from "../../widgets/glyphs.js";
+import { cross, GROUNDS, pin } from "../../widgets/glyphs.js";
 import { between, clipped, pointAlong, READ, recordText, smooth, valueOf } from "../view.shapes.js";
 import { frameOf } from "./segments.frame.js";
 import { cutIn, drawBatch, dropOf, layoutOf, NAME_LEFT, scaleOf, TALL } from "./segments.layout.js";
 import { drawCut, drawSafety, LOST } from "./segments.losses.js";
 import { drawRuler } from "./segments.ruler.js";
 import { drawSearch } from "./segments.search.js";
-import { conditionText, cutText, heldText, range, REFUSALS, stateTexts } from "./segments.words.js";
+import { CHECKING, conditionText, cutText, heldText, range, REFUSALS, stateTexts } from "./segments.words.js";
 
 const IN_MEMORY = { ...GROUNDS.landing, stroke_width: 1 };
 const HEADING = { baseline: 16, size: 14, share: 0.84, mostShare: 0.9 };
+const CROSS = { gap: 16, y: 11, radius: 6 }; // after the heading, while the broker is dead
 const FRAME = { side: 3, half: TALL / 2 + 4, openEnd: 13, noteRight: 16 };
 const LABEL = { rise: 23, padding: 12, tightPadding: 4, sizeDrop: 15 };
 const PIN = { passed: 25, foot: 31, baseline: 35, gap: 6, spare: 10 };
 const GAP_SIGN = { rise: 21, wide: { x: 44, size: 16 }, narrow: { x: 3, size: 11 } };
 const SHORT_RUNWAY = 30; // for a batch that is one of many
-
-const isDead = ({ down }) => ["crashed", "killed"].includes(down);
 
 // A box has its offsets, and its keys and values if they fit.
 const batchesOf = ({ offsets, places, records }, x) =>
@@ -52,14 +51,12 @@ function drawPassedPins(p, { index }, y, x, search) {
   return [[search.entry, search.start], ...others.slice(passed.length)].sort(([a], [b]) => a - b);
 }
 
-// If a file's limit is beyond the picture, its outline stays open. That of a dead broker's active file is broken.
+// If a file's limit is beyond the picture, its outline stays open.
 function drawOutline(p, { places, closed, deleted }, y, { x, left, isNarrow, room, limit }, frame) {
   const isActive = !closed && !deleted;
-  const isBroken = isActive && isDead(frame);
-  const look = deleted ? GROUNDS.gone : { fill: "raised", stroke: "edge", ...(isBroken && DEAD) };
+  const look = deleted ? GROUNDS.gone : { fill: "raised", stroke: "edge" };
   const wide = x(Math.max(isActive || room === limit ? room : 0, places.at(-1))) - left;
   p.rect(left - FRAME.side, y - FRAME.half, wide + 2 * FRAME.side, 2 * FRAME.half, { rx: 6, ...look });
-  if (isBroken) crack(p, left - FRAME.side, y - FRAME.half, y + FRAME.half);
   if (isActive && room < limit) drawOpenEnd(p, y, isNarrow || frame.isGrowing ? 0 : wide / 8 - 6);
 }
 
@@ -119,8 +116,8 @@ function drawContents(p, file, y, scale, frame, { hasIndex, search }) {
 
 function drawFate(p, frame, row, x, [left, y]) {
   const file = frame.files[row];
-  const refusal = row === frame.files.length - 1 && REFUSALS[frame.refusal];
-  if (refusal) return p.text(left, y, fitting(refusal, p.width - left, 13, true), "ink", 13, { bold: 1 });
+  const news = row === frame.files.length - 1 && ("checked" in frame ? CHECKING : REFUSALS[frame.refusal]);
+  if (news) return p.text(left, y, fitting(news, p.width - left, 13, true), "ink", 13, { bold: 1 });
   const fate = fitting(fatesOf(file, frame.files[row - 1], x, frame), p.width - left, 12);
   p.text(left, y, fate, cutIn(file, frame) ? "lost-text" : "ink-2", 12);
 }
@@ -162,9 +159,11 @@ function drawHeading(p, { log, offset }, frame) {
   const condition = conditionText(log, frame);
   const short = condition ? log.broker + condition : log.name;
   const place = fitting([`${log.name} on ${log.broker}${condition}`], share * p.width, size) || short;
-  const plain = isDead(frame) && !("compacted" in log) ? "lost-text" : "ink";
-  const [words, colour] = frame.search ? [`Find offset ${offset}`, "read-text"] : [place, plain];
-  p.text(0, baseline, clipped(words, mostShare * p.width, size, true), colour, size, { bold: 1 });
+  const isDead = ["crashed", "killed"].includes(frame.down) && !frame.search && !("compacted" in log);
+  const words = clipped(frame.search ? `Find offset ${offset}` : place, mostShare * p.width, size, true);
+  const colour = isDead ? "lost-text" : "ink";
+  p.text(0, baseline, words, frame.search ? "read-text" : colour, size, { bold: 1 });
+  if (isDead) cross(p, textWidth(words, size, true) + CROSS.gap, CROSS.y, CROSS.radius);
 }
 
 // The `search` of a frame, and the batch that is `marked` in the end: the one that was found, or just appended.

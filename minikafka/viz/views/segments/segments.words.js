@@ -17,6 +17,7 @@ const DELETED = {
 const OLD_LIMIT = ["deleted by retention, which had another limit then", "deleted by an old limit"];
 const ROLLS = { size: "The next batch does not fit. ", time: "The file is older than segment.ms. " };
 export const REFUSALS = { size: ["the next batch does not fit", "full"], time: ["older than segment.ms", "too old"] };
+export const CHECKING = ["recovery checks each batch", "checking"];
 const CAUSES = { power: "A power failure", truncation: "A truncation", recovery: "Recovery" };
 const DOWN = { crashed: ": no power", killed: ": killed", stopped: ": shut down" };
 const DEATHS = { crashed: ", after a power failure", killed: ", after it was killed" };
