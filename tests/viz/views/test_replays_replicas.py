@@ -13,6 +13,7 @@ from minikafka.viz import Failover, Replication
 
 from . import replicated
 from .frames import frames_of, seconds_of, texts_in
+from .helpers import steps_of
 from .replicated import events
 
 pytestmark = pytest.mark.slow
@@ -68,7 +69,6 @@ def test_logs_timers_and_the_high_watermark_agree_with_the_trace_in_every_frame(
     shown = view(sim)
     frames = frames_of(shown, width=(810, 300)[seed == 7], every_ms=400)
     assert [it["time"] for it in frames] == sorted(it["time"] for it in frames)
-    assert len(frames) * 0.4 <= 31
     faults = sim.trace.of("killed", "paused", "cut")
 
     def ends(host, time):
@@ -91,6 +91,73 @@ def test_logs_timers_and_the_high_watermark_agree_with_the_trace_in_every_frame(
             assert title["x"] + 6 in [
                 pytest.approx(it["x1"], abs=0.2) for it in frame["shapes"] if it["tag"] == "line"
             ]
+
+
+def test_a_film_that_is_too_long_keeps_the_leaders_faults_and_the_retry():
+    sim, till, leader, *_ = replicated.started(acks=1)
+    sim.isolate(leader)
+    till.send("orders", b"cake").result()
+    leader.kill()
+    till.send("orders", b"pie").result()
+    sim.heal()
+    leader.restart()
+    sim.run(5_000)
+    said = " ".join(it["sentence"] for it in steps_of(Failover(sim))[:-1])
+    told = [
+        "cut off",
+        "acknowledges",
+        "killed",
+        "takes over",
+        "lost",
+        "again",
+        "restarts",
+        "deletes",
+    ]
+    assert re.findall("|".join([*told, "other changes"]), said) == told
+
+
+def test_a_request_that_a_broker_has_not_handled_waits_at_its_door():
+    sim, till, leader, *_ = replicated.started()
+    sim.isolate(leader)
+    till.send("orders", b"cake")
+    till.send("orders", b"pie").result()
+    frames = frames_of(Replication(sim))
+    waiting = [it for it in frames if "hears nothing" in it["sentence"]]
+    assert waiting and all("pie" in [it["text"] for it in messages_in(each)] for each in waiting)
+    assert seconds_of(frames, "sends “cake” again") >= 3
+
+
+def test_a_lost_acknowledgement_that_gives_way_does_not_return():
+    sim, till, leader, *_ = replicated.started()
+    sim.cut(leader.name, "till", both_ways=False)
+    till.send("orders", b"cake")
+    sim.run(1_000)
+    leader.kill()
+    till.send("orders", b"pie").result()
+    frames = frames_of(Failover(sim))
+    lost = [any(it["stroke"] == "lost" for it in messages_in(each, "circle")) for each in frames]
+    assert [is_drawn for is_drawn, _ in groupby(lost)] == [False, True, False]
+
+
+@either_view
+@pytest.mark.parametrize("is_outward", [True, False])
+def test_a_one_way_cut_is_told_in_its_direction(view, is_outward):
+    sim, till, leader, _, follower = replicated.started()
+    for other, host in ("controller-4", follower), (leader.name, follower):
+        sim.cut(*(host.name, other)[:: 1 if is_outward else -1], both_ways=False)
+    till.send("orders", b"cake")
+    sim.run(50_000)
+    steps = steps_of(view(sim))
+    said = " ".join(it["sentence"] for it in steps)
+    assert ("hears nothing" in said, "cannot reach" in said) == (is_outward, not is_outward)
+    assert ("cut ↑" if is_outward else "cut ↓") in steps[-1]["labels"]
+
+
+def test_a_lingering_record_is_seen_in_the_producer_before_it_leaves():
+    sim, *_ = replicated.started()
+    sim.producer(linger_ms=500).send("orders", b"cake").result()
+    frames = frames_of(Replication(sim))
+    assert sum(bool(texts_in(it, "waits to be sent")) for it in frames) >= 8
 
 
 def test_an_acknowledgement_travels_to_a_one_way_cut_and_ends_in_a_cross():

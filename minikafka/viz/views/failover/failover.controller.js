@@ -3,7 +3,7 @@
 import { fitting, textWidth } from "../../widgets/drawing.js";
 import { controllerRing, timerRing } from "../../widgets/glyphs.js";
 import { duration } from "../view.shapes.js";
-import { hasHeir, isUnheard, LONG_US, missingMajority, timeOf } from "../replica_logs/three_logs.state.js";
+import { hasHeir, isHeld, isUnheard, LONG_US, missingMajority, timeOf } from "../replica_logs/three_logs.state.js";
 import { shortageOf, who, whoOf } from "../replica_logs/three_logs.words.js";
 
 const BAND = { tall: 38, baseline: 24, inset: 10, wordsLeft: 100 };
@@ -24,6 +24,7 @@ function controllerWords({ run, moment }, failure, isSilent) {
   if (down.length) return [`cannot decide: no majority without ${whoOf(down)}`, "has no majority"];
   if (!isSilent) return ["chooses the leader"];
   const old = who(failure.old);
+  if (!isUnheard(run, failure.old, moment, isHeld)) return [`cannot reach ${old}`];
   if (hasHeir(run, failure.old, moment)) return [`misses the heartbeats of ${old}`, `misses ${old}`];
   return [`misses ${old}, and no other replica is in sync`, "finds no replica in sync"];
 }

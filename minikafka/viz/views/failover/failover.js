@@ -14,14 +14,14 @@ import { drawProducer } from "../replica_logs/three_logs.producer.js";
 import { drawBroker, drawChange, drawTimers } from "../replica_logs/three_logs.rows.js";
 import { silencesOf } from "../replica_logs/three_logs.silences.js";
 import { grouped, harmOf, listedWrites, momentBefore } from "../replica_logs/three_logs.state.js";
-import { replicaSteps, writeSteps } from "../replica_logs/three_logs.steps.js";
+import { RANK, replicaSteps } from "../replica_logs/three_logs.steps.js";
+import { writeSteps } from "../replica_logs/three_logs.writes.js";
 import { drawTrips } from "../replica_logs/three_logs.trips.js";
 import { leaderWords, named, sentences } from "../replica_logs/three_logs.words.js";
 import { drawController, drawVoters } from "./failover.controller.js";
 import { drawParting, firstPartingOf, RIBBON } from "./failover.parting.js";
 import { failuresOf, isAlone, riskOf, summaryOf } from "./failover.words.js";
 
-const RANKS = { focus: 1.5, otherWrites: 3, isr: 4 };
 const ABOVE = { controller: 52, nothing: 8, rack: 16, epoch: 10 }; // the room above the first row
 const RACK = { head: 24, padding: 5, nameInset: 28, nameDrop: 16 };
 
@@ -45,12 +45,11 @@ export function filmOf(state) {
   const run = runOf(state);
   const key = state.is_built_in && `${state.acks}:${state.fault}`;
   const motions = { messages: messagesOf(run), silences: silencesOf(run) };
-  const events = replicaSteps(run, motions.silences, RANKS.isr);
+  const events = replicaSteps(run, motions.silences, RANK.detail);
   const { moment, time } = openingOf(state, run, events);
   if (state.is_built_in && !state.fault)
     return { key, motions, failures: [], steps: [{ moment, time, sentence: invitationOf(run, moment) }] };
-  for (const number of listedWrites(run))
-    events.push(...writeSteps(run, motions.messages, number, number === run.focus ? RANKS.focus : RANKS.otherWrites));
+  for (const number of listedWrites(run)) events.push(...writeSteps(run, motions.messages, number));
   const failures = failuresOf(run);
   const opening = { moment, time, sentence: sentences(leaderWords(run, moment), riskOf(run, moment)) };
   return { key, motions, failures, steps: filmSteps(run, motions, opening, events, summaryOf(run, failures)), from: 1 };

@@ -139,15 +139,24 @@ function afterSeveralChanges({ successor }, count, past, isUnclean) {
   return `the leader changed ${count} times${isUnclean ? ", with an unclean election" : ""}${last}`;
 }
 
+// What has happened to a leader, with the cut before its fault if there was one.
+function pastOf(run, failure) {
+  const { old, fault } = failure;
+  if (!wasCutOff(run, failure)) return fault?.past;
+  return `${who(old)} was cut off. Then it${fault.past.slice(who(old).length)}`;
+}
+
 function changeOf(run, failure, changes) {
   const { old, successor, fault, failed, tookOver, stops } = failure;
   const unclean = changes.some(each => run.unclean.includes(each.tookOver)) ? " in an unclean election" : "";
-  const past = wasCutOff(run, failure) ? fault.past.replace(who(old), "$& was cut off. Then it") : fault?.past;
+  const past = pastOf(run, failure);
   if (!successor) return withoutSuccessor(run, failure, past);
   if (changes.length > 1) return afterSeveralChanges(failure, changes.length, past, unclean);
   if (!fault) return `${who(successor)} took over from ${who(old)}${stops ? ", which then stopped" : unclean}`;
   return `${past}, and ${who(successor)} took over${unclean || ` after ${elapsed(run, failed, tookOver)}`}`;
 }
+
+const promiseOf = run => (run.writes[run.focus].acks ? "acknowledged" : "sent");
 
 function noLossWords(run, promised) {
   if (run.has_outside && promised === "sent") return "the wire does not show whether the producer has dropped records";
@@ -169,7 +178,7 @@ function abandonedWords(run, isOpen) {
 // What has become of the records, the most serious first.
 function outcomesOf(run) {
   const { lost, regained, twice, recognised, abandoned, waiting } = run.totals;
-  const promised = run.writes[run.focus].acks ? "acknowledged" : "sent";
+  const promised = promiseOf(run);
   const leader = leaderAt(run, run.end);
   const isOpen = [harmOf, isCutOff, isUnknown].some(test => test(run, leader, run.end)); // more may be lost
   return [
@@ -190,7 +199,7 @@ function detailsOf(run, failures) {
   const isBack = failures.some(({ old, fault }) => old === deleted?.broker && fault?.moment < deleted.moment);
   const isSimple = !lost.count && !twice.count && !recognised.count;
   return [
-    isSimple && redirected.count && `${namedAre(redirected)} acknowledged after a retry`,
+    isSimple && redirected.count && `${namedAre(redirected)} ${promiseOf(run)} after a retry`,
     deleted && `${who(deleted.broker)} ${isBack ? "came back, and" : "later"} deleted ${deletedOf(deleted)}`,
   ];
 }

@@ -11,13 +11,12 @@ import { valueAt } from "../../instruments/theatre/theatre.state.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { waitWords } from "./three_logs.silences.js";
 import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state.js";
-import { inOrder } from "./three_logs.steps.js";
+import { inOrder, RANK } from "./three_logs.steps.js";
 import { sentences } from "./three_logs.words.js";
 
-const STEPS = { most: 9, fewest: 3 };
-const LONGEST_MS = 30_000; // a longer film is told in fewer steps
+const MOST_STEPS = 9;
+const LONGEST_MS = 29_900; // a longer film is told in fewer steps
 const MS = { step: 1200, wait: 3000, slowestTrip: 5000, untoldTrip: 800, mostUntold: 2400 };
-const WAIT_RANKS = { leader: 0.7, follower: 1.3, repeat: 0.5 };
 const AFTERMATH = 0.25; // the share of the next step that passes while the sentence of a sudden step is read
 const TOGETHER = 0.75; // a message that has come this far when another one arrives is told with it
 const TRIPS_WORTH = 2; // a whole timer, or the whole growth of a log, counts as this many trips
@@ -51,23 +50,23 @@ function quietPartOf(silence, steps, messages) {
   return { ...gap, from: Math.max(gap.from, ...stopsIn(messages, gap.from, (gap.from + gap.to) / 2)) };
 }
 
+// The wait that these quiet `parts` of one gap have in common.
+function waitStep(run, silences, parts, isFirst) {
+  const begins = Math.max(...parts.map(part => part.from));
+  const end = pointAt(run, Math.min(...parts.map(part => part.to).filter(to => to > begins)));
+  const running = silences.filter(({ from, to }) => from <= begins && end.time <= to);
+  const rank = isFirst || running.some(each => each.isLeader) ? RANK.wait : RANK.detail;
+  const early = pointAt(run, between(begins, end.time, AFTERMATH));
+  return { ...end, begins, rank, words: waitWords(run, running, early.moment, end.moment), isWait: true };
+}
+
 // A step for each long wait between these steps.
 function waitSteps(run, { messages, silences }, steps) {
-  const longest = [...silences].sort((a, b) => b.to - b.from - (a.to - a.from)).slice(0, STEPS.most);
+  const longest = [...silences].sort((a, b) => b.to - b.from - (a.to - a.from)).slice(0, MOST_STEPS);
   const parts = longest.map(each => quietPartOf(each, steps, messages)).filter(({ from, to }) => to - from >= LONG_US);
-  return [
-    ...grouped(
-      parts.sort((a, b) => a.after - b.after),
-      part => part.after,
-    ).values(),
-  ].map((together, i) => {
-    const begins = Math.max(...together.map(part => part.from));
-    const end = pointAt(run, Math.min(...together.map(part => part.to).filter(to => to > begins)));
-    const running = silences.filter(({ from, to }) => from <= begins && end.time <= to);
-    const rank = running.some(each => each.isLeader) ? WAIT_RANKS.leader : WAIT_RANKS.follower + i * WAIT_RANKS.repeat;
-    const words = waitWords(run, running, pointAt(run, between(begins, end.time, AFTERMATH)).moment, end.moment);
-    return { ...end, begins, rank, words, isWait: true };
-  });
+  parts.sort((a, b) => a.after - b.after);
+  const gaps = grouped(parts, part => part.after);
+  return [...gaps.values()].map((together, i) => waitStep(run, silences, together, i === 0));
 }
 
 // Messages that arrive at almost the same time share a step.
@@ -95,7 +94,7 @@ function chosenSteps(steps, count) {
   let hasGap = false;
   for (const step of steps) {
     if (kept.has(step)) told.push(hasGap ? { ...step, words: `after other changes, ${step.words}`, tell: null } : step);
-    hasGap = !kept.has(step) && (hasGap || (step.rank <= 1 && step.begins === undefined));
+    hasGap = !kept.has(step) && (hasGap || step.isFault);
   }
   return withTripsJoined(told).map(step => ({ ...step, sentence: sentences(step.words) }));
 }
@@ -175,8 +174,9 @@ export function filmSteps(run, motions, opening, candidates, summary) {
   const events = inOrder(timed.filter(isInFilm));
   const all = [...events, ...waitSteps(run, motions, [opening, ...events, ending])];
   all.sort((a, b) => a.moment - b.moment || a.time - b.time);
-  for (let count = STEPS.most; ; count--) {
+  const fewest = Math.min(MOST_STEPS, all.filter(step => step.rank === RANK.essential).length);
+  for (let count = MOST_STEPS; ; count--) {
     const points = pointsFor(run, motions, opening, [...chosenSteps(all, count), ending]);
-    if (count === STEPS.fewest || lengthOf(points) <= LONGEST_MS) return points;
+    if (count === fewest || lengthOf(points) <= LONGEST_MS) return points;
   }
 }

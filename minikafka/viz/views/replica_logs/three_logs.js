@@ -149,6 +149,11 @@ export class ThreeLogs extends Picture {
     return this.brokers.flatMap(name => past.findLast(each => each.broker === name) ?? []);
   }
 
+  // In a narrow picture, the producer's links lie on each other, so only the leader's is drawn.
+  showsLinkTo(broker) {
+    return this.isWide || broker === this.leader;
+  }
+
   // Whether a follower can fetch from the leader.
   follows(name) {
     const { run, leader, moment } = this;

@@ -25,7 +25,8 @@ function drawBrokerCut(p, pair, hasLabels) {
   if (p.gapOf(from, to)) {
     const [x, y] = pointAlong(way, CUT_AT);
     drawCut(p, way, isOneWay);
-    if (hasLabels) p.text(x + LABEL_GAP, y + 4, isOneWay ? "cut one way" : "link cut", "lost-text", 12);
+    const direction = p.yOf(to) > p.yOf(from) ? "cut ↓" : "cut ↑";
+    if (hasLabels) p.text(x + LABEL_GAP, y + 4, isOneWay ? direction : "link cut", "lost-text", 12);
   } else if (p.hasDetour && p.brokers.length === 3) drawCut(p, way, isOneWay, DETOUR_CUT_AT);
 }
 
@@ -34,7 +35,7 @@ export function drawCuts(p, hasLabels = true) {
   const { run, moment, brokers } = p;
   const pairs = brokers.flatMap((one, i) => brokers.slice(i + 1).map(other => [one, other]));
   for (const pair of pairs.filter(each => isCut(run, ...each, moment))) drawBrokerCut(p, pair, hasLabels);
-  for (const name of brokers) {
+  for (const name of brokers.filter(each => p.showsLinkTo(each))) {
     if (isHeld(run, run.place, name, moment)) drawCut(p, p.wayTo(name, REQUESTS), true);
     if (isHeld(run, name, run.place, moment)) drawCut(p, p.wayTo(name, ANSWERS).reverse(), true);
   }

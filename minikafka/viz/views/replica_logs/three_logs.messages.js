@@ -2,12 +2,13 @@
 //
 // A message is a "request" of the producer, the "answer" to it, a follower's "copy" of a record, or its "fetch". It has
 // the moments at which it `left` and `arrived`. Its `stops` are [time, share of its way]. A `barrier` holds it up at the
-// share BARRIER: a "cut" link, or the "door" of a broker that is down or paused. It `isLost` if it ends there.
+// share BARRIER: a "cut" link, or the "door" of a broker that is down, paused or busy. It `isLost` if it ends there.
 
 import { between } from "../view.shapes.js";
 import { cellsAt, harmOf, isHeld, listedWrites, momentBefore, timeOf } from "./three_logs.state.js";
 
 export const BARRIER = 0.5;
+const QUEUED_US = 5000; // a shorter wait in a broker is not drawn
 
 function barrierOf(run, { from, to, left }, due) {
   if (isHeld(run, from, to, left)) return { barrier: "cut", isLost: true };
@@ -40,11 +41,20 @@ function arriving(run, message, barrier, { sent, due }) {
   };
 }
 
+// A broker handles the requests of a connection one at a time, so a request that has reached it may have to wait.
+function isQueued(run, { reached, arrived }, latency) {
+  const waited = (arrived ? timeOf(run, arrived) : run.until_us) - timeOf(run, reached);
+  return reached && (!arrived || waited > Math.max(2 * latency, QUEUED_US));
+}
+
 // The message with its stops. It is left out if the trace does not show why it has not arrived.
 function followed(run, message) {
   const sent = timeOf(run, message.left);
   const due = sent + (run.latencies_us[`${message.from}>${message.to}`] || 1);
-  const { barrier, isLost } = barrierOf(run, message, due);
+  const { barrier, isLost } = {
+    ...(isQueued(run, message, due - sent) && { barrier: "door" }),
+    ...barrierOf(run, message, due),
+  };
   if (message.arrived) return [arriving(run, message, barrier, { sent, due })];
   const stopped = {
     ...message,
@@ -68,15 +78,24 @@ function followed(run, message) {
     : [];
 }
 
-// Each try of a write is a request, and perhaps an answer. A try is `over` when the next one leaves.
+// Each try of a write is a request, and perhaps an answer. A request arrives when the broker has handled it. A try
+// is `over` when the next one leaves.
 function exchangesOf(run, number) {
   const { tries, abandoned } = run.writes[number];
   return tries.flatMap((attempt, i) => {
     const { to, left, arrived, written, answered, known, broken } = attempt;
     const both = { number, attempt, broken, over: tries[i + 1]?.left ?? abandoned ?? Infinity };
-    const request = { ...both, kind: "request", from: run.place, to, left, arrived: written ?? arrived };
+    const request = {
+      ...both,
+      kind: "request",
+      from: run.place,
+      to,
+      left,
+      reached: arrived,
+      arrived: written ?? answered,
+    };
     const answer = { ...both, kind: "answer", from: to, to: run.place, left: answered, arrived: known };
-    return answered ? [request, answer] : [request];
+    return answered && !(broken < answered) ? [request, answer] : [request];
   });
 }
 

@@ -101,6 +101,7 @@ function drawLine(p, write, name, right, y) {
 }
 
 function wordsOf(run, write, status) {
+  if (status === "waiting" && !write.acks) return "on its way";
   if (status === "lost" && !write.acks) return "sent, but lost";
   const waited = status === "acknowledged" && timeOf(run, write.acknowledged) - timeOf(run, write.tries[0].left);
   return waited >= LONG_US ? `after ${duration(waited)}` : STATUSES[status][1];

@@ -27,7 +27,7 @@ const FOLLOWING = { stroke: "edge", stroke_width: 1.2 };
 const CELL = { tall: 32, gap: 7, narrowGap: 3, radius: 7, fall: 30 };
 const LABEL = { inset: 8, afterCrown: 26, nameRise: 3, roleDrop: 13 };
 const CROWN = { inset: 15, drop: 9, swing: 32 };
-const TIMER = { radius: 9, inset: 20, room: 36, wordsFrom: 115 };
+const TIMER = { radius: 9, inset: 20, room: 36, wordsFrom: 125 };
 const CROSS = 5;
 const WASH = 0.3; // the opacity of the red that spreads over a record as it is lost
 
@@ -199,7 +199,8 @@ export function drawTimers(p, silences) {
     const room = isUnknown(run, name, moment) ? 0 : p.right - p.xOf(longest) - TIMER.room;
     const [x, y] = [p.right - TIMER.inset, p.yOf(name) - (room < 0 ? p.row / 2 + 2 : 0)];
     const waited = duration(p.time - from);
-    const wordings = room < TIMER.wordsFrom ? [waited] : [`silent for ${waited}`, waited];
+    const wordings =
+      room < TIMER.wordsFrom ? [waited] : [`${harmOf(run, name, moment) ? "silent" : "cut off"} for ${waited}`, waited];
     const words = p.time - from >= LONG_US ? fitting(wordings, room - 6, 12, true) : "";
     timerRing(p, x, y, TIMER.radius, Math.min(0.999, (p.time - from) / fullUs), "");
     p.text(p.right - TIMER.room, y + 4, words, "ink", 12, { bold: 1, text_anchor: "end" });

@@ -8,6 +8,7 @@ import {
   harmOf,
   hasHeir,
   isCut,
+  isHeld,
   isInSync,
   isPending,
   isUnheard,
@@ -66,8 +67,10 @@ function vacancyOf(run, { name, isLeader, hasExpired }, moment) {
 }
 
 function silenceWords(run, names, moment) {
-  if (!names.some(name => isUnheard(run, name, moment))) return `${whoOf(names)} cannot fetch from the leader`;
-  const unheard = names.filter(name => isUnheard(run, name, moment));
+  const unheard = names.filter(name => isUnheard(run, name, moment, isHeld));
+  const unreached = names.filter(name => isUnheard(run, name, moment));
+  if (!unreached.length) return `${whoOf(names)} cannot fetch from the leader`;
+  if (!unheard.length) return `the controller cannot reach ${whoOf(unreached)}`;
   const isListening = run.voters.some(name => !unheard.includes(name) && !harmOf(run, name, moment));
   if (isListening && !missingMajority(run, moment).length) return `the controller hears nothing from ${whoOf(unheard)}`;
   return `${whoOf(unheard)} ${unheard.length > 1 ? "are" : "is"} silent`;

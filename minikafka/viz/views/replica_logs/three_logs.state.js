@@ -42,10 +42,10 @@ export function isCutOff(run, broker, moment) {
   return others.length > 0 && others.every(other => isCut(run, broker, other, moment));
 }
 
-// Whether a broker's heartbeats cannot reach the controller.
-export function isUnheard(run, broker, moment) {
+// Whether a broker has lost touch with the controller. With `isHeld`, only cuts that stop its own heartbeats count.
+export function isUnheard(run, broker, moment, isBroken = isCut) {
   const listeners = run.voters.filter(name => name !== broker);
-  const hasNoLink = listeners.length > 0 && listeners.every(name => isCut(run, broker, name, moment));
+  const hasNoLink = listeners.length > 0 && listeners.every(name => isBroken(run, broker, name, moment));
   return Boolean(harmOf(run, broker, moment)) || hasNoLink;
 }
 

@@ -18,6 +18,7 @@ const PARCEL = { narrowest: 52, widest: 84, padding: 10, tall: 32 };
 const ANSWER = { radius: 13, look: { fill: "commit-soft", stroke: "commit", stroke_width: 2 } };
 const STOPPED = { fill: "surface", ...DEAD }; // only a message is lost, so it differs from a lost record
 const OUTSIDE = 0.88; // the share of its time that a request spends outside the row, where it hides nothing
+const EMERGED = 22; // a copy begins this far from its original, whose name it would hide
 const NEAR = 0.1; // requests whose shares differ by less are drawn as one
 const CLEARANCE = 7; // between a message and the cut that stops it
 const OPACITY = 0.97; // a message may pass over a label
@@ -67,29 +68,33 @@ function answerTrip(p, { number, attempt, from, barrier }) {
   return { wide: 2 * ANSWER.radius, draw, before: [start, stop], after: [stop, placeInList(p, number)] };
 }
 
-// A copy for a broker that is no neighbour passes the other rows at their right end.
+// A copy for a broker that is no neighbour moves along the gaps, and passes the other rows at their right end.
 function copyTrip(p, { from, to, barrier, cell }) {
   const own = { wide: cellWidth(p), draw: (_, point, look) => drawRecord(p, cell, point, look) };
   const parcel = p.isToScale ? parcelOf(p.run.writes[cell.write] ?? { count: 1, records: [cell.record] }) : own;
   const edge = p.width - parcel.wide / 2 - CLEARANCE;
   const x = Math.min(p.xOf(cell.offset + 0.5), edge);
   const lane = p.gapOf(from, to) ? x : edge;
-  const stop = [lane, barrier === "cut" ? p.besideOf(from, to) : p.besideOf(to, from)];
-  const corner = name => [
-    [x, p.yOf(name)],
-    [lane, p.yOf(name)],
-  ];
-  return { ...parcel, before: [...corner(from), stop], after: [stop, ...corner(to).reverse()] };
+  const [near, far] = [p.besideOf(from, to), p.besideOf(to, from)];
+  const start = [x, p.yOf(from) + Math.sign(near - p.yOf(from)) * EMERGED];
+  const way = [start, [x, near], [lane, near], [lane, far], [x, far], [x, p.yOf(to)]];
+  const stop = barrier === "cut" ? 2 : 3;
+  return { ...parcel, before: way.slice(0, stop + 1), after: way.slice(stop) };
 }
 
 const TRIPS = { request: requestTrip, answer: answerTrip, copy: copyTrip };
 
 // Whether a message that a barrier has stopped still explains the picture.
-function stays(p, { kind, from, to, arrived, barrier, over }) {
+function stays(p, { kind, from, to, left, arrived, barrier, over }, messages) {
   const { run, moment } = p;
   if (kind === "copy") return from === p.leader && isInSync(run, to, moment) && (arrived || !p.follows(to));
-  if (kind === "answer" && barrier === "cut") return arrived || isHeld(run, from, to, moment);
-  return arrived || moment < over;
+  if (arrived) return true;
+  if (kind === "request") return moment < over;
+  // The producer's link has room for only one message.
+  const takesItsPlace = each =>
+    each.kind === "request" && each.to === from && each.barrier && each.left > left && shareAt(each, p.time) >= BARRIER;
+  if (messages.some(takesItsPlace) || !p.showsLinkTo(from)) return false;
+  return barrier === "cut" ? isHeld(run, from, to, moment) : moment < over;
 }
 
 function pointOf({ before, after, turn }, barrier, share) {
@@ -110,17 +115,21 @@ function isInPicture(p, { kind, from, to, left, arrived }) {
   return kind in TRIPS && hasRow(from) && hasRow(to) && left <= p.moment && p.moment < (arrived ?? Infinity);
 }
 
-// The messages in groups that are drawn as one, each with the `share` of its first.
+// Whether a request travels with those of a convoy.
+function belongsTo({ first, share }, message, own) {
+  const isAlike = ["kind", "to", "barrier", "isLost"].every(key => first[key] === message[key]);
+  return isAlike && message.kind === "request" && Math.abs(share - own) < NEAR && first.number !== message.number;
+}
+
+// The messages in the picture, in groups that are drawn as one. Each has the `share` of its `first` message.
 function convoysOf(p, messages) {
+  const current = messages.filter(message => isInPicture(p, message)).sort((a, b) => a.left - b.left);
   const convoys = [];
-  for (const message of messages) {
+  for (const message of p.isToScale ? current.filter(isFirstOfBatch) : current) {
     const share = between(shareAt(message, p.time), 1, p.progressOf("entry", message.arrived ?? null));
     const isStopped = message.barrier && share === BARRIER;
-    if (isStopped && !stays(p, message)) continue;
-    const isAlike = first =>
-      ["kind", "to", "barrier", "isLost"].every(key => first[key] === message[key]) && first.number !== message.number;
-    const own =
-      message.kind === "request" && convoys.find(each => isAlike(each.first) && Math.abs(each.share - share) < NEAR);
+    if (isStopped && !stays(p, message, messages)) continue;
+    const own = convoys.find(convoy => belongsTo(convoy, message, share));
     if (own) own.others.push(message);
     else convoys.push({ first: message, others: [], share, isStopped });
   }
@@ -128,20 +137,11 @@ function convoysOf(p, messages) {
 }
 
 export function drawTrips(p, messages) {
-  const current = messages.filter(message => isInPicture(p, message)).sort((a, b) => a.left - b.left);
-  const drawings = new Map(); // of several messages at one place, only the last is drawn
-  for (const { first, others, share, isStopped } of convoysOf(
-    p,
-    p.isToScale ? current.filter(isFirstOfBatch) : current,
-  )) {
+  for (const { first, others, share, isStopped } of convoysOf(p, messages)) {
     const trip = TRIPS[first.kind](p, first, others);
     const [x, y] = pointOf(trip, first.barrier, share);
-    const point = [Math.max(x, trip.wide / 2 + 1), y];
-    const isOnLink = isStopped && first.attempt; // the producer's link has room for only one
-    const place = isOnLink ? first.attempt.to : point.map(Math.round).join();
-    drawings.set(place, () => drawTrip(p, trip, point, isStopped && first.isLost));
+    p.faded(OPACITY, () => drawTrip(p, trip, [Math.max(x, trip.wide / 2 + 1), y], isStopped && first.isLost));
   }
-  for (const draw of drawings.values()) p.faded(OPACITY, draw);
 }
 
 function drawTrip(p, { draw, wide, before }, point, isLost) {

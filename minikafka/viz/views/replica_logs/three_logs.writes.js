@@ -1,0 +1,121 @@
+// The steps about a producer's batch: its requests, and the answers to them. three_logs.steps.js describes a step.
+
+import { JUST, momentBefore, sequenceOf, timeOf } from "./three_logs.state.js";
+import { RANK } from "./three_logs.steps.js";
+import { itOf, joined, named, producerOf, who } from "./three_logs.words.js";
+
+const LINGER_US = 50_000; // a batch that leaves later than this is said to wait
+
+// The way of a message until it is first stopped, or else until it arrives.
+function firstLeg(run, { stops: [[begins], [time]], barrier, arrived }) {
+  return { begins, time, moment: barrier || !arrived ? momentBefore(run, time) + JUST : arrived };
+}
+
+// The way with which a message arrives.
+export function lastLeg({ stops, barrier, arrived }) {
+  return barrier === "door" ? { moment: arrived, change: "entry" } : { moment: arrived, begins: stops.at(-2)[0] };
+}
+
+// A step for the way of a message. `tell` gets the list of all that the step is `about`.
+export const tripStep = (leg, rank, about, tell) => ({ ...leg, rank, about: [about], tell, words: tell([about]) });
+
+// The same for a write's message. `wordsOf` gets the name of the records, and their group.
+function writeStep(leg, rank, write, wordsOf) {
+  const tell = writes => wordsOf(named(joined(writes)), joined(writes));
+  return { ...tripStep(leg, rank, write, tell), topic: wordsOf("", {}) };
+}
+
+// A request that is lost. If its broker fails while it is on its way, it is seen to leave first.
+function lostRequestSteps(run, request, rank, sends) {
+  const { number, to, left } = request;
+  const leg = firstLeg(run, request);
+  const fails = (name, { count }) => `${name} ${count > 1 ? "do" : "does"} not reach ${who(to)}`;
+  const isOnTheWay = ([at, , node, other]) => node === to && !other && left < at && at < leg.moment;
+  const [failed] = run.faults.find(isOnTheWay) ?? [];
+  const steps = [writeStep(leg, rank, run.writes[number], fails)];
+  if (timeOf(run, failed ?? left) > leg.begins) {
+    const start = { begins: leg.begins, moment: failed - JUST, time: timeOf(run, failed) };
+    steps.push(writeStep(start, rank, run.writes[number], sends));
+  }
+  return steps;
+}
+
+// The sequence number that tells a write from another one with the same values, or nothing.
+function twinNumber(run, number) {
+  const hasTwin = run.writes.filter(each => named(each) === named(run.writes[number])).length > 1;
+  const sequence = sequenceOf(run, number);
+  return hasTwin && sequence >= 0 ? ` (sequence ${sequence})` : "";
+}
+
+// The answer to a retry that is only recognised has a step that shows the request too.
+function sendRank({ tries, recognised }, attempt) {
+  if (attempt === tries[0]) return RANK.detail;
+  if (attempt !== tries.at(-1) || recognised) return RANK.extra;
+  return attempt.to === tries[0].to ? RANK.detail : RANK.cause;
+}
+
+function requestSteps(run, request) {
+  const { number, attempt, to, barrier } = request;
+  const write = run.writes[number];
+  const twin = twinNumber(run, number);
+  const again = attempt === write.tries[0] ? "" : "again, ";
+  const sends = name => `${producerOf(run)} sends ${name}${twin} ${again}to ${who(to)}`;
+  const rank = sendRank(write, attempt);
+  if (request.isLost) return lostRequestSteps(run, request, rank, sends);
+  const sending = writeStep(firstLeg(run, request), rank, write, sends);
+  if (!attempt.written) return [sending];
+  if (attempt.written === write.twice) {
+    const repeats = name => `${producerOf(run)} sends ${name} again, and the leader writes a second copy`;
+    return [writeStep(lastLeg(request), RANK.essential, write, repeats)];
+  }
+  // This retry can be taken for a duplicate, or it takes the place of a lost record.
+  sending.isTelling = again && (twin || run.losses.length);
+  return barrier
+    ? [sending, writeStep(lastLeg(request), RANK.detail, write, name => `${who(to)} now writes ${name}`)]
+    : [sending];
+}
+
+function answerSteps(run, answer) {
+  const { number, attempt, from, arrived } = answer;
+  const write = run.writes[number];
+  const step = (leg, rank, wordsOf) => [writeStep(leg, rank, write, wordsOf)];
+  if (answer.isLost) {
+    const noun = attempt.error ? "answer to" : "acknowledgement of";
+    const rank = attempt.error ? RANK.extra : RANK.essential;
+    return step(firstLeg(run, answer), rank, name => `the ${noun} ${name} does not reach ${producerOf(run)}`);
+  }
+  const leg = lastLeg(answer);
+  const bothWays = { ...leg, begins: timeOf(run, attempt.left) }; // these answers make sense only with their request
+  if (arrived === write.refused)
+    return step(bothWays, RANK.essential, name => `the leader refuses ${name}: too few replicas are in sync`);
+  if (attempt.error)
+    return step(leg, RANK.extra, name => `${who(from)} answers ${name} with an error: ${attempt.error}`);
+  if (attempt !== write.tries.at(-1) || !write.acknowledged) return [];
+  const knows = (name, group) => `${who(from)} already has ${name}, so it only acknowledges ${itOf(group)}`;
+  if (write.recognised) return step(bothWays, RANK.essential, knows);
+  return step(leg, write.lost ? RANK.essential : RANK.story, name => `${who(from)} acknowledges ${name}`);
+}
+
+// The steps in which no message moves. After a fault, the wait for the broker has its own step.
+function quietSteps(run, write) {
+  const { opened, tries, twice, abandoned } = write;
+  const left = tries[0]?.left ?? opened;
+  const lingers = timeOf(run, left) - timeOf(run, opened) >= LINGER_US && !run.faults.some(([at]) => at < left);
+  const isRepeated = twice && !tries.some(each => each.written === twice);
+  return [
+    lingers && { moment: opened, rank: RANK.story, words: `${producerOf(run)} holds ${named(write)} back` },
+    isRepeated && { moment: twice, rank: RANK.essential, words: `the leader writes ${named(write)} a second time` },
+    abandoned && { moment: abandoned, rank: RANK.cause, words: `${producerOf(run)} gives up on ${named(write)}` },
+  ].filter(Boolean);
+}
+
+// What happens to one of the producer's batches. Unless the view follows that batch, its steps matter less.
+export function writeSteps(run, messages, number) {
+  const own = messages.filter(each => each.number === number && (each.arrived || each.barrier));
+  const trips = own.flatMap(each => (each.kind === "request" ? requestSteps(run, each) : answerSteps(run, each)));
+  function rankOf({ rank, isTelling }) {
+    if (isTelling) return RANK.essential;
+    return number === run.focus ? rank : Math.max(RANK.detail, rank + 1);
+  }
+  return [...trips, ...quietSteps(run, run.writes[number])].map(step => ({ ...step, rank: rankOf(step) }));
+}
