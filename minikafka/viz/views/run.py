@@ -158,12 +158,10 @@ def paragraph(*sentences: str) -> str:
     return " ".join(filter(None, sentences))
 
 
-def left_out(steps: int = 0, **counts: int) -> str:
+def left_out(**counts: int) -> str:
     """The note on what a view omits: `left_out(producer=2)` is "Left out: 2 other producers." """
     parts = [counted(count, f"other {noun}") for noun, count in counts.items() if count > 0]
-    others = f"Left out: {', '.join(parts)}." if parts else ""
-    skipped = f"The replay skips {counted(steps, 'step')}." if steps else ""
-    return paragraph(others, skipped)
+    return f"Left out: {', '.join(parts)}." if parts else ""
 
 
 def counted(count: int, noun: str) -> str:
