@@ -1,6 +1,7 @@
 """The frames between the steps of a replay of Fetching show what the trace says."""
 
 import re
+from collections import Counter
 from itertools import groupby, pairwise
 from random import Random
 
@@ -8,6 +9,7 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
+import minikafka as mk
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.history import records_of
 from minikafka.viz import Fetching
@@ -59,6 +61,28 @@ def random_shop(seed):
         max_poll_records=random.choice([1, 2, 500]),
         max_partition_fetch_bytes=random.choice([50, 160, 10_000]),
     )
+
+
+def drained(count, partitions=1, per_batch=1, work_ms=10, **configs):
+    """A consumer reads a backlog. Returns the run, and how many records each poll has returned."""
+    sim = mk.Simulator(seed=5)
+    sim.broker(num_partitions=partitions)
+    producer = sim.producer()
+    for number in range(count):
+        producer.send("orders", b"tea", partition=number % partitions)
+        if (number + 1) % per_batch == 0:
+            producer.flush()
+    consumer = sim.consumer(auto_offset_reset="earliest", **configs)
+    consumer.assign([("orders", index) for index in range(partitions)])
+    taken = []
+    while records := consumer.poll(300):
+        taken.append(len(records))
+        sim.run(work_ms)
+    return sim, taken
+
+
+def outlines_in(frame):
+    return [shape for shape in frame["shapes"] if shape.get("stroke-dasharray") == "3 2"]
 
 
 def responses_in(sim):
@@ -154,10 +178,11 @@ def test_records_go_from_the_log_through_the_fetch_and_the_memory_to_the_program
 def test_the_batch_that_stays_behind_would_cross_the_line_of_the_limit(setting):
     first, *_, last = frames_of(Fetching(billing(8, **{setting: 250})))
     (line,) = [shape for shape in last["shapes"] if shape.get("stroke") == "rule"]
-    outlines = [shape for shape in last["shapes"] if shape.get("stroke-dasharray") == "3 2"]
+    outlines = outlines_in(last)
     assert row_of(last, "limit: 250 B") == pytest.approx(line["y1"], abs=5)
     assert all(bar["y"] >= line["y1"] for bar in bars_in(last))
-    assert [box["y"] < line["y1"] < box["y"] + box["height"] for box in outlines] == [True, True]
+    lowest = [next(boxes) for _, boxes in groupby(outlines, lambda box: box["x"])]
+    assert [box["y"] < line["y1"] < box["y"] + box["height"] for box in lowest] == [True, True]
     assert labels_in(last, r"\d+ stay.*") == ["5 stay in the log", "2 stay in the log"]
     assert len(dots_in(first, "write")) == len(dots_in(last, "edge")) == 8
     assert not labels_in(first, r"\d+ stay.*")
@@ -182,7 +207,116 @@ def test_a_limit_for_each_of_several_partitions_has_no_line():
         if rest := fetch["left_behind"]:
             assert rest["count"] == 40 - fetched or rest["has_more"]
     last = frames_of(view)[-1]
-    assert labels_in(last, r"\d+\+? stay.*") and not labels_in(last, "limit.*")
+    assert labels_in(last, r"\d+\+? stay.*") and labels_in(last, "per partition")
+    assert not any(shape.get("stroke") == "rule" for shape in last["shapes"])
+
+
+@pytest.mark.parametrize("width", [300, 810])
+def test_each_partition_leaves_a_batch_behind_at_its_own_limit(width):
+    sim, _ = drained(9, partitions=3, max_partition_fetch_bytes=150)
+    frames = frames_of(Fetching(sim), width)
+    told = [frame for frame in frames if "a partition's byte limit" in frame["sentence"]]
+    assert all(labels_in(it, "limit.*|per .*") == ["limit: 150 B", "per partition"] for it in told)
+    assert len(outlines_in(told[-1])) == 3
+    assert labels_in(told[-1], r"\d+ stay.*") == ["3 stay in the log"]
+
+
+@pytest.mark.parametrize("width", [300, 810])
+def test_a_limit_that_keeps_out_whole_partitions_is_recognised(width):
+    sim, _ = drained(9, partitions=3, fetch_max_bytes=250)
+    view = Fetching(sim)
+    first, *_, last = frames_of(view, width)
+    assert "More batches would exceed the byte limit" in first["sentence"]
+    assert "2 reached the byte limit" in last["sentence"]
+    assert "fetch.max.bytes = 250" in view.settings
+    assert labels_in(last, "limit: 250 B") and labels_in(last, "6 stay in the log")
+
+
+def test_both_limits_are_named():
+    sim, _ = drained(12, partitions=3, max_partition_fetch_bytes=150, fetch_max_bytes=300)
+    labels = labels_in(frames_of(Fetching(sim))[-1], "limit.*|per .*")
+    assert labels == ["limit: 300 B", "limit: 150 B", "per partition"]
+
+
+def test_the_records_of_a_fetch_are_not_called_those_of_the_log():
+    sim = shop(3)
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("orders", 0)])
+    consumer.poll(300)
+    sentence = frames_of(Fetching(sim))[0]["sentence"]
+    assert sentence == "The fetch finds enough bytes, and returns 3 records at once."
+
+
+@pytest.mark.parametrize("seed", range(24))
+def test_the_polls_and_the_limits_are_those_of_the_program(seed):
+    random = Random(seed)
+    count, partitions = random.choice([5, 9, 12]), random.choice([1, 2, 3])
+    sim, taken = drained(
+        count,
+        partitions,
+        work_ms=random.choice([0, 10]),
+        max_poll_records=random.choice([1, 2, 4, 500]),
+        fetch_max_bytes=random.choice([50, 250, 10_000]),
+        max_partition_fetch_bytes=random.choice([50, 150, 10_000]),
+    )
+    view = Fetching(sim)
+    fetches = view.scene["fetches"]
+    polls = Counter()
+    for poll in (poll for fetch in fetches for poll in fetch["polls"] or []):
+        polls[poll["number"]] += poll["count"]
+    assert [polls[number] for number in sorted(polls)] == taken
+    rest = fetches[0]["left_behind"] or {"count": 0}
+    assert fetches[0]["records"] + rest["count"] == count
+    assert len(frames_of(view, random.choice([300, 810]))) * 250 <= 30_000
+
+
+@pytest.mark.parametrize(
+    ("count", "configs", "label"),
+    [
+        (6, {"max_poll_records": 2}, "takes 2 + 2 + 2"),
+        (6, {"max_poll_records": 4, "partitions": 3}, "takes 4 + 2"),
+        (5, {"max_poll_records": 2}, "takes 2 + 2 + 1"),
+        (1_200, {"per_batch": 100}, "takes 500 + 500 + 200"),
+    ],
+)
+def test_polls_without_a_pause_take_their_records_from_the_memory_in_turn(count, configs, label):
+    sim, taken = drained(count, work_ms=0, **configs)
+    frames = frames_of(Fetching(sim), every_ms=EVERY_MS)
+    memory = row_of(frames[0], "its memory")
+    labels = [text for text, _ in groupby(it for f in frames for it in labels_in(f, "takes.*"))]
+    assert len(labels) == len(taken) and labels[-1] == label
+    assert f"poll() takes {taken[0]} records, and leaves the rest in memory." in sentences_of(
+        frames
+    )
+    assert count > 8 or any(dot["cy"] > memory for it in frames for dot in dots_in(it, "read"))
+
+
+def test_the_records_of_two_fetches_make_one_pile_in_the_memory():
+    sim, taken = drained(9, partitions=3, fetch_max_bytes=250)
+    last = frames_of(Fetching(sim))[-1]
+    assert taken == [3, 6]
+    assert labels_in(last, r".* for poll\(\)|takes.*") == [
+        "6 wait for poll()",
+        "takes 3",
+        "takes 6",
+    ]
+
+
+@pytest.mark.parametrize("width", [300, 810])
+def test_a_large_backlog_is_drawn_with_what_stays_behind(width):
+    sim, _ = drained(2_000, per_batch=5, max_partition_fetch_bytes=4_000)
+    frames = frames_of(Fetching(sim), width, every_ms=1_000)
+    log = row_of(frames[0], "records")
+
+    def width_in_log(frame, colour):
+        cells = [it for it in frame["shapes"] if it["tag"] == "rect" and it["y"] < log]
+        return sum(cell["width"] for cell in cells if cell["fill"] == colour)
+
+    waiting = [width_in_log(frame, "write") for frame in frames]
+    assert waiting == sorted(waiting, reverse=True) and waiting[0] > width / 6 and not waiting[-1]
+    told = [frame for frame in frames if "stays behind" in frame["sentence"]][-1]
+    assert sum(outline["height"] for outline in outlines_in(told)) >= 20
+    assert labels_in(told, r"1,\d+ stay in the log")
 
 
 def test_a_batch_that_is_fetched_twice_is_in_the_log_once():

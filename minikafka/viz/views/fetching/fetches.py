@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple, TypedDict
@@ -19,6 +19,7 @@ from minikafka.record.batch import batches
 from minikafka.simulator.account.entries import HANG_UPS
 from minikafka.simulator.account.history import Batch, Key, Log
 from minikafka.simulator.account.reads import (
+    Read,
     entries_of,
     is_consumer_fetch,
     name_of,
@@ -49,6 +50,13 @@ class Piece(NamedTuple):
     label: str  # why it has no such records, if that is known
 
 
+class PollCall(NamedTuple):
+    """A call of poll that has returned records. `number` tells apart the calls of one µs."""
+
+    time: int
+    number: int
+
+
 @dataclass(eq=False)
 class Fetch:
     """One fetch of a consumer, from its request to the polls that return its records."""
@@ -66,13 +74,14 @@ class Fetch:
     reason: str = "waiting"
     error: str = ""
     limits: dict[str, int] = field(default_factory=dict)  # the settings that have kept records out
-    left_behind: Callable[[], Iterable[Piece]] = tuple  # the batches that they have kept out
+    left_behind: Callable[[], list[Iterator[Piece]]] = list  # those batches, for each partition
     refused: int | None = None  # an offset that is out of range
     jump: Jump | None = None  # if the next fetch does not go on where this one ends
     pieces: list[Piece] = field(default_factory=list)
-    polls: Counter[int] = field(default_factory=Counter)  # the number of records at each time
+    polls: Counter[PollCall] = field(default_factory=Counter)  # how many records each returns
     replaced: int | None = None  # from then on, the consumer may no longer have its records
     ends: dict[Key, int] = field(default_factory=dict)  # where each partition's batches end
+    sizes: Counter[Key] = field(default_factory=Counter)  # the bytes of those batches
 
     @property
     def records(self) -> int:
@@ -111,9 +120,26 @@ class Fetches:
         for fetch in self._open.values():
             self._add_waiting_records(fetch, run.last)
             fetch.reason = "waiting"
-        for read in run.account.reads.all:
-            if read.is_polled and read.fetched in self._arrived:
-                self._arrived[read.fetched].polls[read.time_us] += 1
+        self._count_polls(run.account.reads.polls)
+
+    def _count_polls(self, entries: list[list[Read]]) -> None:
+        """Note in each fetch which polls return its records.
+
+        The trace does not mark where a poll ends: it has an entry for each partition, or for each
+        record of a loop. The entries of one µs belong to one poll until they reach its limit.
+        """
+        latest: dict[str, PollCall] = {}  # by consumer
+        taken: Counter[PollCall] = Counter()
+        for number, reads in enumerate(entries):
+            first = reads[0]
+            if not first.is_polled or not (fetch := self._arrived.get(first.fetched)):
+                continue
+            poll = latest.get(first.consumer)
+            most = fetch.settings.get("max_poll_records")
+            if not poll or poll.time != first.time_us or taken[poll] == most:
+                poll = latest[first.consumer] = PollCall(first.time_us, number)
+            taken[poll] += len(reads)
+            fetch.polls[poll] += len(reads)
 
     def _on_event(self, moment: int, event: Event) -> None:
         _, node, kind, _, what = event
@@ -245,10 +271,10 @@ class Fetches:
             if result.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
                 fetch.refused = fetch.asked[key].fetch_offset
             elif result.records and key in fetch.asked:
-                self._add_records(fetch, key, result, moment, request.max_bytes - size_bytes)
+                self._add_records(fetch, key, result, moment)
 
-        if fetch.limits:
-            fetch.left_behind = partial(self._left_behind, fetch, results, moment)
+        if size_bytes:
+            self._add_limits(fetch, results, moment, request.max_bytes - size_bytes)
         fetch.until = event.time
         if code:
             fetch.error = ErrorCode.of(code).name
@@ -262,11 +288,9 @@ class Fetches:
         else:
             fetch.reason = "early" if request.max_wait_ms else "time"
 
-    def _add_records(self, fetch: Fetch, key: Key, result: Any, moment: int, room: int) -> None:
+    def _add_records(self, fetch: Fetch, key: Key, result: Any, moment: int) -> None:
         log = self._log(fetch, key)
-        entry = fetch.asked[key]
-        offsets, _ = offsets_in(key, result, entry.fetch_offset)
-        used_bytes = 0
+        offsets, _ = offsets_in(key, result, fetch.asked[key].fetch_offset)
         for _, header in batches(result.records):
             batch = log.batch_with(header.base_offset, moment)
             time = self._readable_at(log, batch, moment) if batch else fetch.since
@@ -275,36 +299,54 @@ class Fetches:
             label = self._label(fetch, batch) if header.record_count else "emptied by compaction"
             fetch.pieces.append(Piece(time, header.size_bytes, offsets[first:end], batch, label))
             fetch.ends[key] = header.next_offset
-            used_bytes += header.size_bytes
+            fetch.sizes[key] += header.size_bytes
 
-        following = log.batch_with(fetch.ends.get(key, -1), moment)
-        if following and following.end <= _readable_end(fetch, result):
-            if used_bytes + following.size_bytes > entry.partition_max_bytes:
+    def _add_limits(self, fetch: Fetch, results: dict[Key, Any], moment: int, room: int) -> None:
+        """Note the limits that have kept a batch out of a response with `room` bytes to spare.
+
+        A limit may also keep out a whole partition, which the response then need not mention.
+        """
+        spans = {}
+        for key, entry in fetch.asked.items():
+            result = results.get(key)
+            end = _readable_end(fetch, result) if result else self._end_at(fetch, key, moment)
+            start = fetch.ends.get(key, entry.fetch_offset)
+            if start >= end or (result and result.error_code):
+                continue
+            spans[key] = range(start, end)
+            following = self._log(fetch, key).batch_with(start, moment)
+            if following and fetch.sizes[key] + following.size_bytes > entry.partition_max_bytes:
                 fetch.limits["max_partition_fetch_bytes"] = entry.partition_max_bytes
-            elif following.size_bytes > room:
+            elif following and following.size_bytes > room:
                 fetch.limits["fetch_max_bytes"] = fetch.request.max_bytes
+        if fetch.limits:
+            fetch.left_behind = partial(self._left_behind, fetch, spans, moment)
+
+    def _end_at(self, fetch: Fetch, key: Key, moment: int) -> int:
+        """The offset up to which a fetch may read a partition, according to its log."""
+        log = self._log(fetch, key)
+        if fetch.request.isolation_level:
+            return log.stable_at(moment)
+        return log.high_watermark.at(moment)
 
     def _add_waiting_records(self, fetch: Fetch, moment: int) -> None:
         """Give an unanswered fetch the batches that its broker could have sent at this moment."""
         if fetch.until is not None:
             return
         for key, entry in fetch.asked.items():
-            log = self._log(fetch, key)
-            end = log.high_watermark.at(moment)
-            if fetch.request.isolation_level:
-                end = log.stable_at(moment)
-            fetch.pieces += self._pieces_in(fetch, log, range(entry.fetch_offset, end), moment)
+            span = range(entry.fetch_offset, self._end_at(fetch, key, moment))
+            fetch.pieces += self._pieces_in(fetch, key, span, moment)
 
-    def _left_behind(self, fetch: Fetch, results: dict[Key, Any], moment: int) -> Iterator[Piece]:
-        """Yield the readable batches that a response lacks, first those that follow its own."""
-        for key in sorted(fetch.asked, key=lambda key: key not in fetch.ends):
-            if key in results and not results[key].error_code:
-                start = fetch.ends.get(key, fetch.asked[key].fetch_offset)
-                offsets = range(start, _readable_end(fetch, results[key]))
-                yield from self._pieces_in(fetch, self._log(fetch, key), offsets, moment)
+    def _left_behind(
+        self, fetch: Fetch, spans: dict[Key, range], moment: int
+    ) -> list[Iterator[Piece]]:
+        """Each partition's batches that a response lacks, first those that follow its own."""
+        keys = sorted(spans, key=lambda key: key not in fetch.ends)
+        return [self._pieces_in(fetch, key, spans[key], moment) for key in keys]
 
-    def _pieces_in(self, fetch: Fetch, log: Log, span: range, moment: int) -> Iterator[Piece]:
+    def _pieces_in(self, fetch: Fetch, key: Key, span: range, moment: int) -> Iterator[Piece]:
         """Yield the batches that a log has at these offsets, as this fetch would read them."""
+        log = self._log(fetch, key)
         offset = span.start
         while offset < span.stop and (batch := log.batch_with(offset, moment)):
             time = self._readable_at(log, batch, moment)

@@ -13,6 +13,7 @@ const BYTES = { freeTall: 24, freeWide: 60, gap: 8 }; // their label is inside a
 const BASELINE = 4; // below the middle of a label
 const RING = { radius: 8, drop: 13, labelGap: 16, fullest: 0.995 };
 const LINE_OVERHANG = 8;
+const LINE_PITCH = 13; // of a label with two lines
 const BATCH = { rx: 2, ...GROUNDS.landing, stroke_width: 1.3 };
 const ENOUGH_LINE = { stroke: "ink", stroke_width: 1.3, stroke_dasharray: "6 4" };
 const LIMIT_LINE = { stroke: "rule", stroke_width: 1.3 };
@@ -22,7 +23,7 @@ const LEFT_BEHIND = { rx: 2, fill: "none", stroke: "write", stroke_width: 1.3, s
 const isOnLine = (yOf, bytes, y) => bytes > 1 && Math.abs(yOf(bytes) - y) < BAR.lineGap;
 
 // The box of a fetch with records. One that does not wait is thin, so its labels stand `beside` it.
-function boxOf({ p, x, put, time, floor, fetches, scene, yOf }, fetch, until) {
+function boxOf({ p, x, put, time, boxTop, floor, fetches, scene, yOf }, fetch, until) {
   const index = fetches.indexOf(fetch);
   const before = fetches[index - 1];
   const right = x(until);
@@ -30,7 +31,8 @@ function boxOf({ p, x, put, time, floor, fetches, scene, yOf }, fetch, until) {
   const left = Math.min(x(fetch.since) + BOX.gap, right - Math.max(BOX.leastWide, Math.min(BOX.thin, free)));
   const groundAt = (y, ground) => isOnLine(yOf, scene.limit, y - BASELINE) && ground;
   function beside(y, wordings, colour = "ink") {
-    const neighbour = fetches.slice(index + 1).find(it => it.bars.length || y > floor - BOX.emptyTall - BOX.gap);
+    const isInTheWay = it => it.left_behind || (y > boxTop && it.bars.length) || y > floor - BOX.emptyTall - BOX.gap;
+    const neighbour = fetches.slice(index + 1).find(isInTheWay);
     const room = (neighbour ? x(neighbour.since) - BOX.thin : p.width) - right - BOX.padding - 1;
     return put(right + BOX.padding, y, wordings, colour, { room, ground: groundAt(y, "surface") });
   }
@@ -84,16 +86,32 @@ function labelBytes({ put, yOf, scene, top, floor, last }, { left, right, isThin
   if (words !== last.bytes && put(x, y, [words], "write-text", { bold: 1, ...look })) last.bytes = words;
 }
 
-// The outline of the batch that did not fit, on top of the pile.
-function drawLeftBehind({ p, yOf, perByte, top }, box, { bars, left_behind: { bar, count, has_more } }) {
-  const foot = yOf(bytesIn(bars));
-  const tall = Math.max(BAR.leastTall, Math.min(bar.size * perByte, foot - top));
+// On top of a pile: an outline for each batch that did not fit, and one for all later batches, as far as there is room.
+function outlinesOf({ yOf, perByte, top }, { bars, left_behind: rest }) {
+  const heights = rest.bars.map(({ size }) => Math.max(BAR.leastTall, size * perByte));
+  const outlines = [];
+  let foot = yOf(bytesIn(bars));
+  for (const height of [...heights, (rest.size - bytesIn(rest.bars)) * perByte]) {
+    const tall = Math.min(height, foot - top);
+    if (tall < BAR.leastTall) break;
+    foot -= tall;
+    outlines.push({ y: foot, tall });
+  }
+  return outlines;
+}
+
+// The label stands beside the highest outline, or else above the fetches.
+function drawLeftBehind(frame, box, fetch) {
+  const { p, put, top } = frame;
+  const { count, has_more } = fetch.left_behind;
   const wide = Math.min(BOX.thin, box.right - box.left);
-  const some = `${thousands(count)}${has_more ? "+" : ""}`;
-  const stay = `${some} ${count === 1 && !has_more ? "stays" : "stay"}`;
-  p.rect(box.right - wide, foot - tall, wide, tall, LEFT_BEHIND);
-  if (count)
-    box.beside(foot - Math.max(tall - BAR.lineGap, BAR.lineGap / 2), [`${stay} in the log`, stay], "write-text");
+  const outlines = outlinesOf(frame, fetch);
+  for (const { y, tall } of outlines) p.rect(box.right - wide, y, wide, tall, LEFT_BEHIND);
+  if (!count) return;
+  const stay = `${thousands(count)}${has_more ? "+" : ""} ${count === 1 && !has_more ? "stays" : "stay"}`;
+  const wordings = [`${stay} in the log`, stay];
+  const y = Math.min(outlines.at(-1).y + BAR.lineGap, outlines[0].y + outlines[0].tall - BAR.lineGap / 2);
+  if (!box.beside(y, wordings, "write-text")) put(box.right - wide, top - BOX.padding, wordings, "write-text");
 }
 
 // A fetch is low while it is empty.
@@ -113,8 +131,8 @@ export function drawFetch(frame, fetch) {
   if (bars.length && (scene.least > 1 || fetch.reason === "limit")) labelBytes(frame, box, bytesIn(bars));
 }
 
-// A line for fetch.min.bytes, and one for the byte limit.
-export function drawLines({ p, x, put, yOf, scene }) {
+// A line for fetch.min.bytes, and one for the byte limit. A limit for each of several partitions has only a label.
+export function drawLines({ p, x, put, yOf, scene, top }) {
   function drawLine(bytes, [words, brief], colour, look) {
     const y = yOf(bytes);
     const style = { bold: 1, ground: "surface" };
@@ -123,7 +141,10 @@ export function drawLines({ p, x, put, yOf, scene }) {
       put(p.width, y - BOX.padding, [words], colour, style);
   }
   if (scene.least > 1) drawLine(scene.least, [enoughText(scene), "enough"], "ink", ENOUGH_LINE);
-  if (scene.limit) drawLine(scene.limit, [limitText(scene), "limit"], "rule-text", LIMIT_LINE);
+  if (scene.limit) drawLine(scene.limit, [limitText(scene.limit), "limit"], "rule-text", LIMIT_LINE);
+  if (!scene.partition_limit) return;
+  put(0, top, [limitText(scene.partition_limit)], "rule-text", { bold: 1 });
+  put(0, top + LINE_PITCH, ["per partition"], "rule-text");
 }
 
 // The ring of the fetch that waits, with the time that it has left. The label takes the side with more room.

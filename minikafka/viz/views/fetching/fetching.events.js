@@ -72,17 +72,21 @@ function cargoOf({ records, bars }) {
   return records ? counted(records, "record") : "only bytes that poll() skips";
 }
 
-function limitSentence({ limit }, fetch) {
+function limitSentence({ limit, partition_limit }, fetch) {
+  const returns = `The fetch returns ${cargoOf(fetch)}.`;
+  const areSeveral = fetch.left_behind?.bars.length > 1;
+  const which = partition_limit && fetch.limit !== "fetch.max.bytes" ? "a partition's" : "the";
   if (limit && fetch.bars.length === 1 && bytesIn(fetch.bars) > limit)
-    return "The first batch exceeds the byte limit, but comes whole. The next one stays behind.";
-  return `The fetch returns ${cargoOf(fetch)}. The next batch would exceed the byte limit, and stays behind.`;
+    return `The first batch exceeds the byte limit, but comes whole. The ${areSeveral ? "others stay" : "next one stays"} behind.`;
+  if (areSeveral) return `${returns} More batches would exceed ${which} byte limit, and stay behind.`;
+  return `${returns} The next batch would exceed ${which} byte limit, and stays behind.`;
 }
 
 function bytesSentence(scene, fetch) {
   const { isEndedByBatch } = endOfWait(scene, fetch);
   const cargo = cargoOf(fetch);
   if (!fetch.bars.length) return "The fetch returns empty.";
-  if (!isEndedByBatch && !hasWaited(scene, fetch)) return `The fetch finds ${cargo} in the log, and returns at once.`;
+  if (!isEndedByBatch && !hasWaited(scene, fetch)) return `The fetch finds enough bytes, and returns ${cargo} at once.`;
   if (!isEndedByBatch) return `The fetch has enough bytes, and returns ${cargo}.`;
   const haveAllArrived = fetch.until - fetch.bars[0].time < SLACK_US;
   if (scene.least > 1 || !haveAllArrived) return `Now the fetch gets enough bytes, and returns ${cargo}.`;
@@ -128,7 +132,7 @@ function* endsOf(scene, fetch, wait) {
     if (!isExplained) yield stateOf("lost", answer.start, "No answer to this fetch reaches the consumer.");
     return;
   }
-  const prompt = polls?.find(({ time, left }) => time === back && !left)?.move;
+  const prompt = polls?.length === 1 && polls[0].time === back && !polls[0].left && polls[0].move;
   const from = Math.max(ask.end, endOfWait(scene, fetch).end);
   const sentence = answerSentence(scene, fetch);
   const outcome = { fetch, wait, joint: jointOf(scene, fetch, wait), rank: rankOf(scene, fetch) };
@@ -140,6 +144,7 @@ function* endsOf(scene, fetch, wait) {
 // A fetch with many polls has only some of them, and those do not account for all the records that were there `before`.
 function pollSentence({ count, left }, before, hasWait) {
   if (before - count > left) return "The records wait in memory, and each poll() takes some of them.";
+  if (!hasWait && !left) return `poll() takes ${counted(count, "record")} from memory.`;
   if (!hasWait) return `poll() takes ${counted(count, "record")}, and leaves the rest in memory.`;
   if (left) return `The records wait in memory, until poll() takes ${count} of them.`;
   if (count === 1) return "The record waits in memory, until poll() takes it.";
@@ -152,7 +157,8 @@ function* pollsOf({ answer, polls, records, done }) {
   for (const [i, poll] of polls.entries()) {
     const hasWait = poll.time - from >= SLACK_US / 2;
     const sentence = pollSentence(poll, polls[i - 1]?.left ?? records, hasWait);
-    if (hasWait || poll.left) yield { ...common, kind: `poll ${hasWait}`, from, to: poll.move.end, sentence, poll };
+    if (hasWait || poll.left || i > 0)
+      yield { ...common, kind: `poll ${hasWait}`, from, to: poll.move.end, sentence, poll };
     from = poll.move.end;
   }
   if (polls.at(-1)?.left !== 0 && done - from >= SLACK_US)

@@ -6,12 +6,13 @@ import { Picture, thousands } from "../../widgets/drawing.js";
 import { cross, DEAD } from "../../widgets/glyphs.js";
 import { firstOrMore, lastSentence, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
-import { between, clipped, partOf, READ, straightArrow } from "../view.shapes.js";
+import { between, clipped, partOf, straightArrow } from "../view.shapes.js";
 import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, INSTRUMENTS } from "../view.timing.js";
 import { joined, STRIP_TALL, TimedView } from "../view.timing.js";
 import { drawFetch, drawLines, drawTimer } from "./fetching.boxes.js";
 import { filmOfScene } from "./fetching.film.js";
-import { hasBegun, hasMemory, HELD_US, isBuiltIn, isEmpty, killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
+import { hasBegun, hasMemory, isBuiltIn, isEmpty, killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
+import { drawMemory } from "./fetching.memory.js";
 import { BELOW_FLOOR, placesOf } from "./fetching.places.js";
 import { drawLog, drawTravels } from "./fetching.records.js";
 import { captionOf, verbOf, whyOf } from "./fetching.words.js";
@@ -20,7 +21,6 @@ const NAME_Y = { fetches: -18, broker: -3, consumer: 22, total: 37, memory: 97, 
 const POST = { rise: 20, labelRise: 24 }; // above the fetches
 const CROSS = { drop: 12, size: 4, stripRise: 22 };
 const JUMP = { inset: 6, drop: 58 };
-const MEMORY = { leastTall: 16, growth: 22, padding: 4, arrow: 15, labelDrop: 27 };
 const OUTAGE_RISE = 17;
 const AXIS_TALL = 22;
 
@@ -96,28 +96,6 @@ function drawReasons(frame, ended) {
   drawCaptions(frame, returns, frame.floor + BELOW_FLOOR.captions, captionOf);
 }
 
-// A response's records in the consumer: a pile that each poll makes lower.
-function drawHeld({ p, x, put, time, now, fetches, floor, last }, { answer, back, done, records, polls }) {
-  if (!polls || time < answer.end) return;
-  const base = floor + BELOW_FLOOR.memory;
-  const most = Math.max(...fetches.map(fetch => fetch.records));
-  const stages = [{ time: back, left: records }, ...polls.filter(({ move }) => hasBegun(move, time))];
-  stages.forEach(({ time: at, left, count }, i) => {
-    const wide = x(stages[i + 1]?.time ?? Math.min(now, done)) - x(at);
-    const tall = MEMORY.leastTall + (MEMORY.growth * left) / most;
-    const waits = `${left} ${left === 1 ? "waits" : "wait"}`;
-    if (left > 0 && done - back >= HELD_US) {
-      p.rect(x(at), base - tall, Math.max(2, wide), tall, { ...READ, stroke_width: 1 });
-      const look = { room: wide - MEMORY.padding - 2 };
-      put(x(at) + MEMORY.padding, base - MEMORY.padding, [`${waits} for poll()`, waits, `${left}`], "ink", look);
-    }
-    if (!count) return;
-    straightArrow(p, x(at), base, x(at), base + MEMORY.arrow, "read");
-    if (count !== last.count && put(x(at), base + MEMORY.labelDrop, [`takes ${count}`], "read-text", { align: 0.5 }))
-      last.count = count;
-  });
-}
-
 export function pictureOf({ scene }, width, { time, step, next }, { fetches }) {
   const p = new Picture(width);
   const places = placesOf(scene, width);
@@ -134,7 +112,7 @@ export function pictureOf({ scene }, width, { time, step, next }, { fetches }) {
   p.group(() => ended.forEach(fetch => drawReturn(frame, fetch)));
   p.group(() => drawKills(frame));
   p.group(() => drawReasons(frame, ended));
-  if (hasMemory(scene)) p.group(() => ended.forEach(fetch => drawHeld(frame, fetch)));
+  if (hasMemory(scene)) p.group(() => drawMemory(frame));
   p.group(() => drawLog(frame));
   p.group(() => drawTimer(frame, begun));
   finish();

@@ -13,7 +13,9 @@ export const WITHIN_US = { first: 0.02, last: 0.98 }; // the part of a µs that 
 export const bytesIn = bars => sum(bars.map(({ size }) => size));
 export const isBuiltIn = scene => "origin" in scene;
 export const isEmpty = ({ bars, error, back }) => !bars.length && !error && back !== null;
-export const isHeld = ({ records, polls, back, done }) => records > 0 && polls !== null && done - back >= HELD_US;
+// Records are held in the consumer's memory if they wait there, or if a poll takes only some of them.
+export const isHeld = ({ records, polls, back, done }) =>
+  records > 0 && polls !== null && (done - back >= HELD_US || polls[0]?.left > 0);
 export const hasMemory = scene => !isBuiltIn(scene) && scene.fetches.some(isHeld);
 export const leavesBehind = scene => scene.fetches.some(fetch => fetch.left_behind);
 export const killsIn = ({ kills, since, until }) => kills.filter(({ time }) => since <= time && time <= until);
@@ -32,43 +34,57 @@ export const turnsOf = ({ fetches }) =>
 // When the consumer gives up on the broker of an outage.
 export const leavingOf = (scene, { since }) => turnsOf(scene).find(({ time }) => time > since)?.time ?? scene.until;
 
-// Divide each µs among its turns. `claims` has a function for each turn, which takes its start and its end.
-function shareOut(claims) {
-  const { first, last } = WITHIN_US;
-  for (const [time, turns] of claims) {
-    const startOf = i => time + first + ((last - first) * i) / turns.length;
-    turns.forEach((take, i) => take(startOf(i), startOf(i + 1)));
-  }
+// What happens to a fetch, in order. Each of these *cues* has a `kind`, and the µs of its `time`.
+function cuesOf(scene, { since, until, back, reason, bars, left_behind, polls }, showsPolls) {
+  const cue = (kind, time) => ({ kind, time: Math.max(time, scene.since) });
+  const isBack = back !== null;
+  return {
+    ask: cue("ask", since),
+    entries: bars.map(({ time }) => cue("entry", Math.max(time, since))),
+    refusal: left_behind && isBack ? cue("refusal", until) : null,
+    answer: reason === "waiting" ? null : cue("answer", until),
+    arrival: isBack ? cue("arrival", back) : null,
+    polls: showsPolls && polls ? polls.map(({ time }) => cue("poll", time)) : [],
+  };
 }
 
-// The scene's `fetches` with their moves, and all those `moves` in order. A fetch gets an `ask`, and may get a
-// `refusal` and an `answer`. Each of its bars gets an `entry`, and each of its polls a `move`.
+// A map from each of the `cues` to its move. The cues of one µs get equal parts of it, in their order.
+function movesFor(cues) {
+  const { first, last } = WITHIN_US;
+  const byTime = new Map(cues.map(({ time }) => [time, []]));
+  for (const cue of cues) byTime.get(cue.time).push(cue);
+  const moves = new Map();
+  for (const [time, sharers] of byTime) {
+    const startOf = i => time + first + ((last - first) * i) / sharers.length;
+    sharers.forEach((cue, i) => moves.set(cue, { kind: cue.kind, start: startOf(i), end: startOf(i + 1) }));
+  }
+  return moves;
+}
+
+// A fetch gets an `ask`, and may get a `refusal` and an `answer`. Each bar gets an `entry`, and each poll may get a
+// `move`. An answer travels until its arrival, and a lost one ends where it starts.
+function withMoves(fetch, cues, moves) {
+  const [ask, refusal, answer, arrival] = [cues.ask, cues.refusal, cues.answer, cues.arrival].map(cue =>
+    moves.get(cue),
+  );
+  return {
+    ...fetch,
+    ask,
+    bars: fetch.bars.map((bar, i) => ({ ...bar, entry: moves.get(cues.entries[i]) })),
+    refusal,
+    answer: answer && { ...answer, end: arrival?.end ?? answer.start },
+    polls: fetch.polls && fetch.polls.map((poll, i) => ({ ...poll, move: moves.get(cues.polls[i]) })),
+  };
+}
+
+const movesOf = ({ ask, bars, refusal, answer, polls }) =>
+  [ask, ...bars.map(({ entry }) => entry), refusal, answer, ...(polls ?? []).map(({ move }) => move)].filter(Boolean);
+
+// The scene's `fetches` with their moves, and all those `moves` in order.
 export function timetableOf(scene) {
-  const claims = new Map();
-  const moves = [];
-  const claim = (time, take) => claims.set(time, [...(claims.get(time) ?? []), take]);
-  function moveAt(kind, time) {
-    const move = { kind };
-    claim(Math.max(time, scene.since), (start, end) => Object.assign(move, { start, end }));
-    moves.push(move);
-    return move;
-  }
-  // An answer travels until it is `back`. A lost one ends where it starts.
-  function answerOf({ until, back }) {
-    const move = moveAt("answer", until);
-    if (back !== null) claim(back, (_, end) => Object.assign(move, { arrival: end }));
-    return move;
-  }
   const showsPolls = hasMemory(scene);
-  const fetches = scene.fetches.map(fetch => {
-    const ask = moveAt("ask", fetch.since);
-    const bars = fetch.bars.map(bar => ({ ...bar, entry: moveAt("entry", Math.max(bar.time, fetch.since)) }));
-    const refusal = fetch.left_behind && fetch.back !== null ? moveAt("refusal", fetch.until) : null;
-    const answer = fetch.reason === "waiting" ? null : answerOf(fetch);
-    const polls = fetch.polls?.map(poll => ({ ...poll, move: showsPolls && moveAt("poll", poll.time) })) ?? null;
-    return { ...fetch, ask, bars, refusal, answer, polls };
-  });
-  shareOut(claims);
-  for (const { answer } of fetches) if (answer) answer.end = answer.arrival ?? answer.start;
-  return { fetches, moves: moves.sort((a, b) => a.start - b.start) };
+  const cues = scene.fetches.map(fetch => cuesOf(scene, fetch, showsPolls));
+  const moves = movesFor(cues.flatMap(Object.values).flat().filter(Boolean));
+  const fetches = scene.fetches.map((fetch, i) => withMoves(fetch, cues[i], moves));
+  return { fetches, moves: fetches.flatMap(movesOf).sort((a, b) => a.start - b.start) };
 }

@@ -3,7 +3,7 @@
 import { textWidth } from "../../widgets/drawing.js";
 import { sum } from "../view.shapes.js";
 import { bytesText, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../view.timing.js";
-import { bytesIn, hasMemory, isBuiltIn, isEmpty, isHeld, leavesBehind } from "./fetching.moves.js";
+import { bytesIn, hasMemory, isBuiltIn, isEmpty, isHeld } from "./fetching.moves.js";
 import { killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
 import { SLACK_US } from "./fetching.words.js";
 
@@ -13,10 +13,10 @@ const BYTES_TALL = { most: 110, mostIfCrowded: 60, ofBar: 26 };
 const FETCH_TALL = { builtIn: 116, least: 44, leastWithLine: 64, headroom: 6, leftBehind: 20 };
 export const BELOW_FLOOR = { consumer: 22, captions: 27, memory: 102, axis: 66, axisWithMemory: 138 };
 export const PILL = { mostDots: 8, pitch: 10, padding: 3, tall: 16, radius: 3.5 };
-const BACKLOG = { gap: 4, labelGap: 8, endGap: 10, dots: 14, boldMargin: 1.08, leastWide: 3 };
+const BACKLOG = { gap: 4, labelGap: 8, endGap: 10, dots: 14, boldMargin: 1.08, leastWide: 16 };
 
 export const enoughText = ({ least }) => (least > 1 ? `enough: ${bytesText(least)}` : "");
-export const limitText = ({ limit }) => (limit ? `limit: ${bytesText(limit)}` : "");
+export const limitText = bytes => (bytes ? `limit: ${bytesText(bytes)}` : "");
 
 // The width of some records that travel together. They are dots, or else a number.
 export const pillWidth = count =>
@@ -32,7 +32,7 @@ function scaleFor(scene, width) {
   ]);
   const [wait] = outagesIn(scene).map(it => [it.since, Math.min(it.until ?? Infinity, leavingOf(scene, it))]);
   const times = [...busy.flatMap(timesOf), ...(wait ?? []), ...killsIn(scene).map(({ time }) => time)];
-  const left = leftOf(width, [scene.client, enoughText(scene), limitText(scene)]);
+  const left = leftOf(width, [scene.client, enoughText(scene), limitText(scene.limit || scene.partition_limit)]);
   return scaleOf(scene, [left, width - RIGHT_MARGIN], { times, spans, keptUs: SLACK_US, wait });
 }
 
@@ -46,16 +46,17 @@ function heightsOf(scene) {
   const needed = most * perByte + FETCH_TALL.headroom;
   const usual = Math.max(least > 1 ? FETCH_TALL.leastWithLine : FETCH_TALL.least, needed);
   if (isBuiltIn(scene)) return { perByte, boxTall: FETCH_TALL.builtIn, tall: FETCH_TALL.builtIn };
-  if (!leavesBehind(scene)) return { perByte, boxTall: usual, tall: usual };
-  return { perByte, boxTall: most * perByte, tall: Math.max(usual, needed + FETCH_TALL.leftBehind) };
+  const refused = Math.max(...fetches.map(({ left_behind }) => left_behind?.bars.length ?? 0));
+  if (!refused) return { perByte, boxTall: usual, tall: usual };
+  return { perByte, boxTall: most * perByte, tall: Math.max(usual, needed + refused * FETCH_TALL.leftBehind) };
 }
 
-// The places of some `bars` in a row, by their numbers. There are none if the row has no room.
+// The places of some `bars` in a row, by their numbers. They shrink if the row lacks room, and then form a band.
 function cellsOf(bars, from, to) {
   const scale = Math.min(1, (to - from) / sum(bars.map(({ count }) => pillWidth(count) + BACKLOG.gap)));
   const cells = new Map();
   let left = from;
-  for (const { number, count } of scale * pillWidth(1) < BACKLOG.leastWide ? [] : bars) {
+  for (const { number, count } of to - from < BACKLOG.leastWide ? [] : bars) {
     cells.set(number, { left, wide: scale * pillWidth(count), count, isWhole: scale === 1 });
     left += scale * (pillWidth(count) + BACKLOG.gap);
   }
@@ -63,17 +64,17 @@ function cellsOf(bars, from, to) {
 }
 
 // The batches that were in the log before the time axis begins, in a row behind their `label`. The log `hasMore` if the
-// last fetch leaves more records behind than the row shows.
+// last fetch with records leaves more records behind than the row shows.
 function backlogOf({ fetches, since, dots, start, has_polls }, x) {
-  const bars = [...fetches.flatMap(it => it.bars), ...fetches.flatMap(it => it.left_behind?.bar ?? [])];
+  const rest = fetches.findLast(it => it.bars.length)?.left_behind;
+  const bars = [...fetches.flatMap(it => it.bars), ...(rest?.bars ?? [])];
   const old = bars.filter(bar => bar.time < since && bar === bars.find(({ number }) => number === bar.number));
   const beginning = start && `${has_polls ? "reading" : "fetching"} begins at offset ${start}`;
   const wordings = old.length ? [joined("already in the log", beginning), "already in the log", "older"] : [beginning];
   const end = Math.min(x.right + RIGHT_MARGIN, ...dots.filter(time => time >= since).map(x)) - BACKLOG.endGap;
   const endOf = words => x.left + textWidth(words, 12, start) * (start ? BACKLOG.boldMargin : 1);
   const label = wordings.find(words => words && endOf(words) <= end) ?? "";
-  const rest = fetches.at(-1).left_behind;
-  const hasMore = old.includes(rest?.bar) && (rest.has_more || rest.count > rest.bar.count);
+  const hasMore = old.includes(rest?.bars[0]) && (rest.has_more || rest.size > bytesIn(rest.bars));
   return { label, hasMore, ...cellsOf(old, endOf(label) + BACKLOG.labelGap, end - (hasMore ? BACKLOG.dots : 0)) };
 }
 

@@ -1,13 +1,15 @@
 // The records of Fetching as dots: in the log, on their way, and in the consumer's memory.
 
 import { GROUNDS } from "../../widgets/glyphs.js";
-import { between, CENTRED, READ, smooth, straightArrow, sum } from "../view.shapes.js";
+import { between, CENTRED, READ, smooth, straightArrow } from "../view.shapes.js";
+import { heldIn } from "./fetching.memory.js";
 import { bytesIn, hasBegun, hasMemory, isUnderWay, partAt } from "./fetching.moves.js";
 import { BELOW_FLOOR, PILL, pillWidth } from "./fetching.places.js";
 
 const DOT = { radius: 7, small: 3, pitch: 32 }; // in the log; they are small if each has less than that room
 const OVERHANG = 14; // of a pill, to the left of the axis
 const POLL = { rise: 24, drop: 9 }; // from above the memory's label down to the program
+const CELL_OUTLINED_FROM = 4; // the width of an older batch in a crowded row
 const INSET = 4; // from the right edge of a fetch to the middle of its bars
 const LOOKS = {
   log: { box: { ...GROUNDS.landing, stroke_width: 1.3 }, dot: "write" },
@@ -37,8 +39,9 @@ export function drawLog(frame) {
   const taken = fetches.flatMap(({ bars }) => bars.filter(({ entry }) => hasBegun(entry, time)));
   for (const [number, { left, wide, count, isWhole }] of backlog.cells) {
     const look = taken.some(bar => bar.number === number) ? LOOKS.fetched : LOOKS.log;
+    const cell = wide < CELL_OUTLINED_FROM ? { fill: look.dot } : { rx: 2, ...look.box };
     if (isWhole) drawPill(frame, [left + wide / 2, logY], count, look);
-    else p.rect(left, logY - PILL.tall / 2, wide, PILL.tall, { rx: 2, ...look.box });
+    else p.rect(left, logY - PILL.tall / 2, wide, PILL.tall, cell);
   }
   const arrivals = scene.dots.filter(at => at >= scene.since);
   const radius = arrivals.length > p.width / DOT.pitch ? DOT.small : DOT.radius;
@@ -52,7 +55,7 @@ function placeInLog({ x, logY, backlog }, { number, time }) {
 
 // ---- on their way ------------------------------------------------------------------------------
 
-// Each batch comes down to its place in the pile. The one that does not fit turns back there.
+// Each batch comes down to its place in the pile. Those that do not fit turn back there.
 function drawEntries(frame, { bars, refusal, left_behind }) {
   const { x, yOf, time, now, top } = frame;
   function drawWay(bar, below, part) {
@@ -60,7 +63,9 @@ function drawEntries(frame, { bars, refusal, left_behind }) {
     drawPill(frame, along(placeInLog(frame, bar), goal, part), bar.count, LOOKS.log);
   }
   bars.forEach((bar, i) => isUnderWay(bar.entry, time) && drawWay(bar, bars.slice(0, i), partAt(bar.entry, time)));
-  if (isUnderWay(refusal, time)) drawWay(left_behind.bar, bars, 1 - Math.abs(2 * partAt(refusal, time) - 1));
+  if (!isUnderWay(refusal, time)) return;
+  const part = 1 - Math.abs(2 * partAt(refusal, time) - 1);
+  left_behind.bars.forEach((bar, i, all) => drawWay(bar, [...bars, ...all.slice(0, i)], part));
 }
 
 const memoryY = ({ floor }) => floor + BELOW_FLOOR.memory - POLL.rise;
@@ -79,13 +84,6 @@ function drawPoll(frame, { time: at, count, move }) {
   drawPill(frame, along([x(at), memoryY(frame)], goal, partAt(move, time)), count, LOOKS.read);
 }
 
-// How many of a fetch's records are in the consumer's memory. The consumer may have dropped them when it is `done`.
-function heldOf({ answer, polls, records, done }, time) {
-  if (!polls || time < answer.end) return 0;
-  const hasPollToCome = polls.some(({ move }) => !hasBegun(move, time));
-  return hasPollToCome || time <= done ? (polls.findLast(({ move }) => hasBegun(move, time))?.left ?? records) : 0;
-}
-
 export function drawTravels(frame) {
   const { p, x, time, now, scene, fetches, floor } = frame;
   for (const fetch of fetches) {
@@ -97,6 +95,6 @@ export function drawTravels(frame) {
     if (isUnderWay(answer, time)) drawAnswer(frame, fetch);
     for (const poll of polls ?? []) if (isUnderWay(poll.move, time)) drawPoll(frame, poll);
   }
-  const held = hasMemory(scene) && sum(fetches.map(fetch => heldOf(fetch, time)));
+  const held = hasMemory(scene) && heldIn(fetches, time);
   if (held) drawPill(frame, [x(now), memoryY(frame)], held, LOOKS.read);
 }

@@ -10,7 +10,7 @@ from __future__ import annotations
 from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import groupby, islice
+from itertools import chain, groupby, islice
 from math import ceil
 from typing import NotRequired, TypedDict
 
@@ -41,6 +41,7 @@ ENLARGED = 8
 MOST_PIECES = 20
 MOST_POLLS = 20
 MOST_COUNTED = 500  # of the batches that a byte limit leaves behind
+MOST_REFUSED = 3  # of the partitions whose next batch is drawn
 
 
 class Bar(TypedDict):
@@ -57,13 +58,15 @@ class Bar(TypedDict):
 class LeftBehind(TypedDict):
     """What a byte limit has kept out of a fetch."""
 
-    bar: Bar  # the first batch that did not fit
-    count: int  # of records, in that batch and in all later ones
+    bars: list[Bar]  # the first batch that did not fit, for up to MOST_REFUSED partitions
+    count: int  # of records, in those batches and in all the others
+    size: int  # of the same, in bytes
     has_more: bool  # there are too many to count, or the fetch omits a drawn partition
 
 
 class Poll(TypedDict):
     time: int
+    number: int  # the same in each fetch from which this poll returns records
     count: int  # of the fetch's records that this poll returns
     left: int  # how many of them stay in the consumer
 
@@ -120,7 +123,8 @@ class Scene(TypedDict):
     overall: int  # how many records it has got from all brokers; 0 without other brokers
     has_polls: bool  # it records its polls, or the story is built in
     least: int  # fetch.min.bytes, in bytes
-    limit: int  # the byte limit that has kept records out, or 0; see `_limit_of`
+    limit: int  # the byte limit that has kept records out, or 0; see `_limits_of`
+    partition_limit: int  # the same for a limit that no line can show
     wait: int  # fetch.max.wait.ms, in µs
     start: int  # the offset at which reading began, or 0; see `Story._start`
     fetches: list[DrawnFetch]
@@ -208,6 +212,7 @@ class Story:
             until = end
         strip = strip_of(marks, self.first.since, end)
         stride = sum(len(fetch.pieces) for fetch in self.drawn) // MOST_DOTS + 1
+        limit, partition_limit = _limits_of(self.drawn)
         return Scene(
             since=self.drawn[0].since,
             until=until,
@@ -217,7 +222,8 @@ class Story:
             overall=_total(self.run, self.consumer_fetches)["records"] if self.other_keys else 0,
             has_polls=bool(self.first.settings) or self.is_built_in,
             least=self.request.min_bytes,
-            limit=_limit_of(self.drawn),
+            limit=limit,
+            partition_limit=partition_limit,
             wait=self.request.max_wait_ms * MS,
             start=self._start(),
             fetches=fetches,
@@ -344,7 +350,8 @@ class Story:
             kill["time"] == fetch.until for kill in self.own_kills
         )
         has_polls = fetch.settings and fetch.back is not None
-        times = [fetch.back or fetch.until or self.run.until, *fetch.polls]
+        times = [fetch.back or fetch.until or self.run.until]
+        times += [poll.time for poll in fetch.polls]
         if fetch.jump:
             times.append(fetch.jump["time"])
         if has_polls and fetch.polls.total() < fetch.records:
@@ -369,12 +376,17 @@ class Story:
         )
 
     def _left_behind(self, fetch: Fetch) -> LeftBehind | None:
-        pieces = list(islice(fetch.left_behind(), MOST_COUNTED + 1))
-        if not pieces:
+        partitions = fetch.left_behind()
+        firsts = [piece for pieces in partitions for piece in islice(pieces, 1)]
+        if not firsts:
             return None
-        count = sum(len(piece.offsets) for piece in pieces[:MOST_COUNTED])
-        has_more = len(pieces) > MOST_COUNTED or len(fetch.asked) < len(self.keys)
-        return LeftBehind(bar=self._bar(pieces[:1]), count=count, has_more=has_more)
+        pieces = list(islice(chain(firsts, *partitions), MOST_COUNTED + 1))
+        return LeftBehind(
+            bars=[self._bar([piece]) for piece in firsts[:MOST_REFUSED]],
+            count=sum(len(piece.offsets) for piece in pieces[:MOST_COUNTED]),
+            size=sum(piece.size_bytes for piece in pieces[:MOST_COUNTED]),
+            has_more=len(pieces) > MOST_COUNTED or len(fetch.asked) < len(self.keys),
+        )
 
     def _bars(self, fetch: Fetch) -> list[Bar]:
         pieces = sorted(fetch.pieces, key=lambda piece: piece.time)
@@ -407,7 +419,7 @@ def _by_sender(run: Run, fetches: list[Fetch], keys: set[Key]) -> list[list[Fetc
     """The fetches in the chosen time and partitions, in a list for each consumer."""
     senders = defaultdict(list)
     for fetch in fetches:
-        last = max(fetch.polls, default=fetch.until or run.until)
+        last = max((poll.time for poll in fetch.polls), default=fetch.until or run.until)
         if last >= run.since and keys.intersection(fetch.asked):
             senders[fetch.sender].append(fetch)
     return list(senders.values())
@@ -461,17 +473,20 @@ def _outages_on(run: Run, route: list[Fetch]) -> Iterator[Outage]:
             yield outage
 
 
-def _limit_of(fetches: list[Fetch]) -> int:
-    """The byte limit that has kept records out, if one line in the picture can show it, or else 0.
+def _limits_of(fetches: list[Fetch]) -> tuple[int, int]:
+    """The byte limits that have kept records out: one for a line, and one for a label.
 
-    A limit for each partition has no such line if a fetch has the bytes of several partitions.
+    The limit for each partition gets the label if the line is taken, or if a fetch has the bytes
+    of several partitions. A limit is 0 if it has had no effect, or has had several values.
     """
-    limits = {limit for fetch in fetches for limit in fetch.limits.items()}
-    if len(limits) != 1:
-        return 0
-    ((name, size_bytes),) = limits
-    is_whole = name == "fetch_max_bytes" or all(len(fetch.ends) <= 1 for fetch in fetches)
-    return size_bytes if is_whole else 0
+
+    def value_of(name: str) -> int:
+        values = {fetch.limits[name] for fetch in fetches if name in fetch.limits}
+        return values.pop() if len(values) == 1 else 0
+
+    whole, each = value_of("fetch_max_bytes"), value_of("max_partition_fetch_bytes")
+    needs_label = whole or any(len(fetch.ends) > 1 for fetch in fetches)
+    return (whole, each) if needs_label else (each, 0)
 
 
 def _has_reset(fetches: list[Fetch]) -> bool:
@@ -510,14 +525,14 @@ def _worth_drawing(fetches: list[Fetch], down: list[Outage], kills: list[DrawnKi
 
 
 def _polls(fetch: Fetch) -> list[Poll]:
-    """The polls that return a fetch's records, or an even sample that includes the last poll."""
+    """The polls that return a fetch's records, or an even sample with the first and the last."""
     polls = []
     left = fetch.records
-    for time, count in fetch.polls.items():
+    for (time, number), count in fetch.polls.items():
         left -= count
-        polls.append(Poll(time=time, count=count, left=left))
+        polls.append(Poll(time=time, number=number, count=count, left=left))
     step = ceil(len(polls) / MOST_POLLS) or 1
-    return polls[::-step][::-1]
+    return polls[:1] + polls[:0:-step][::-1]
 
 
 def _total(run: Run, fetches: list[Fetch]) -> Total:
@@ -528,7 +543,7 @@ def _total(run: Run, fetches: list[Fetch]) -> Total:
         if fetch.until is not None and fetch.back is not None:
             returned.append(fetch)
             broker_waits += [fetch.until - piece.time for piece in fetch.pieces if piece.offsets]
-            consumer_waits += [time - fetch.back for time in fetch.polls]
+            consumer_waits += [poll.time - fetch.back for poll in fetch.polls]
 
     first = fetches[0]
     pieces = [piece for fetch in returned for piece in fetch.pieces]
