@@ -41,7 +41,8 @@ function listedAt(run, moment, time) {
 }
 
 function countsAt(run, moment) {
-  const counts = Object.keys(STATUSES).map(status => [status, valueAt(run.counts[status], moment)]);
+  const momentOf = status => (status === "lost" ? moment - JUST : moment); // a loss plays just after its moment
+  const counts = Object.keys(STATUSES).map(status => [status, valueAt(run.counts[status], momentOf(status))]);
   return counts.filter(([, count]) => count);
 }
 
@@ -55,7 +56,7 @@ const topOf = p => p.shopTop + (p.isWide ? (p.shopTall - heightOf(p)) / 2 : 0);
 export function tallestProducer({ run, isToScale }) {
   if (!isToScale) return HEADING + LINE * run.listed.length;
   const changes = Object.values(run.counts).flat();
-  return Math.max(HEADING, ...changes.map(([moment]) => countsHeight(run, moment)));
+  return Math.max(HEADING, ...changes.map(([moment]) => countsHeight(run, moment + JUST)));
 }
 
 // The point in the box from which a write's request leaves, and to which its answer returns.

@@ -14,7 +14,7 @@ import { cellWidth, drawLossMark, drawRecord, LOST, sequenceWords } from "./thre
 import { isHeld, isInSync, sequenceOf } from "./three_logs.state.js";
 import { joined } from "./three_logs.words.js";
 
-const PARCEL = { narrowest: 52, widest: 84, padding: 10, tall: 32 };
+const PARCEL = { narrowest: 52, widest: 84, padding: 16, tall: 32 };
 const ANSWER = { radius: 13, look: { fill: "commit-soft", stroke: "commit", stroke_width: 2 } };
 const STOPPED = { fill: "surface", ...DEAD }; // only a message is lost, so it differs from a lost record
 const OUTSIDE = 0.88; // the share of its time that a request spends outside the row, where it hides nothing
