@@ -153,6 +153,20 @@ def test_a_one_way_cut_is_told_in_its_direction(view, is_outward):
     assert ("cut ↑" if is_outward else "cut ↓") in steps[-1]["labels"]
 
 
+def test_the_high_watermark_does_not_step_back_at_a_takeover():
+    sim = mk.Simulator(seed=6, network=mk.Link(latency_us=10_000))
+    sim.cluster(brokers=3, controllers=1, default_replication_factor=3)
+    shop = sim.producer(acks=1, linger_ms=0)
+    shop.send("orders", b"tea").result()
+    sim.run(200)
+    sim.isolate(sim.leader_of("orders"))
+    shop.send("orders", b"cake")
+    sim.run(15_000)
+    frames = frames_of(Replication(sim))
+    assert seconds_of(frames, "takes over") >= 3
+    assert len({it["x"] for frame in frames for it in texts_in(frame, "high watermark.*")}) == 1
+
+
 def test_a_lingering_record_is_seen_in_the_producer_before_it_leaves():
     sim, *_ = replicated.started()
     sim.producer(linger_ms=500).send("orders", b"cake").result()

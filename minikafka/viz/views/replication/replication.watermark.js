@@ -5,7 +5,7 @@ import { callOut, pointer } from "../../widgets/glyphs.js";
 import { valueAt } from "../../instruments/theatre/theatre.state.js";
 import { between, clipped, smooth } from "../view.shapes.js";
 import { drawAxis } from "../replica_logs/three_logs.bars.js";
-import { leaderAt } from "../replica_logs/three_logs.state.js";
+import { leaderAt, LONG_US, timeOf } from "../replica_logs/three_logs.state.js";
 import { named, shortageOf } from "../replica_logs/three_logs.words.js";
 import { orderOf } from "./replication.journey.js";
 
@@ -20,7 +20,17 @@ function slidingX(p, name, offsetAt) {
   return p.xOf(between(offsetAt(p.moment), offsetAt(part ? p.change.moment : p.moment), smooth(part)));
 }
 
-export const highAt = (run, moment) => valueAt(run.high[leaderAt(run, moment)], moment);
+// A new leader's high watermark can be behind that of the old one until its followers have fetched. If that takes only
+// a moment, the line stays where it was, because those records are still committed.
+export function highAt(run, moment) {
+  const leader = leaderAt(run, moment);
+  const own = valueAt(run.high[leader], moment);
+  const [tookOver = moment] = run.leaders.findLast(([at]) => at <= moment) ?? [];
+  const old = valueAt(run.high[leaderAt(run, tookOver - 1)], tookOver - 1);
+  const [caughtUp] = run.high[leader]?.find(([at, high]) => tookOver <= at && at <= run.end && high >= old) ?? [];
+  const isBrief = moment < caughtUp && timeOf(run, caughtUp) - timeOf(run, tookOver) < LONG_US;
+  return isBrief && old <= valueAt(run.ends[leader], tookOver) ? Math.max(own, old) : own;
+}
 
 function titlesOf({ run, moment }, { write, committed, after }, hasMoved) {
   const isUndone = committed && write.lost && write.lost <= moment;
