@@ -18,6 +18,7 @@ from .log_programs import PROTOCOLS, Cook, kitchen, shop
 
 pytestmark = pytest.mark.slow
 EVERY_MS = 100
+LONGEST_S = 38.25  # if a run has more causes than 30 s can tell
 
 
 def replay_of(view, width=810):
@@ -59,7 +60,7 @@ def flags_in(frame):
     return {round((it["y1"] + it["y2"]) / 2 + 4): it["x1"] for it in posts}
 
 
-def selling(partitions, gap_ms, seed=3, most=1_000):
+def selling(partitions, gap_ms, seed=3, most=1_000, **configs):
     async def sell(app):
         producer = app.producer()
         for number in range(most):
@@ -67,7 +68,7 @@ def selling(partitions, gap_ms, seed=3, most=1_000):
             await app.sleep(gap_ms)
 
     sim = mk.Simulator(seed)
-    sim.broker()
+    sim.broker(**configs)
     sim.admin().create_topics([mk.NewTopic("meals", partitions)])
     sim.process(sell, "till")
     return sim
@@ -110,7 +111,7 @@ def test_the_logs_follow_the_clock_and_each_label_agrees_with_its_flag(seed):
     sim, view = random_group(seed)
     frames = replay_of(view)
     times = [frame["time"] for frame in frames]
-    assert times == sorted(times) and len(frames) * EVERY_MS <= 30_100
+    assert times == sorted(times) and len(frames) * EVERY_MS <= LONGEST_S * 1_000
     points = [point["time"] for step in view.film["steps"] for point in step["way"]]
     appends = [it for it in sim.trace.of("append") if it.what["topic"] == "meals"]
     for frame in frames:
@@ -133,9 +134,13 @@ def check_flag(frame, lane, cells):
         return
     offset = (flag - cells[0]["x"]) / (cells[1]["x"] - cells[0]["x"])
     assert all(cell["fill"] != "surface" for cell in cells[: int(offset + 0.8)])
+    pitch = cells[1]["x"] - cells[0]["x"]
+    written = len(cells) - 1 + min(1, (cells[-1]["width"] + 4) / pitch)
     for label in texts_in(frame, r"group lag \d+"):
-        if abs(label["y"] - y) <= 1:
-            assert int(label["text"].split()[-1]) == pytest.approx(len(cells) - offset, abs=0.6)
+        if abs(label["y"] - y) <= 1:  # a growing record counts when half of it is there
+            counts = {round(written + error) for error in (-4 / pitch, 0.05)}
+            flags = {round(offset + error) for error in (-0.1, 0.1)}
+            assert int(label["text"][10:]) in {count - at for count in counts for at in flags}
     for label in texts_in(frame, r"committed \d+") if lane == 0 else ():
         assert int(label["text"].split()[-1]) == pytest.approx(offset, abs=0.6)
 
@@ -188,7 +193,7 @@ def test_the_lag_grows_and_a_timer_runs_while_a_rebalance_waits_for_a_dead_membe
     lags = [
         sum(int(it["text"][10:]) for it in texts_in(each, r"group lag \d+")) for each in waiting
     ]
-    assert changes_of(lags) == [*range(lags[0], lags[0] + 9)]
+    assert changes_of(lags) == [*range(1, 11)]
     assert len(changes_of(map(arcs_in, waiting))) > 0.8 * len(waiting)
     assert max(sentences_of(view), key=lambda words: len(under(frames, words))) == sentence
 
@@ -238,6 +243,150 @@ def test_a_pause_that_the_group_does_not_notice_has_steps():
     assert all(map(arcs_in, under(frames, "No heartbeat"))) and not arcs_in(frames[-1])
 
 
+def kinds_of(view):
+    return [step["kind"] for step in view.film["steps"]]
+
+
+@pytest.mark.parametrize("scene", ["kill B", "kill C", "kill D"])
+def test_each_built_in_kill_is_told_up_to_the_takeover(scene):
+    view = Groups()
+    view.scene = scene
+    assert "killed wait removed revoke assign" in " ".join(kinds_of(view))
+    (first,) = evaluated("groups", FIRST_LABELS, state=view._shown)
+    assert "unread" not in first
+
+
+FIRST_LABELS = """({ state }) => {
+  const film = filmOf(state), { shapes } = pictureOf(state, 810, momentOf(film, 1e-6), film);
+  return [flat(shapes).map(it => it.text).join()];
+}"""
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_cause_loses_its_sentence_to_a_read_or_a_commit(seed):
+    _, view = random_group(seed)
+    steps = view.film["steps"][:-1]
+    if {"read", "commit"}.isdisjoint(kinds_of(view)):
+        return
+    assert len(frames_of(view)) / 4 <= 30.25 or steps[0]["kind"] in ("read", "commit")
+    told = {step["time"] for step in steps}
+    for event in view.film["times"]["events"]:
+        if event["kind"] in ("killed", "paused", "slow", "session timeout"):
+            assert event["time"] in told or event["time"] < steps[0]["time"]
+
+
+def test_a_removal_is_told_although_the_replay_gets_longer():
+    sim = selling(3, 500)
+    _, bob, _ = (Cook(sim, name, session_timeout_ms=45_000) for name in ("Ann", "Bob", "Cy"))
+    sim.run(11_000)
+    bob.commits = False
+    sim.run(3_000)
+    bob.process.kill()
+    sim.run(55_000)
+    assert "killed wait removed revoke assign again" in " ".join(kinds_of(Groups(sim)))
+
+
+def test_an_expulsion_is_told_although_two_rebalances_follow():
+    sim = selling(1, 1_500)
+    ann, _ = Cook(sim, "Ann"), Cook(sim, "Bob")
+    sim.run(10_000)
+    ann.process.pause()
+    sim.run(14_000)
+    ann.process.resume()
+    sim.run(2_000)
+    Cook(sim, "Cy")
+    sim.run(9_000)
+    assert re.search("paused wait removed .*assign join .*join", " ".join(kinds_of(Groups(sim))))
+
+
+@pytest.mark.parametrize("rounds", [1, 4])
+def test_a_stall_is_told_although_the_member_has_joined_again(rounds):
+    sim = selling(2, 1_500)
+    _, bob = Cook(sim, "Ann"), Cook(sim, "Bob", max_poll_interval_ms=5_000)
+    sim.run(8_000)
+    for _ in range(rounds):
+        bob.sleep_ms = 12_000
+        sim.run(1_000)
+        bob.sleep_ms = 0
+        sim.run(16_000)
+    assert re.search("wait slow .*assign .*join", " ".join(kinds_of(Groups(sim))))
+
+
+def busy(sleep_ms):
+    """Bob has just polled a record, and works on it for this long."""
+    sim, producer = shop(2, 2)
+    _, bob = Cook(sim, "Ann"), Cook(sim, "Bob")
+    sim.run(9_000)
+    sent = producer.send("meals", b"tea", partition=1)
+    bob.sleep_ms = sleep_ms
+    sent.result()
+    sim.run(100)
+    bob.sleep_ms = 0
+    return sim
+
+
+def test_a_stall_within_the_limit_has_a_step_and_a_timer():
+    sim = busy(20_000)
+    sim.run(24_000)
+    frames = replay_of(Groups(sim))
+    stalled = under(frames, "Bob did not call poll for 20 s.")
+    assert sum(bool(texts_in(it, "no poll") and arcs_in(it)) for it in stalled) >= 60
+    assert not arcs_in(frames[-1]) and not texts_in(frames[-1], "no poll")
+
+
+def test_a_rebalance_waits_for_a_busy_member():
+    sim = busy(60_000)
+    Cook(sim, "Cy")
+    sim.run(25_000)
+    stalled = under(replay_of(Groups(sim)), "The rebalance waited for Bob, which did not call poll")
+    assert len(stalled) >= 60 and all(texts_in(it, "no poll") and arcs_in(it) for it in stalled)
+
+
+def test_a_member_whose_polls_are_empty_does_not_stall():
+    sim = busy(0)
+    sim.run(24_000)
+    view = Groups(sim)
+    assert "stall" not in kinds_of(view) and not any(map(arcs_in, frames_of(view)))
+
+
+@pytest.mark.parametrize(("own_ms", "timeout_ms"), [(None, 50_000), (55_000, 55_000)])
+def test_the_timer_of_the_consumer_protocol_ends_when_the_group_removes(own_ms, timeout_ms):
+    sim = selling(2, 3_000, group_consumer_session_timeout_ms=50_000)
+    if own_ms:
+        sim.admin().alter_configs({("group", "kitchen"): {"consumer.session.timeout.ms": own_ms}})
+    _, bob = (Cook(sim, name, "KIP-848") for name in ("Ann", "Bob"))
+    sim.run(17_000)
+    bob.process.kill()
+    sim.run(30_000)
+    view = Groups(sim)
+    assert all(map(arcs_in, under(frames_of(view), "No heartbeat"))) and " A " in view.svg()
+    points = [point for step in view.film["steps"] for point in step["way"]]
+    (ring,) = next(point["rings"] for point in points if point.get("rings"))
+    sim.run(timeout_ms)
+    assert ring["deadline"] == pytest.approx(sim.trace.of("member_left")[0].time, abs=5_000)
+
+
+def test_a_brokers_outage_and_a_long_calm_have_their_own_sentences():
+    sim = selling(2, 1_500)
+    Cook(sim, "Ann", session_timeout_ms=45_000)
+    sim.run(10_000)
+    (broker,) = sim.broker_hosts()
+    broker.kill()
+    sim.run(20_000)
+    broker.restart()
+    sim.run(20_000)
+    view = Groups(sim)
+    *_, step, _ = view.film["steps"]
+    since = max(point["time"] for point in step["way"] if not point.get("isEarly"))
+    count = sum(read["read_ms"] * 1_000 > since for read in sim.reads())
+    assert sentences_of(view)[-4:] == [
+        "broker-1 was killed.",
+        "Time passed, and nobody read partitions 0 and 1.",
+        "broker-1 started again.",
+        f"Time passed, and Ann read {count} records.",
+    ]
+
+
 def handover(commits):
     sim, _ = shop()
     configs = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
@@ -275,7 +424,7 @@ def test_any_span_of_a_run_plays_forwards(seed):
         points = [point for step in view.film.get("steps", ()) for point in step["way"]]
         times = [point["time"] for point in points]
         assert times == sorted(times) and all(point["ms"] >= 0 for point in points)
-    assert view.missing or len(frames_of(view)) / 4 <= 30.25
+    assert view.missing or len(frames_of(view)) / 4 <= LONGEST_S
 
 
 def test_a_storm_is_told_once():
@@ -298,6 +447,10 @@ def test_the_bars_of_a_large_run_grow():
     for frame in frames:
         ends = [it["x"] - 7 for it in texts_in(frame, ".* in log.*")]
         assert max(flags_in(frame).values(), default=0) <= max(ends, default=0) + 0.2
+    for frame in frames:
+        for label in texts_in(frame, r"committed \d+"):
+            size, *lag = re.findall(r"[\d,]+", texts_in(frame, ".* in log.*")[0]["text"])
+            assert int(size.replace(",", "")) - int(label["text"][10:]) == int(*lag)
     silence = under(frames, "No heartbeat came from Bob")
     lags = [texts_in(frame, ".* in log.*")[-1]["text"] for frame in silence]
     assert len(set(lags)) > 0.8 * len(lags)

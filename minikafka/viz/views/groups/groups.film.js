@@ -12,15 +12,21 @@ const CAUSES = ["join", "left", "silent", "killed"]; // a click in the built-in 
 const REPEATS_SHARE = 0.85; // of the time for a poll that also returns new records
 export const FLAG_MOVES_FROM = 0.6; // a commit that is told first travels to its log
 
+// A member's `count` is the number of partitions that it reads.
+const memberOf = ([name, state, count, colour]) => ({ name, state, count, colour });
+
+// The last point of a step has its sentence, which appears at the point `toldFrom`.
 function pointsOf(steps) {
   const points = [];
   for (const { way, sentence, kind } of steps) {
     for (const point of way) {
       const last = points.at(-1);
       const rows = point.rows.map((news, at) => ({ ...last?.rows[at], ...news }));
-      points.push({ members: last?.members, rings: last?.rings, ...point, rows });
+      const members = point.members?.map(memberOf) ?? last.members;
+      points.push({ rings: last?.rings, ...point, rows, members });
     }
-    Object.assign(points.at(-1), { sentence, kind });
+    const toldFrom = points.length - 1 - way.filter(point => point.isEarly).length;
+    Object.assign(points.at(-1), { sentence, kind, toldFrom });
   }
   return points;
 }
@@ -28,9 +34,8 @@ function pointsOf(steps) {
 export function filmOf({ film, films, scene }) {
   const shown = films?.[scene] ?? film;
   const steps = pointsOf(shown.steps);
-  const cause = steps.findIndex(({ kind }) => CAUSES.includes(kind));
-  const from = steps.findLastIndex(({ isEarly, sentence }, i) => (i < cause && sentence) || (i <= cause && !isEarly));
-  return { ...shown, steps, key: scene, from: Math.max(0, from) };
+  const cause = steps.find(({ kind }) => CAUSES.includes(kind));
+  return { ...shown, steps, key: scene, from: cause?.toldFrom ?? 0 };
 }
 
 const lookOf = ({ colour, former, mark, times } = {}) => [colour, former, mark, times].join();
@@ -67,8 +72,7 @@ function commitBetween(row, next, part, { readable, done }) {
   const isThere = part > 0 && next.committed <= done;
   const flag = slides ? between(row.committed, next.committed, part) : (isThere ? next : row).committed;
   const committed = Math.round(flag);
-  const hasLag = committed >= 0 && (row.lag > 0 || next.lag > 0);
-  return { flag, committed, lag: hasLag ? Math.max(0, readable - committed) : 0 };
+  return { flag, committed, lag: committed >= 0 ? Math.max(0, readable - committed) : 0 };
 }
 
 const counted = (from, to, part) => from + (to - from) * part; // exact if nothing changes
@@ -83,7 +87,8 @@ function frontOf([first, end], next, part, act) {
 }
 
 // A row on its way to the next one. Its log has grown to the `edge`, and its records have their new looks up to the
-// `front`, which crosses the range `changed`. These two and the `flag` are offsets with a fraction.
+// `front`, which crosses the range `changed`. These two and the `flag` are offsets with a fraction. The labels count a
+// record when half of it is there.
 function rowBetween(row, next, part, act) {
   if (!part || row.end < 0 || next.end < row.end) return { ...row, edge: row.end, flag: row.committed };
   const edge = counted(row.end, next.end, part);
@@ -94,7 +99,7 @@ function rowBetween(row, next, part, act) {
   const passed = Math.min(end, Math.ceil(front));
   const joined = (early, late) => merged([...stripesWithin(early, 0, passed), ...stripesWithin(late, passed, end)]);
   const done = front < changed[1] ? front : edge;
-  const readable = Math.ceil(counted(row.readable, next.readable, part));
+  const readable = Math.round(counted(row.readable, next.readable, part));
   return {
     ...row,
     ...commitBetween(row, next, act === "commit" ? partOf(part, FLAG_MOVES_FROM, 1) : part, { readable, done }),
@@ -113,6 +118,7 @@ export function frameOf({ step, next, part, time }) {
   const moved = part && partOf(part, 1 - next.share, 1);
   const coming = moved ? next : step;
   const rows = step.rows.map((row, at) => rowBetween(row, next.rows[at], moved, next.act));
-  const members = coming.members.map((member, at) => (member[2] && !step.members[at][2] ? step.members[at] : member));
+  const awaitsLine = at => coming.members[at].count && !step.members[at].count;
+  const members = step.members.map((old, at) => (awaitsLine(at) ? old : coming.members[at]));
   return { time: Math.ceil(time), rows, members, moved, step, coming };
 }

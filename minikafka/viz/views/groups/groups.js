@@ -12,6 +12,7 @@ import {
   drawMarks,
   lineOf,
   MARKER,
+  PHONE,
   strongOf,
   widest,
 } from "../offsets/offsets.logs.js";
@@ -29,6 +30,8 @@ const MEMBER = { shareOfSlot: 0.88, stripe: 7, nameX: 12, stateMargin: 9 };
 const RING = { wide: 3.5, gap: 3, almostFull: 0.999 };
 const LABEL_PITCH = 12; // logs that are closer together cannot all have a label
 const CELL_GAP = 4;
+const NOTE_RISE = 3; // above a log
+const FLAG_LABEL_RISE = 7; // above that
 const HEADING_Y = 13;
 const MOST_NAMED_LOGS = 4;
 
@@ -36,7 +39,7 @@ const MOST_NAMED_LOGS = 4;
 const originOf = ({ is_built_in }, { times }) => (is_built_in ? times.since : 0);
 
 // A member without a partition is idle if every partition has a reader. Otherwise, it may still get one.
-function stateOf([, state, count], { step, coming }, ring) {
+function stateOf({ state, count }, { step, coming }, ring) {
   if (state === "unplugged") return "offline";
   if (state !== "member") return EVENTS[state] ?? state;
   if (count) return ring?.lacks === "poll" ? "no poll" : "";
@@ -55,7 +58,7 @@ function drawRing(p, { since, deadline }, time, y, { memberX, slot, sizes }) {
 }
 
 // Only a member that reads is filled. The others keep their colour in a stripe, because their records still have it.
-function drawBox(p, [, , count, colour], isKilled, y, { memberX: x, slot, sizes }) {
+function drawBox(p, { count, colour }, isKilled, y, { memberX: x, slot, sizes }) {
   const tall = Math.min(sizes.memberTall, slot * MEMBER.shareOfSlot);
   const hollow = { fill: "surface", ...(isKilled ? DEAD : { stroke: "edge", ...DASHED }) };
   p.rect(x, y - tall / 2, p.width - x - 1, tall, { rx: 5, ...(count ? whoLook(colour) : hollow) });
@@ -65,7 +68,7 @@ function drawBox(p, [, , count, colour], isKilled, y, { memberX: x, slot, sizes 
 function drawMember(p, at, frame, layout) {
   const { names, memberX, memberY, isNarrow } = layout;
   const member = frame.members[at];
-  const [name, state] = member;
+  const { name, state } = member;
   const ring = frame.coming.rings.findLast(({ who, since }) => who === name && since < frame.time);
   const words = stateOf(member, frame, ring);
   const isKilled = state === "killed" || state === "disconnected";
@@ -89,14 +92,21 @@ function drawRecords(p, row, top, { axis, tall, hasNames }) {
   if (row.committed >= 0) commitPost(p, axis.x(row.flag), top + tall, top);
 }
 
+// If the logs are too close for a label each, they are labelled at equal intervals. The one with the largest group lag at
+// the next step is among them.
+function hasRoomForLabels(at, { toldRows, stride }) {
+  const lags = toldRows.map(row => row.lag);
+  const furthestBehind = lags.indexOf(Math.max(...lags));
+  const interval = Math.ceil(LABEL_PITCH / stride);
+  return at % interval === furthestBehind % interval;
+}
+
 function drawRow(p, at, frame, layout) {
-  const { axis, tall, margin, stride, isNarrow } = layout;
+  const { axis, tall, margin, isNarrow } = layout;
   const row = frame.rows[at];
   const y = layout.middles[at];
   const x = axis.x(row.edge) + TAIL_GAP;
-  // If only some logs have room for their labels, the one with the largest group lag at the next step is among them.
-  const lags = layout.toldRows.map(it => it.lag);
-  const hasRoom = (at - lags.indexOf(Math.max(...lags))) % Math.ceil(LABEL_PITCH / stride) === 0;
+  const hasRoom = hasRoomForLabels(at, layout);
   const wanted = tailOf(row, isNarrow);
   // The layout has room for the text at each step. On the way, a passing lag may not fit.
   const tail = hasRoom && x + widest(wanted, 11, true) < layout.bendX ? wanted : [];
@@ -106,27 +116,27 @@ function drawRow(p, at, frame, layout) {
   drawRecords(p, row, y - tall / 2, layout);
 }
 
-// The label of the first log's flag, which explains the other flags. Without any flag, it may stand anywhere.
-function flagLabelOf(rows) {
-  const [{ committed, end }] = rows;
-  if (committed >= 0) return { words: `committed ${committed}`, isAtFlag: true };
-  return { words: end > 0 && rows.every(row => row.committed < 0) ? "no commit yet" : "" };
+// The label of the first log's flag explains the other flags. Without any flag, it may stand anywhere on the `line`.
+function drawFlagLabel(p, rows, line, y, axis) {
+  const [{ committed, flag, end }] = rows;
+  const hasFlag = committed >= 0;
+  if (!hasFlag && (end <= 0 || rows.some(row => row.committed >= 0))) return;
+  const words = hasFlag ? `committed ${committed}` : "no commit yet";
+  const wide = textWidth(words, 11);
+  const x = line.take(axis.x(flag), wide, hasFlag && p.width < PHONE ? wide / 2 + 2 : Infinity);
+  if (x) p.text(x, y - FLAG_LABEL_RISE, words, "ink-2", 11, CENTRED);
 }
 
-// The captions of the marks, and the flag's label. In a narrow picture, the captions take their places first, and the
-// label may find none at its flag.
+// The captions of the marks, and the flag's label, which shares a line with the first log's captions.
 function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked, isNarrow }) {
-  const yOf = at => middles[at] - tall / 2 - 3;
-  const line = lineOf(p, axis, memberX - 4);
-  const { words, isAtFlag } = flagLabelOf(rows);
-  const wide = textWidth(words, 11);
-  const flagX = axis.x(rows[0].flag);
-  const early = !isNarrow && isAtFlag && line.take(flagX, wide);
-  const parts = isDense ? [rows] : rows.map((row, at) => (!at || marked[at] ? [row] : []));
-  parts.forEach((part, at) => drawCaptions(p, part, axis, yOf(at), memberX - 4, at ? undefined : line));
-  if (!isNarrow) p.text(0, HEADING_Y, "records", "ink-2", 11);
-  const x = early || line.take(flagX, wide, isAtFlag ? wide / 2 + 2 : Infinity);
-  if (x) p.text(x, yOf(0) - 7, words, "ink-2", 11, CENTRED);
+  const right = memberX - CELL_GAP;
+  const above = at => middles[at] - tall / 2 - NOTE_RISE;
+  const firstLine = lineOf(p, axis, right);
+  const labelGoesFirst = !isNarrow && rows[0].committed >= 0; // otherwise, it gets the room that the captions leave
+  if (labelGoesFirst) drawFlagLabel(p, rows, firstLine, above(0), axis);
+  drawCaptions(p, isDense ? rows : [rows[0]], axis, above(0), right, firstLine);
+  if (!isDense) rows.forEach((row, at) => marked[at] && drawCaptions(p, [row], axis, above(at), right));
+  if (!labelGoesFirst) drawFlagLabel(p, rows, firstLine, above(0), axis);
 }
 
 export function pictureOf(state, width, moment, film) {
@@ -139,7 +149,8 @@ export function pictureOf(state, width, moment, film) {
   p.text(layout.memberX, HEADING_Y, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
   frame.rows.forEach((row, at) => row.end >= 0 && drawRow(p, at, frame, layout));
   drawNotes(p, frame.rows, layout);
-  frame.members.forEach(([, state], at) => state && drawMember(p, at, frame, layout));
+  if (!layout.isNarrow) p.text(0, HEADING_Y, "records", "ink-2", 11);
+  frame.members.forEach(({ state }, at) => state && drawMember(p, at, frame, layout));
   frame.rows.forEach((_, at) => drawTravel(p, at, frame, layout));
   p.height = CAPTION + layout.height;
   drawTimes(p, film.times, frame.time, layout.margin, originOf(state, film));

@@ -12,6 +12,7 @@ import {
   nameOfLane,
   PHONE,
   sizeOf,
+  stripesWithin,
   widest,
 } from "../offsets/offsets.logs.js";
 
@@ -35,13 +36,14 @@ function unreadWordsOf(row) {
 
 // The lines of text at the end of a log. Without a commit, there is no group lag.
 export function tailOf(row, isNarrow) {
-  const words = unreadWordsOf(row);
-  const size = row.end > row.records.length && `${sizeOf(row)} in log`;
+  const written = { ...row, stripes: stripesWithin(row.stripes, 0, Math.round(row.edge ?? row.end)) };
+  const words = unreadWordsOf(written);
+  const size = row.end > row.records.length && `${sizeOf(written)} in log`;
   return isNarrow ? words : [[size, words.join(" ")].filter(Boolean).join(" · ")];
 }
 
 function boxWidthOf({ steps, group }, names, width) {
-  const hasLongState = steps.some(step => step.members.some(([, state]) => state === "disconnected"));
+  const hasLongState = steps.some(step => step.members.some(({ state }) => state === "disconnected"));
   const more = hasLongState ? BOX.longState : 0;
   const name = widest(names, 12, true);
   if (width < PHONE) return Math.max(BOX.leastName + more, name) + BOX.padding;
@@ -51,7 +53,7 @@ function boxWidthOf({ steps, group }, names, width) {
 function columnsOf(film, width, sizes) {
   const { lanes, steps } = film;
   const margin = marginOf(lanes.map(nameOfLane), width);
-  const fullNames = steps.at(-1).members.map(([name]) => name);
+  const fullNames = steps.at(-1).members.map(({ name }) => name);
   const names = shortNames(fullNames, width * sizes.nameShare, 12, true);
   const memberX = width - boxWidthOf(film, names, width);
   const bendX = memberX - sizes.bend;

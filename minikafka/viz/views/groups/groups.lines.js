@@ -12,12 +12,12 @@ const TRAIL = { drop: 4, wide: 1.5 }; // a trail runs this far below its log
 const MOST_SINGLE = 8; // more records of one poll travel together
 
 // The last box stands for the owners that have none.
-const boxOf = (owner, members) => members.findIndex(([name], i) => name === owner || i === members.length - 1);
+const boxOf = (owner, members) => members.findIndex(({ name }, i) => name === owner || i === members.length - 1);
 
 // The line from a row to its owner, if it has one. It is not solid if the owner has gone, and nobody has taken over.
 function lineOf({ owner, hold }, members) {
   const box = boxOf(owner, members);
-  const [, state, , colour] = members[box];
+  const { state, colour } = members[box];
   if (owner && (hold || state === "left")) return { box, stroke: strongOf(colour), isSolid: hold === "read" };
 }
 
@@ -73,7 +73,7 @@ function trailOf(at, x, box, layout) {
 function drawRead(p, at, { rows, coming, moved }, layout) {
   const { owner, stripes, front, changed } = rows[at];
   const box = boxOf(owner, coming.members);
-  const colour = coming.members[box][3];
+  const { colour } = coming.members[box];
   const isTogether = changed[1] - changed[0] > MOST_SINGLE;
   const offset = Math.floor(front);
   const stripe = front > changed[0] && stripeAt(stripes, offset);

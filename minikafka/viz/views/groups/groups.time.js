@@ -16,6 +16,8 @@ export const EVENTS = {
   slow: "too slow",
   silent: "stopped",
   stopped: "stopped",
+  started: "restarted",
+  resumed: "resumed",
   drop: "deleted",
   grow: "grew",
   replaced: "replaced",

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from minikafka.node import MS
 from minikafka.simulator.account.history import Partition, Timeline
 from minikafka.viz.views.groups.plot import Plot
+from minikafka.viz.views.groups.timers import Timer
 
 WORD_MS = 500  # as in view.motion.js
 LOOK_MS = 500  # likewise
@@ -28,6 +29,7 @@ MOST_WAY_MS = 1_600
 MOST_ACTS = 8  # of a part; the others are shown on its ways
 MOST_RECORDS = 12_000  # in all pictures of one way, because each takes time to compute
 LEAST_POINTS = 3  # that a way may have, however long the logs are
+WAITS = ("wait", "stall", "frozen")  # for a timeout, a busy member, or a pause that ends in time
 
 
 class Instant(NamedTuple):
@@ -40,7 +42,7 @@ class Part(NamedTuple):
 
     begin: Instant
     end: Instant
-    kind: str  # that of a `Change`, or "opening", "wait", "read" or "commit"
+    kind: str  # that of a `Change`, one of WAITS, "opening", "earlier", "lull", "read" or "commit"
     sentence: str
     acts: tuple[int, ...] = ()
     is_sudden: bool = False  # its sentence then stays during the way after it
@@ -62,7 +64,7 @@ class Point(NamedTuple):
 class Pace:
     """Turns the parts of a replay into its points."""
 
-    def __init__(self, plot: Plot, lanes: list[Partition]) -> None:
+    def __init__(self, plot: Plot, lanes: list[Partition], timers: list[Timer]) -> None:
         run = plot.run
         self._history = run.history
         self.start = Instant(max(0, run.before), run.since)
@@ -70,7 +72,7 @@ class Pace:
         self._most_points = max(LEAST_POINTS, MOST_RECORDS // (1 + sum(map(run.reach, lanes))))
 
         timelines: list[Timeline[Any]] = [*plot.group.states.values(), *plot.holders.values()]
-        moments: set[int] = set()
+        moments = {timer.end for timer in timers}
         for partition in lanes:
             reads = plot.readings[partition].reads.values()
             moments.update(read.moment for same in reads for read in same)
@@ -121,7 +123,7 @@ class Pace:
 
     def _own_ms(self, part: Part) -> float:
         least_ms: float = ACTS_MS
-        if part.kind == "wait":
+        if part.kind in WAITS:
             least_ms = min(MOST_WAIT_MS, (part.end.time - part.begin.time) / MS)
         return max(least_ms, _reading_ms(part) - LOOK_MS)
 

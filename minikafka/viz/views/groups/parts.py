@@ -2,31 +2,38 @@
 
     A and B share ─► B commits ─► B is killed ─► silence ─► B is removed ─► A gets ─► A reads again
 
-A replay has the latest rebalance, and as many other parts as fit. The rest plays without words.
+The causes come first: what has happened to members and brokers, the waits that follow, and the
+takeovers. A warm-up, a read or a commit is told only if there is time left for it.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
+from functools import cache
 from itertools import chain, groupby
+from math import inf
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import ENDS, Change
 from minikafka.simulator.account.reads import Read
 from minikafka.viz.views.groups.pace import Instant, Pace, Part
-from minikafka.viz.views.groups.plot import Handover, Plot
+from minikafka.viz.views.groups.plot import OUTAGES, Handover, Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.run import moment_of
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 from minikafka.wire.topics import partitions_of
 
-LONGEST_MS = 29_900
+USUAL_MS = 29_900  # the longest replay, unless its causes need more
+LONGEST_MS = 38_000
 LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
+LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
-MOST_TRIED = 24  # of a run's less important parts
+MOST_TRIED = 24  # of a run's parts of one sort
 MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin")  # these move partitions' lines
-OPTIONAL = ("again", "freeze", "resume", "seek")  # the group does not change with these
+EFFECTS = ("revoke", "again", "frozen")  # these are not causes
+FAULTS = (*ENDS, *OUTAGES, "freeze", "stall", "seek")  # told even before the summary's rebalances
 MERGED = ("join", "rejoin", "revoke", "assign", "unplugged", "again")  # across members
 
 Series = list[Change]  # the changes that one sentence tells
@@ -35,90 +42,132 @@ Series = list[Change]  # the changes that one sentence tells
 class Parts:
     """Finds the parts that a replay could have, and chooses among them."""
 
-    def __init__(self, plot: Plot, say: Sentences, pace: Pace, lanes: list[Partition]) -> None:
+    def __init__(
+        self, plot: Plot, say: Sentences, pace: Pace, lanes: list[Partition], timers: list[Timer]
+    ) -> None:
         self.plot = plot
         self.say = say
         self.pace = pace
         self.lanes = lanes
-        self.series = self._merge_changes()
-        self.events = [self._event(series) for series in self.series]
+        self.events = [self._event(series) for series in self._merge_changes()]
+        self.waits = self._waits(timers)
+        self.told: list[Part] = []
+        self._lull = cache(say.lull)
 
-    def chosen(self, timers: list[Timer]) -> list[Part]:
+    def chosen(self) -> list[Part]:
         """The parts to tell, in the order of the run."""
-        chosen: list[Part] = []
-        for bundle in self._bundles(timers):
-            new = [part for part in bundle if not any(map(part.overlaps, chosen))]
-            trial = sorted(chosen + new)
-            if not new or self._has_hole(trial):
-                continue
-            if self.pace.length_ms(self._with_opening(trial)) <= LONGEST_MS:
-                chosen = trial
-        return self._with_opening(chosen)
-
-    def _has_hole(self, parts: list[Part]) -> bool:
-        """Whether a change between the first of these parts and the latest rebalance is untold."""
-        first = parts[0].end.moment
-        between = (part for part in self.events if first < part.end.moment <= self.plot.before)
-        return any(part.kind not in OPTIONAL and part not in parts for part in between)
-
-    def _bundles(self, timers: list[Timer]) -> Iterator[list[Part]]:
-        """Lists of parts that are told together or not at all, the most important first."""
-        focus = self._events_of(self.plot.focus)
-        waits = sorted(self._waits(timers), key=lambda wait: wait.begin.time - wait.end.time)
-        recent = [wait for wait in waits if wait.end.moment >= self.plot.before]
-        latest = self.events[::-1]
-        repeats = [part for part in latest if part.kind == "again"]
-        pauses = [part for part in latest if part.kind in ("freeze", "resume", "seek")]
-        firsts = {part.kind: part for part in reversed(focus)}
-        lasts = {part.kind: part for part in focus}
-        ends = [*focus[:1], *recent[:1], *focus[-1:], *repeats[:1]]
-        main = [*ends, *pauses[:4], *firsts.values(), *lasts.values(), *focus[:MOST_TRIED]]
-        yield from ([part] for part in [*main, *repeats[:4], *recent[:4]])
-        yield from map(self._events_of, self.plot.told[:-1])
-        handover = [part for part in self._handover() if part.begin >= self.pace.start]
-        yield handover
-        yield [part for part in handover if part.kind == "commit"]
-        for episode in self.plot.episodes[::-1][:MOST_TRIED]:
-            events = self._events_of(episode)
-            if episode is self.plot.episodes[0] and not self.plot.group.readers_at(
-                self.pace.start.moment
-            ):
-                events = [part for part in events if part.kind != "join"]
-            yield events
-        yield from ([part] for part in sorted([*waits, *repeats, *pauses])[::-1][:MOST_TRIED])
-
-    def _with_opening(self, parts: list[Part]) -> list[Part]:
-        """The parts, after one that passes quickly through the time before them."""
         plot = self.plot
+        since = self._tell_causes()
+        effects = [part for part in self._parts_since(since)[::-1] if part.kind in EFFECTS]
+        repeats = [part for part in effects if part.kind == "again"]
+        revokes = [it for it in effects if it.kind == "revoke" and it.end.moment > plot.before]
+        for part in [*repeats[:1], *revokes[-1:]]:
+            self._add([part], is_vital=True)
+        for part in effects[:MOST_TRIED]:
+            self._add([part])
+
+        handover = [part for part in self._handover() if part.begin >= self.pace.start]
+        self._add(handover)
+        self._add([part for part in handover if part.kind == "commit"])
+        for episode in plot.episodes[::-1][:MOST_TRIED]:
+            parts = self._parts_since(episode[0].moment)
+            if episode is plot.episodes[0] and not plot.group.readers_at(self.pace.start.moment):
+                parts = [part for part in parts if part.kind != "join"]
+            if not self._add([part for part in parts if part.end.moment < since]):
+                break
+        return self._completed(self.told, LONGEST_MS)
+
+    def _tell_causes(self) -> int:
+        """Tell the summary's rebalances and the faults before them. Returns their first moment.
+
+        It goes back as far as there is time, or to a fault that is already told in the same words.
+        """
+        plot = self.plot
+        since = plot.since
+        causes = self._causes_since(since)
+        focus = [part for part in causes if part.end.moment > plot.before and part.acts]
+        takeovers = [part for part in focus if part.kind == "assign"]
+        waits = [part for part in self.waits if part in causes]
+        latest = sorted(causes, key=lambda part: (part.kind in FAULTS, part), reverse=True)
+        for part in [*focus[:1], *takeovers[-1:], *waits[:1], *latest[:MOST_TRIED]]:
+            self._add([part], is_vital=True)
+
+        for fault in self._parts_since(0)[::-1]:
+            moment = fault.end.moment
+            if fault.kind not in FAULTS or moment >= since or fault in self.told:
+                continue
+            starts = (each[0].moment for each in plot.episodes if each[-1].moment >= moment)
+            start = min([moment, *starts])
+            is_repeated = any(part.sentence == fault.sentence for part in self.told)
+            if is_repeated or not self._add(self._causes_since(start), is_vital=True):
+                break
+            since = start
+        return since
+
+    def _parts_since(self, moment: int) -> list[Part]:
+        """The events from this moment on, and the waits that last until it or longer."""
+        waits = [wait for wait in self.waits if wait.end.moment >= moment - 1]
+        return sorted([part for part in self.events if part.end.moment >= moment] + waits)
+
+    def _causes_since(self, moment: int) -> list[Part]:
+        return [part for part in self._parts_since(moment) if part.kind not in EFFECTS]
+
+    def _add(self, parts: list[Part], is_vital: bool = False) -> bool:
+        """Tell all these parts if there is time for them. Vital ones may displace the opening."""
+        new = [part for part in parts if not any(map(part.overlaps, self.told))]
+        trial = sorted(self.told + new)
+        old_ms = self.pace.length_ms(self._completed(self.told, LONGEST_MS))
+        new_ms = self.pace.length_ms(self._completed(trial, 0 if is_vital else inf))
+        if new_ms <= (LONGEST_MS if is_vital else max(USUAL_MS, old_ms)):
+            self.told = trial
+        return self.told is trial
+
+    def _completed(self, told: list[Part], most_ms: float) -> list[Part]:
+        """These parts, with one for each long time between them, and an opening if it fits.
+
+        An opening that sums up rebalances, or precedes a sudden event, fits within `most_ms`.
+        """
         pace = self.pace
+        parts = list(told)
+        for part, end in zip(told, [*(it.begin for it in told[1:]), pace.end], strict=False):
+            if end.time - part.end.time >= LEAST_LULL_US:
+                begin = pace.between(part.end, end, AFTERMATH)
+                parts.append(Part(begin, end, "lull", self._lull(begin.moment, end.moment)))
+        parts.sort()
+        if opening := self._opening(told[0].begin if told else pace.end):
+            is_needed = not told or told[0].is_sudden or opening.kind == "earlier"
+            if pace.length_ms([opening, *parts]) <= (most_ms if is_needed else USUAL_MS):
+                return [opening, *parts]
+        return parts
+
+    def _opening(self, end: Instant) -> Part | None:
+        """The part that passes quickly through the time before the first one that is told."""
+        group = self.plot.group
         assigns = (part.end for part in self.events if part.kind == "assign")
-        begin = pace.start
-        if not plot.group.readers_at(begin.moment):
-            begin = next(assigns, pace.end)
-        end = parts[0].begin if parts else pace.end
-        if begin > end:
-            return parts
-        count = sum(begin.moment < moment <= end.moment for moment in plot.group.rebalances())
-        if not count:
-            changes = (it.end for it in self.events if it.kind in MOVING and it.end <= end)
-            begin = max([begin, *changes])
-        sentence = self.say.earlier(count) if count else self.say.sharing(end.moment)
-        return [Part(begin, end, "opening", sentence), *parts] if sentence else parts
+        begin = self.pace.start
+        if not group.readers_at(begin.moment):
+            begin = next(assigns, self.pace.end)
+        count = sum(begin.moment < moment <= end.moment for moment in group.rebalances())
+        if count:
+            return Part(begin, end, "earlier", self.say.earlier(count))
+        begin = max([begin, *(part.end for part in self.events if part.end <= end)])
+        sentence = self.say.sharing(end.moment)
+        return Part(begin, end, "opening", sentence) if sentence and begin <= end else None
 
     # --- changes ---
     def _merge_changes(self) -> list[Series]:
-        """The group's changes, pauses, seeks and repeated reads, in a list for each sentence."""
+        """The group's changes, pauses, seeks, repeats and outages, in a list for each sentence."""
         plot = self.plot
         group = plot.group
         polls = {(read.moment, read.consumer) for read in plot.repeats}
-        changes = [Change(moment, "again", who) for moment, who in polls]
+        changes = [Change(moment, "again", who) for moment, who in polls] + plot.outages
         changes += [Change(seek.moment, "seek", seek.who) for seek in plot.seeks]
         changes += [each for each in group.changes if each.kind != "assign" or each.partitions]
         for moment, who in group.unnoticed_pauses():
             changes.append(Change(moment, "freeze", who))
-            end = plot.end_of_pause(who, moment)
+            end = plot.next_change(who, moment)
             if group.states[who].at(end) == "member":
-                changes.append(Change(end, "resume", who))
+                changes.append(Change(end, "resumed", who))
         changes = [each for each in changes if plot.run.before < each.moment <= plot.closed]
         changes.sort(key=moment_of)
         return [list(alike) for _, alike in groupby(changes, _subject_of)]
@@ -131,28 +180,36 @@ class Parts:
         is_sudden = kind not in (*MOVING, "again") and len(acts) == 1
         return self.pace.part(kind, self.say.step(series), acts, is_sudden)
 
-    def _events_of(self, episode: list[Change]) -> list[Part]:
-        changes = {(change.moment, change.kind) for change in episode}
-        pairs = zip(self.series, self.events, strict=True)
-        return [part for series, part in pairs if (series[-1].moment, part.kind) in changes]
-
     # --- waits ---
-    def _waits(self, timers: list[Timer]) -> Iterator[Part]:
-        """For each timer, the longest time in which it runs and the group does not change."""
+    def _waits(self, timers: list[Timer]) -> list[Part]:
+        """The waits that do not overlap, the most important first. A member has only one stall."""
+        moments = [part.end.moment for part in self.events]
+
+        def weight(timer: Timer) -> tuple[bool, int]:
+            return bisect_right(moments, timer.first) < bisect_left(moments, timer.end), timer.stall
+
+        recent = [timer for timer in timers if timer.end > self.plot.run.before]
+        stalls = {it.who: it for it in sorted(recent, key=weight) if it.stall}
+        timeouts = [timer for timer in recent if not timer.stall][-MOST_TRIED:]
+        found = filter(None, map(self._wait, [*timeouts, *stalls.values()]))
+        waits: list[Part] = []
+        for wait in sorted(found, key=lambda it: (it.kind == "stall", it.begin.time - it.end.time)):
+            if not any(map(wait.overlaps, waits)):
+                waits.append(wait)
+        return waits
+
+    def _wait(self, timer: Timer) -> Part | None:
+        """The longest time in which a timer runs and nothing else is told."""
         pace = self.pace
-        begins = [pace.start, *(part.end for part in self.events)]
-        ends = [*(part.begin for part in self.events), pace.end]
-        for timer in timers[-MOST_TRIED:]:
-            started = Instant(timer.first, timer.since)
-            calms = [
-                (max(begin, started), end)
-                for begin, end in zip(begins, ends, strict=True)
-                if timer.first <= end.moment < timer.end
-            ]
-            for begin, end in sorted(calms, key=lambda calm: calm[0].time - calm[1].time)[:1]:
-                if end.time - begin.time >= LEAST_WAIT_US:
-                    later = pace.between(begin, end, AFTERMATH)
-                    yield Part(later, end, "wait", self.say.wait(timer, later.moment, end.moment))
+        started = Instant(timer.first, timer.since)
+        over = pace.before(timer.end) if timer.end <= pace.end.moment else pace.end
+        begins = [max(it, started) for it in (pace.start, *(part.end for part in self.events))]
+        ends = [min(it, over) for it in (*(part.begin for part in self.events), pace.end)]
+        begin, end = max(zip(begins, ends, strict=True), key=lambda it: it[1].time - it[0].time)
+        if end.time - begin.time < LEAST_WAIT_US:
+            return None
+        later = pace.between(begin, end, AFTERMATH)
+        return Part(later, end, timer.kind, self.say.wait(timer, later.moment, end.moment))
 
     # --- a handover ---
     def _handover(self) -> Iterator[Part]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple, TypedDict
 
@@ -16,6 +17,7 @@ from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
+OUTAGES = ("killed", "crashed", "paused", "stopped", "started", "resumed")  # of a broker
 WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
 """The kinds of change that make the summary prefer a rebalance to later ones without them.
 
@@ -93,6 +95,8 @@ class Plot:
         moments = group.rebalances()
         self.rebalances = [run.history.time_of(moment) for moment in moments if moment > run.before]
         self.holders = {name: group.holders(name) for name in group.owners}
+        self.brokers = {name for each in run.history.partitions.values() for name in each.logs}
+        self.outages = list(self._outages())
 
     @property
     def protocol(self) -> str:
@@ -108,6 +112,18 @@ class Plot:
             if changes and changes[-1].moment > self.run.before:
                 episodes.append(changes)
         return episodes
+
+    def _outages(self) -> Iterator[Change]:
+        """The faults of the cluster's brokers since the group has formed, and their returns."""
+        run = self.run
+        formed = max(run.before, first_moment(self.group.generation, default=0))
+        seen = set()
+        for moment, (_, node, kind, *_) in run.events_so_far(*OUTAGES):
+            is_new = kind == "started" and node not in seen
+            seen.add(node)
+            is_idle = moment in run.account.idle_kills
+            if node in self.brokers and moment > formed and not (is_new or is_idle):
+                yield Change(moment, kind, node)
 
     def _repeats(self) -> list[Read]:
         """The reads in the span of records that the group has read before, in order."""
@@ -192,8 +208,8 @@ class Plot:
         """A member's max.poll.interval.ms, in µs."""
         return int((self.logs.setting(who, POLL_LIMIT) or DEFAULT_LIMIT_MS) * MS)
 
-    def end_of_pause(self, who: str, moment: int) -> int:
-        """The moment at which a paused member has resumed or ended, or NOT_YET."""
+    def next_change(self, who: str, moment: int) -> int:
+        """The next moment at which a member pauses, resumes or changes its state, or NOT_YET."""
         timelines = self.group.is_paused[who], self.group.states[who]
         return min(
             [NOT_YET, *(at for each in timelines for at in each.moments(moment + 1, NOT_YET))]

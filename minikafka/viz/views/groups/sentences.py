@@ -37,7 +37,10 @@ BY_KIND = {
     "cut": "{} was cut off from {}.",
     "paused": "{} was paused.",
     "freeze": "{} was paused, and sent no heartbeats.",
-    "resume": "{} resumed.",
+    "resumed": "{} resumed.",
+    "crashed": "{} lost power.",
+    "stopped": "{} was stopped.",
+    "started": "{} started again.",
     "left": "{} left, and told the group.",
     "silent": "{} stopped without leaving the group.",
     "slow": "{} did not poll within max.poll.interval.ms, and left.",
@@ -138,19 +141,30 @@ class Sentences:
         plot = self.plot
         group = self.group
         who = self.name(timer.who)
+        is_rebalancing = any(state.at(first) == "joining" for state in group.states.values())
+        is_awaited = is_rebalancing and group.assignor and group.awaited.at(first) == timer.who
         if timer.lacks == "poll":
+            if is_awaited:
+                return f"The rebalance waited for {who}, which did not call poll."
+            if timer.stall:
+                return f"{who} did not call poll for {duration(timer.stall)}."
             is_member = group.states[timer.who].at(first) == "member"
             return f"{who} {'was still a member, but ' * is_member}did not call poll."
         if group.states[timer.who].since(last) > timer.first:
             who = f"the old {who}"
-        said = f"No heartbeat came from {who}"
-        is_rebalancing = any(state.at(first) == "joining" for state in group.states.values())
-        if is_rebalancing and group.assignor and group.awaited.at(first) == timer.who:
-            said = f"The rebalance waited for {who}"
+        said = f"The rebalance waited for {who}" if is_awaited else f"No heartbeat came from {who}"
         unread = [name for name in plot.partitions if plot.is_unread(name, first, last)]
         if len(unread) == len(group.owners) > 1:
             return f"{said}, and nobody read any partition."
         return f"{said}, and nobody read {self.partitions(unread)}." if unread else f"{said}."
+
+    def lull(self, first: int, last: int) -> str:
+        """The sentence for a long time between two moments that has no other sentence."""
+        plot = self.plot
+        reads = [read for same in plot.reads for read in same if first < read.moment <= last]
+        who = self.members({read.consumer for read in reads}) if reads else "nobody"
+        what = records_text(count_records(reads)) if reads else self.partitions(plot.partitions)
+        return f"Time passed, and {who} {plot.logs.verb_of(*self.group.states)} {what}."
 
     def commit(self, who: str, partition: Partition, offset: int) -> str:
         return f"{self.name(who)} committed offset {offset}{self._in(partition)}."

@@ -48,15 +48,6 @@ class OwnedRow(Row):
     verb: str  # "read", or "fetched" if a member does not record its polls
 
 
-class Ring(TypedDict):
-    """A `Timer` that runs at one step."""
-
-    who: str
-    lacks: str
-    since: int
-    deadline: int
-
-
 class Step(TypedDict):
     moment: int
     sentence: str
@@ -100,8 +91,8 @@ class Story:
         self.hidden_members = self.group.states.keys() - self.members
 
         self.timers = sorted(timers_of(self.plot), key=lambda timer: timer.first)
-        pace = Pace(self.plot, self.lanes)
-        parts = Parts(self.plot, self.say, pace, self.lanes).chosen(self.timers)
+        pace = Pace(self.plot, self.lanes, self.timers)
+        parts = Parts(self.plot, self.say, pace, self.lanes, self.timers).chosen()
         self.film = Film(
             group=self.group.name,
             times=times_of(self.plot, [partition.name for partition in self.lanes]),
@@ -195,8 +186,8 @@ class Story:
     def _picture(self, moment: int) -> dict[str, Any]:
         rows = [self._row(partition, moment) for partition in self.lanes]
         rings = [
-            Ring(who=self.logs.name(who), lacks=lacks, since=since, deadline=deadline)
-            for who, lacks, first, end, since, deadline in self.timers
+            {"who": self.logs.name(who), "lacks": lacks, "since": since, "deadline": deadline}
+            for who, _, lacks, first, end, since, deadline, _ in self.timers
             if first <= moment < end and deadline is not None
         ]
         return {"rows": rows, "members": self._members(moment), "rings": rings}

@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
+from itertools import pairwise
+from typing import Any, NamedTuple
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
-from minikafka.simulator.account.history import NOT_YET
+from minikafka.simulator.account.history import NOT_YET, cluster_of
 from minikafka.simulator.account.members import SILENCES
 from minikafka.viz.views.groups.plot import Plot
 
 SESSION = "session_timeout_ms"
+LEAST_STALL_US = 5_000_000  # a member that polls again sooner is only at work
 
 
 class Timer(NamedTuple):
     """A time in which a member has sent no heartbeat, or has not called `poll`."""
 
     who: str
+    kind: str  # one of WAITS in pace.py
     lacks: str  # "heartbeat" or "poll"
     first: int  # the moment at which it begins
     end: int  # the moment at which it is over, or NOT_YET
     since: int  # in µs since the run began, like `deadline`
     deadline: int | None  # None if the timeout is unknown
+    stall: int = 0  # its length in µs, if a member does not poll, but stays within the limit
 
 
 def timers_of(plot: Plot) -> Iterator[Timer]:
@@ -31,13 +35,41 @@ def timers_of(plot: Plot) -> Iterator[Timer]:
         if kind == "slow":
             deadline = history.time_of(moment)
             since = deadline - plot.poll_limit(who)
-            yield Timer(who, "poll", history.moment_at(since), moment, since, deadline)
+            yield Timer(who, "wait", "poll", history.moment_at(since), moment, since, deadline)
         elif kind in SILENCES and kind != "unplugged":
             yield _silence(plot, who, moment)
     for moment, who in plot.group.unnoticed_pauses():
-        end = plot.end_of_pause(who, moment)
+        end = plot.next_change(who, moment)
         since = history.time_of(moment)
-        yield Timer(who, "heartbeat", moment, end, since, _session_end(plot, who, moment))
+        yield Timer(who, "frozen", "heartbeat", moment, end, since, _session_end(plot, who, moment))
+    for who in plot.group.states:
+        yield from _stalls(plot, who)
+
+
+def _stalls(plot: Plot, who: str) -> Iterator[Timer]:
+    """The long times from a poll that has returned records to the next poll.
+
+    The trace does not show the calls after an empty poll, nor those of another library or of tiny.
+    """
+    run = plot.run
+    reports = [report for report in run.account.reports if report.node == who]
+    if not any(report.kind == "first_poll" for report in reports):
+        return
+    reads = (reads[0] for reads in run.account.reads.polls if reads[0].consumer == who)
+    polls = [(read.time_us, read.moment, False) for read in reads]
+    polls += [(each.time, each.after, True) for each in reports if each.kind == "next_poll"]
+    state = plot.group.states[who]
+    for (since, first, is_done), (until, last, _) in pairwise(
+        [*sorted(polls), (run.until, NOT_YET, True)]
+    ):
+        if is_done or until - since < LEAST_STALL_US or state.at(first) != "member":
+            continue
+        end = min(last + 1, plot.next_change(who, first))
+        if end <= run.last:
+            until = min(until, run.history.time_of(end))
+        if until - since >= LEAST_STALL_US and state.at(end) != "slow":
+            deadline = since + plot.poll_limit(who)
+            yield Timer(who, "stall", "poll", first, end, since, deadline, until - since)
 
 
 def _silence(plot: Plot, who: str, first: int) -> Timer:
@@ -51,18 +83,35 @@ def _silence(plot: Plot, who: str, first: int) -> Timer:
                 end = change.moment
                 deadline = time_of(end)
             break
-    return Timer(who, "heartbeat", first, end, time_of(first), deadline)
+    return Timer(who, "wait", "heartbeat", first, end, time_of(first), deadline)
 
 
 def _session_end(plot: Plot, who: str, moment: int) -> int | None:
-    """When a classic member's session expires, if it sends nothing after this moment."""
+    """When a member's session expires, if it sends nothing after this moment."""
     group = plot.group
-    timeout_ms = group.sessions_ms.get(who)
-    if who in plot.logs.settings:
-        timeout_ms = plot.logs.setting(who, SESSION) or ConsumerConfig.DEFAULTS[SESSION]
-    if not timeout_ms or not group.assignor:
-        return None
     signs = [each for each in group.details if each.kind == "heartbeat"]
-    signs += [each for each in group.changes if each.kind == "assign"]
+    if group.assignor:
+        signs += [each for each in group.changes if each.kind == "assign"]
+        timeout_ms = group.sessions_ms.get(who)
+        if who in plot.logs.settings:
+            timeout_ms = plot.logs.setting(who, SESSION) or ConsumerConfig.DEFAULTS[SESSION]
+    else:
+        timeout_ms = _group_session_ms(plot, moment)
     moments = (each.moment for each in signs if each.who == who and each.moment <= moment)
-    return plot.run.history.time_of(max(moments, default=moment)) + timeout_ms * MS
+    last = plot.run.history.time_of(max(moments, default=moment))
+    return last + timeout_ms * MS if timeout_ms else None
+
+
+def _group_session_ms(plot: Plot, moment: int) -> int | None:
+    """The session timeout with KIP-848: the group's own, or else the one that all brokers have."""
+    own = None
+    for at, (*_, what) in plot.run.events_so_far("config_changed"):
+        is_session = what["config"] == "consumer.session.timeout.ms"
+        if at <= moment and is_session and what["resource"] == plot.group.name:
+            own = what["value"]
+    cluster = cluster_of(min(plot.brokers))
+    hosts: list[Any] = plot.run.sim.broker_hosts(cluster or None)
+    usual = {getattr(host.node.config, f"group_consumer_{SESSION}", None) for host in hosts}
+    if own:
+        return int(own)
+    return usual.pop() if len(usual) == 1 else None

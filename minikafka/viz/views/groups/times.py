@@ -38,7 +38,9 @@ def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
     run = plot.run
     began = run.history.time_of(first_moment(plot.group.generation, default=0))
     since = max(run.since, began, *plot.rebalances[:-MOST_REBALANCES])
-    events = [each for each in _events(plot) if since <= each["time"] <= plot.until]
+    time_of = run.history.time_of
+    events = [Event(time=time_of(at), kind=kind, who=who) for at, kind, who in _events(plot)]
+    events = [event for event in events if since <= event["time"] <= plot.until]
     events.sort(key=lambda event: event["time"])
     return Times(
         since=since,
@@ -53,29 +55,19 @@ def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
     )
 
 
-def _events(plot: Plot) -> Iterator[Event]:
-    """The events that the time chart marks: changes of the group, seeks, and brokers' faults."""
-    run = plot.run
+def _events(plot: Plot) -> Iterator[tuple[int, str, str]]:
+    """The moment, kind and name of each change of the group, pause, seek, and broker's outage."""
+    name_of = plot.logs.name
     has_begun = False
     for moment, kind, who, _, why in plot.group.changes:
         has_begun = has_begun or kind == "assign"
         if kind in SILENCES or (has_begun and kind not in ("assign", "revoke")):
-            reason = why if why in ("session timeout", "replaced") else kind
-            name = plot.logs.name(who)
+            name = name_of(who)
             if kind == "unplugged":
                 name = "listener"
             elif kind == "removed" and plot.group.states[who].at(moment) not in ENDS:
                 name = f"old {name}"
-            yield Event(time=run.history.time_of(moment), kind=reason, who=name)
-
-    for moment, who in plot.group.unnoticed_pauses():
-        yield Event(time=run.history.time_of(moment), kind="paused", who=plot.logs.name(who))
-    for seek in plot.seeks:
-        yield Event(
-            time=run.history.time_of(seek.moment), kind="seek", who=plot.logs.name(seek.who)
-        )
-
-    brokers = {name for each in run.history.partitions.values() for name in each.logs}
-    for moment, event in run.events("killed", "crashed", "paused", "stopped"):
-        if event.node in brokers and moment not in run.account.idle_kills:
-            yield Event(time=event.time, kind=event.kind, who=event.node)
+            yield moment, why if why in ("session timeout", "replaced") else kind, name
+    yield from ((moment, "paused", name_of(who)) for moment, who in plot.group.unnoticed_pauses())
+    yield from ((seek.moment, "seek", name_of(seek.who)) for seek in plot.seeks)
+    yield from ((each.moment, each.kind, each.who) for each in plot.outages)
