@@ -16,7 +16,6 @@ from math import inf
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import ENDS, Change
-from minikafka.simulator.account.reads import Read
 from minikafka.viz.views.groups.pace import Instant, Pace, Part
 from minikafka.viz.views.groups.plot import OUTAGES, Handover, Plot
 from minikafka.viz.views.groups.sentences import Sentences
@@ -31,12 +30,10 @@ LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
 LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
 MOST_TRIED = 24  # of a run's parts of one sort
-MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin")  # these move partitions' lines
+MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin", "again")  # lines or records
 EFFECTS = ("revoke", "again", "frozen")  # these are not causes
 FAULTS = (*ENDS, *OUTAGES, "freeze", "stall", "seek")  # told even before the summary's rebalances
 MERGED = ("join", "rejoin", "revoke", "assign", "unplugged", "again")  # across members
-
-Series = list[Change]  # the changes that one sentence tells
 
 
 class Parts:
@@ -155,7 +152,7 @@ class Parts:
         return Part(begin, end, "opening", sentence) if sentence and begin <= end else None
 
     # --- changes ---
-    def _merge_changes(self) -> list[Series]:
+    def _merge_changes(self) -> list[list[Change]]:
         """The group's changes, pauses, seeks, repeats and outages, in a list for each sentence."""
         plot = self.plot
         group = plot.group
@@ -172,12 +169,12 @@ class Parts:
         changes.sort(key=moment_of)
         return [list(alike) for _, alike in groupby(changes, _subject_of)]
 
-    def _event(self, series: Series) -> Part:
+    def _event(self, series: list[Change]) -> Part:
         kind = series[0].kind
         acts = sorted({change.moment for change in series})
         if kind == "join":
             acts = acts[-1:]
-        is_sudden = kind not in (*MOVING, "again") and len(acts) == 1
+        is_sudden = kind not in MOVING and len(acts) == 1
         return self.pace.part(kind, self.say.step(series), acts, is_sudden)
 
     # --- waits ---
@@ -233,9 +230,9 @@ class Parts:
         after = [read for read in reads if read.consumer == new and read.moment > taken]
         has_lag = plot.lag(partition, taken) > 0
         if before and (before[-1].offset >= committed or has_lag):
-            yield self._poll(before[-1], self.say.poll(before[-1]))
+            yield self.pace.part("read", self.say.poll(before[-1]), [before[-1].moment])
         if has_lag and after and after[0].offset == committed and after[0] not in plot.repeats:
-            yield self._poll(after[0], self.say.continuation(after[0]))
+            yield self.pace.part("read", self.say.continuation(after[0]), [after[0].moment])
 
     def _rank(self, partition: Partition, handover: Handover) -> tuple[bool, ...]:
         """Prefer a handover in the latest rebalance, with repeats, from a member that has ended."""
@@ -243,9 +240,6 @@ class Parts:
         is_repeated = any(read.partition is partition for read in plot.repeats)
         has_ended = plot.group.states[handover.old].at(handover.taken) in ENDS
         return handover.taken > plot.before, is_repeated, has_ended
-
-    def _poll(self, read: Read, sentence: str) -> Part:
-        return self.pace.part("read", sentence, [read.moment])
 
     def _request(self, who: str, partition: Partition, offset: int, moments: range) -> int | None:
         """The last of these moments at which a member has asked to commit this offset."""

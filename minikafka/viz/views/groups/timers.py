@@ -59,9 +59,8 @@ def _stalls(plot: Plot, who: str) -> Iterator[Timer]:
     polls = [(read.time_us, read.moment, False) for read in reads]
     polls += [(each.time, each.after, True) for each in reports if each.kind == "next_poll"]
     state = plot.group.states[who]
-    for (since, first, is_done), (until, last, _) in pairwise(
-        [*sorted(polls), (run.until, NOT_YET, True)]
-    ):
+    polls.append((run.until, NOT_YET, True))
+    for (since, first, is_done), (until, last, _) in pairwise(sorted(polls)):
         if is_done or until - since < LEAST_STALL_US or state.at(first) != "member":
             continue
         end = min(last + 1, plot.next_change(who, first))
@@ -109,9 +108,7 @@ def _group_session_ms(plot: Plot, moment: int) -> int | None:
         is_session = what["config"] == "consumer.session.timeout.ms"
         if at <= moment and is_session and what["resource"] == plot.group.name:
             own = what["value"]
-    cluster = cluster_of(min(plot.brokers))
-    hosts: list[Any] = plot.run.sim.broker_hosts(cluster or None)
+    hosts: list[Any] = plot.run.sim.broker_hosts(cluster_of(min(plot.brokers)) or None)
     usual = {getattr(host.node.config, f"group_consumer_{SESSION}", None) for host in hosts}
-    if own:
-        return int(own)
-    return usual.pop() if len(usual) == 1 else None
+    timeouts = {int(own)} if own else usual
+    return timeouts.pop() if len(timeouts) == 1 else None
