@@ -265,3 +265,104 @@ def test_a_truncated_batch_is_seen_to_go():
     frames = [it for it in frames_of(Segments(sim))[:-1] if "A truncation" in it["sentence"]]
     going = [label_of(frames[1], it) for it in boxes_in(frames[1]) if it["stroke"] == "lost"]
     assert going == ["1 · cake"]
+
+
+MANY_FILES = {
+    "by size": {"records": 40, "internal_segment_bytes": 300, "retention_bytes": 700},
+    "at the first roll": {"records": 30, "internal_segment_bytes": 300, "retention_bytes": 300},
+    "by age": {"records": 24, "segment_ms": 3_500, "retention_ms": 6_000},
+    "a file for each batch": {"records": 144, "segment_ms": 900, "retention_ms": 6_000},
+    "no retention": {"records": 300, "internal_segment_bytes": 1_000},
+}
+
+
+@pytest.mark.parametrize("name", MANY_FILES)
+def test_the_file_that_receives_batches_always_has_a_row(name):
+    sim, _ = shop(pause_ms=1_000, value=b"tea", **MANY_FILES[name])
+    frames = frames_of(Segments(sim), every_ms=100)
+    assert len(frames) * 0.1 <= 30.2
+    for frame in frames:
+        assert texts_in(frame, ".*active.*|the next batch does not fit|older than segment.ms")
+    sentences = sentences_of(frames)
+    if name != "no retention":
+        deletion = sentences.index("Retention deletes the whole file …0000.log.")
+        assert re.search(r"retention\.\w+, but nothing is deleted yet", sentences[deletion - 1])
+
+
+def test_a_crossing_is_not_told_for_longer_than_it_lasts():
+    sim, _ = shop(144, pause_ms=1_000, value=b"tea", retention_ms=6_000)
+    frames = frames_of(Segments(sim))
+    ages_s = [it["time"] / 1e6 for it in frames if "crosses" in it["sentence"]]
+    assert 4 < min(ages_s) < 6.1 < max(ages_s) < 14
+    assert sentences_of(frames)[-2] == "More batches arrive, and still nothing is deleted."
+
+
+@pytest.mark.parametrize("count", [3, 7])
+def test_each_of_several_kills_is_drawn(count):
+    sim, producer = shop(5, internal_segment_bytes=300)
+    (broker,) = sim.broker_hosts()
+    for _ in range(count):
+        broker.kill()
+        sim.run(2_000)
+        broker.restart()
+        for _ in range(3):
+            producer.send("meals", b"tea").result()
+    frames = frames_of(Segments(sim), every_ms=100)
+    headings = groupby(words_in(frame)[0] for frame in frames)
+    kills = [len(list(same)) for heading, same in headings if heading.endswith(": killed")]
+    assert len(kills) == count and min(kills) >= 3
+    assert count > 3 or sentences_of(frames).count("broker-1 is killed.") == count
+
+
+def test_a_power_failure_without_a_restart_has_a_step():
+    sim, _ = shop(8)
+    sim.broker_hosts()[0].crash()
+    frames = [it for it in frames_of(Segments(sim)) if it["sentence"] == "broker-1 loses power."]
+    assert {words_in(frame)[0] for frame in frames} == {"meals-0 on broker-1: no power"}
+
+
+def test_a_long_wait_is_not_told_as_an_arrival():
+    sim, producer = shop(5, pause_ms=100, retention_ms=6_000)
+    sim.run(12_000)
+    producer.send("meals", b"tea").result()
+    frames = frames_of(Segments(sim))
+    told = [sentence.split(" by ")[0] for sentence in sentences_of(frames)]
+    assert told[-3:-1] == ["The clock advances", "A batch arrives."]
+    arriving = [bool(travellers_in(it)) for it in frames if it["sentence"] == "A batch arrives."]
+    assert sum(arriving) >= len(arriving) / 2
+
+
+def test_the_deletions_of_one_check_are_one_step():
+    minute = 60_000
+    sim = mk.Simulator(seed=3)
+    broker = sim.broker(log_roll_ms=25 * minute, log_retention_ms=30 * minute)
+    producer = sim.producer()
+    for _ in range(12):
+        sim.run(10 * minute)
+        producer.send("meals", b"tea").result()
+    broker.kill()
+    sim.run(60 * minute)
+    broker.restart()
+    sim.run(10 * minute)
+    assert sentences_of(frames_of(Segments(sim)))[-4:-1] == [
+        "broker-1 is killed.",
+        "broker-1 restarts, and checks the log for damage.",
+        "Retention deletes 2 whole files.",
+    ]
+
+
+def test_a_torn_batch_is_named_if_no_whole_one_was_copied_before_it():
+    sim, _ = shop(4, value=b"tea", flush_messages=3)
+    (broker,) = sim.broker_hosts()
+    broker.crash(torn=True)
+    broker.restart()
+    sentence = "The operating system copies a part of the batch at offset 3 to the disk."
+    assert sentence in sentences_of(frames_of(Segments(sim)))
+
+
+@pytest.mark.parametrize("width", [270, 300, 340, 810])
+def test_a_box_has_the_same_label_in_the_replay_as_in_the_still_picture(width):
+    sim, _ = shop(16, pause_ms=1_000, value=b"tea", segment_ms=3_500, retention_ms=6_000)
+    *frames, still = frames_of(Segments(sim), width)
+    labels = {it["text"] for frame in frames for it in texts_in(frame, r"\d+( · tea)?")}
+    assert labels == {it["text"] for it in texts_in(still, r"\d+( · tea)?")}

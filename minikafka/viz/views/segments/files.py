@@ -201,6 +201,16 @@ class Files:
         chosen = first_few(wanted, MOST_FILES if len(set(wanted)) <= MOST_FILES else FEW_FILES)
         return sorted(chosen, key=attrgetter("opened"))
 
+    def rows_at(self, chosen: list[Segment], moment: int) -> list[Segment]:
+        """The files that have a row at a moment of the replay.
+
+        A row whose chosen file has not begun is lent to the active file, or else to the first file
+        that is deleted.
+        """
+        wanted = [*chosen, *self.active_at(moment), *self.gone[:1]]
+        rows = first_few([file for file in wanted if file.opened <= moment], len(chosen))
+        return sorted(rows, key=attrgetter("opened"))
+
     def step(self, rows: list[Segment], moment: int, kind: str) -> Step:
         gone = [file for file in self.gone if file.removed <= moment]
         cut = _latest(self.cuts, moment)
@@ -240,6 +250,10 @@ class Files:
     # --- files ---
     def _segments_at(self, moment: int) -> list[Segment]:
         return [each for each in self.segments if each.opened <= moment < each.removed]
+
+    def active_at(self, moment: int) -> list[Segment]:
+        """The active file, in a list that is empty while the log does not exist."""
+        return self._segments_at(moment)[-1:]
 
     def _segment_with(self, offset: int) -> Segment:
         following = bisect_right(self.kept, offset, lo=1, key=attrgetter("base"))
@@ -313,7 +327,7 @@ class Files:
         return file
 
     def _is_active_at_a_crash(self, segment: Segment) -> bool:
-        return any(self._segments_at(crash)[-1:] == [segment] for crash in self.crashes[-1:])
+        return any(self.active_at(crash) == [segment] for crash in self.crashes[-1:])
 
     def _index(self, copies: list[Copy], places: list[int]) -> list[list[int]]:
         """A file's index entries, each with an offset and a byte position.

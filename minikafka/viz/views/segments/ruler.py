@@ -8,6 +8,7 @@ Both kinds of retention may delete a file once all of it is beyond the limit.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from itertools import groupby
 from math import ceil
 from typing import TypedDict
@@ -20,6 +21,8 @@ from minikafka.viz.views.segments.files import MOST_FILES, RETENTIONS, Files
 MOST_BARS = 60
 NEAR = 0.1
 """The fraction of a retention limit that a log must reach before the limit is drawn."""
+CROSSING = (1.0, 2.0)
+"""The multiples of its limit between which the replay shows a log's first crossing slowly."""
 
 
 class Bar(TypedDict):
@@ -69,6 +72,20 @@ class Rulers:
         if self.unit != "ms" or limit is None or backdated < limit / 2:
             backdated = 0
         return Ruler(unit=self.unit, limit=limit, bars=merged, backdated=backdated)
+
+    def crossing_appends(self) -> list[int]:
+        """The appends before and after the log first reaches each multiple in `CROSSING`."""
+        files = self._files
+        deletion = min((file.removed for file in files.gone), default=files.last + 1)
+        appends = [moment for moment in files.appends if files.run.before < moment < deletion]
+        places = (bisect_left(appends, share, key=self._share_at) for share in CROSSING)
+        return [moment for at in places for moment in appends[max(0, at - 1) : at + 1]]
+
+    def _share_at(self, moment: int) -> float:
+        """How far the log reaches, as a multiple of its limit."""
+        bars = self._bars(self.unit, moment, self._files.run.history.time_of(moment))
+        limit = self._limit(self.unit, moment, bars)
+        return max((bar["far"] for bar in bars), default=0) / limit if limit else 0
 
     def _backdated_us(self, moment: int) -> int:
         time_of = self._files.run.history.time_of

@@ -7,6 +7,7 @@
 
 import { between } from "../view.shapes.js";
 import { aged, rewound, withDeletions } from "./segments.ruler.js";
+import { activeRow } from "./segments.words.js";
 
 // A file with only its first boxes.
 function shortened(file, boxes) {
@@ -20,36 +21,44 @@ function waiting({ before, step, rulers: [from, to], time }) {
   return { ...before, ruler: from && withDeletions(aged(from, time - before.time), from, to, backUs) };
 }
 
-// The ruler while several batches arrive. Of the batches in files without a row, only the sum of the sizes is known.
-function growingRuler({ before, step, rulers: [from, to], time, part }, missingBytes) {
-  const [batches, bytes] = step.appended.map((total, i) => total - before.appended[i]);
-  const landed = Math.floor(part * batches) / batches;
-  const back = to.unit === "ms" ? step.time - time : (missingBytes ?? Math.round(bytes * (1 - landed)));
-  return withDeletions(rewound(to, back, between(before.end, step.end, landed)), from, to, back);
+// The ruler while a group of batches arrives, of which some bytes are still missing.
+function growingRuler({ step, rulers: [from, to], time }, missingBytes) {
+  const back = to.unit === "ms" ? step.time - time : missingBytes;
+  return withDeletions(rewound(to, back), from, to, back);
 }
 
-// The batches of a step arrive one after the other, each in its own slice of the movement.
-function arriving(way, motion = "arrive") {
-  const { before, step, rulers, part } = way;
-  const reached = between(before.end, step.end, part);
-  const row = step.files.findIndex(({ offsets, closed, deleted }) => !closed && !deleted && offsets.length > 1);
-  const file = step.files[row];
-  const isGroup = step.appended[0] - before.appended[0] > 1;
-  const frame = waiting(way);
-  if (!file) return { ...frame, ruler: isGroup && rulers[1] ? growingRuler(way) : frame.ruler };
+// The ruler while a single batch arrives. If the batch begins a file, that file exists already, and is empty.
+function rulerBefore(way) {
+  const { before, step } = way;
+  const { ruler } = waiting(way);
+  const bar = { far: 0, near: 0, base: before.end, count: 1, isDeleted: false };
+  return step.opened > before.opened ? { ...ruler, bars: [...ruler.bars, bar] } : ruler;
+}
 
-  const { offsets, places } = file;
-  const coming = offsets.findIndex((first, i) => first >= before.end && offsets[i + 1] > reached);
-  const box = coming < 0 ? offsets.length - 1 : coming;
-  const earlier = motion === "roll" || !before.files[row] ? step.files : before.files;
-  const files = earlier.map((old, at) => (at === row ? { ...old, ...shortened(file, box) } : old));
-  const own = Math.max(0, reached - offsets[box]) / (offsets[box + 1] - offsets[box]);
+// The `box` of a file that is on its way, and its `part` of that way. Each new box has its own slice of the movement.
+// There is none if the batches only join a box of a large file.
+function comingBox({ offsets }, { before, step, part }) {
+  const reached = between(before.end, step.end, part);
+  const box = offsets.findIndex((first, i) => first >= before.end && offsets[i + 1] > reached);
+  return box < 0 ? undefined : { box, part: Math.max(0, reached - offsets[box]) / (offsets[box + 1] - offsets[box]) };
+}
+
+// The batches of a step go into its active file, one after the other.
+function arriving(way, motion) {
+  const { before, step, rulers } = way;
+  const row = activeRow(step);
+  const file = step.files[row];
+  const coming = comingBox(file, way);
+  const landed = coming?.box ?? file.offsets.length - 1;
+  const isGroup = step.appended[0] - before.appended[0] > 1;
+  const rows = before.files[row]?.base === file.base ? before.files : step.files;
+  const missingBytes = file.places.at(-1) - file.places[landed];
   return {
-    ...frame,
-    files,
-    end: offsets[box],
-    ruler: isGroup && rulers[1] ? growingRuler(way, places.at(-1) - places[box]) : frame.ruler,
-    arrival: coming < 0 ? undefined : { file, row, box, motion, isGroup, part: own },
+    ...before,
+    files: rows.map((each, at) => (at === row ? { ...each, ...shortened(file, landed) } : each)),
+    end: file.offsets[landed],
+    ruler: rulers[1] && (isGroup ? growingRuler(way, missingBytes) : rulerBefore(way)),
+    arrival: coming && { ...coming, file, row, motion, isGroup },
   };
 }
 
@@ -57,13 +66,6 @@ function arriving(way, motion = "arrive") {
 function approaching(way, part) {
   const { files } = way.step;
   return { ...waiting(way), arrival: { file: files.at(-1), row: files.length - 1, box: 0, motion: "approach", part } };
-}
-
-// The new file exists, and is empty until the batch is there.
-function rolling(way) {
-  const { ruler, ...frame } = arriving(way, "roll");
-  const bar = { far: 0, near: 0, base: frame.end, count: 1, isDeleted: false };
-  return { ...frame, ruler: ruler && { ...ruler, bars: [...ruler.bars, bar] } };
 }
 
 // The same frame, with this part of the bytes that have survived a power failure marked as being on the disk.
@@ -85,33 +87,35 @@ function reached({ step, rulers }, part = 1) {
   return { ...copied(frame, step.loss, 1), dropping: { offsets: step.loss.offsets, part, isLost: true } };
 }
 
-// Recovery reads the active file from its beginning, as far as its batches are whole.
+// Recovery reads the active file from its beginning, as far as its batches are whole. The cut comes a step later.
 function checking(way) {
   const { step, following, part } = way;
-  const file = step.files.findLast(({ closed, deleted }) => !closed && !deleted);
-  const cut = step.loss ?? (following.kind === "cut" && following.cut);
-  return { ...reached(way), checked: file ? part * (cut.base === file.base ? cut.place : file.places.at(-1)) : 0 };
+  const file = step.files[activeRow(step)];
+  const comingCut = following.kind === "cut" ? following.cut : step.loss;
+  const wholeBytes = comingCut?.base === file.base ? comingCut.place : file.places.at(-1);
+  return { ...reached(way), checked: part * wholeBytes };
 }
 
 function dropping(way) {
   const { before, step, part } = way;
   const isLost = step.kind === "cut";
-  const rows = step.files.filter(({ deleted }) => deleted);
-  const end = step.kind === "trim" ? step.start : Math.min(step.start, rows.at(-1)?.offsets.at(-1));
+  const kept = step.files.find(({ deleted }) => !deleted);
+  const end = step.kind === "trim" ? step.start : Math.min(step.start, kept?.base);
   const offsets = isLost ? step.cut.offsets : [step.kind === "trim" ? before.start : 0, end];
   return { ...waiting(way), dropping: { offsets, part, isLost, areFiles: step.kind === "delete" } };
 }
 
 const MOTIONS = {
   wait: way => ({ ...reached({ step: way.before, rulers: [] }), ruler: waiting(way).ruler }),
-  arrive: arriving,
+  arrive: way => arriving(way, "arrive"),
   approach: way => approaching(way, way.part),
   refuse: way => ({ ...approaching(way, 1), refusal: way.step.files.at(-2).closed }),
-  roll: rolling,
+  roll: way => arriving(way, "roll"),
   copy: way => copied(waiting(way), way.step.loss, way.part),
   lose: way => reached(way, way.part),
   check: checking,
   drop: dropping,
+  skip: reached, // over files that never have a row
   sudden: reached,
 };
 const COMPLETING = ["arrive", "roll", "drop"]; // at the end of these motions, the picture has the step's state

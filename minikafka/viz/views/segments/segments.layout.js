@@ -1,7 +1,7 @@
 // Where the files and their batches are, and the box of a batch.
 
 import { textWidth } from "../../widgets/drawing.js";
-import { between, CENTRED } from "../view.shapes.js";
+import { between, CENTRED, sum } from "../view.shapes.js";
 
 export const TALL = 28; // of a batch
 export const MARGIN = 8; // to the right of a full file
@@ -19,15 +19,19 @@ function overflowOf({ files }) {
   return RUNWAY * Math.max(0, ...ends);
 }
 
-// A row is as wide as a full file, unless all files are much smaller. A replay may be `zoomed` out, from 0 to 1.
-export function scaleOf({ steps, limit }, width, zoomed = 0) {
-  const sizes = steps.flatMap(({ files }) => files.map(({ places }) => places.at(-1)));
-  const most = Math.max(1, ...sizes, ...steps.map(({ cut }) => (cut ? cut.place + cut.bytes : 0)));
+const sizesOf = files => files.map(({ places }) => places.at(-1));
+
+// A row is as wide as a full file, unless all files are much smaller. A replay is `zoomed` out, from 0 to 1, so that
+// there is room for the files that only borrow a row and, if it `hasRunway`, for a batch beyond a closing file.
+export function scaleOf({ files, steps, limit }, width, zoomed = 0, hasRunway = true) {
+  const drawn = steps.flatMap(step => step.files);
+  const lasting = drawn.filter(({ base }) => files.some(file => file.base === base));
+  const most = Math.max(1, ...sizesOf(lasting), ...steps.map(({ cut }) => (cut ? cut.place + cut.bytes : 0)));
   const isNarrow = width < NARROW_BELOW;
   const { left, spare } = isNarrow ? NARROW : WIDE;
   const stillBytes = most * 3 > limit ? Math.max(most, limit) : most * spare;
-  const overflows = steps.filter(({ kind }) => kind === "open").map(overflowOf);
-  const bytes = between(stillBytes, Math.max(stillBytes, ...overflows), zoomed);
+  const overflows = steps.filter(({ kind }) => hasRunway && kind === "open").map(overflowOf);
+  const bytes = between(stillBytes, Math.max(stillBytes, ...sizesOf(drawn), ...overflows), zoomed);
   const x = byte => between(left, width - MARGIN, Math.min(1, byte / bytes));
   return { x, left, isNarrow, room: Math.min(bytes, limit), limit };
 }
@@ -40,24 +44,27 @@ export function dropOf(file, frame) {
   return cut && (frame.arrival || frame.end > cut.offsets[0]) ? HEIGHTS.dropped : 0;
 }
 
-// The middle of each row, and the picture's height. A row has room only for what some step draws in it. The index is
-// drawn in a search, or if the picture has no other subject. There is room for at least `leastRows`.
-export function layoutOf({ log, offset, leastRows = 0 }, width) {
+// The middle of the row of each of the `files`, and the picture's height. A file has room only for what some step draws
+// in it. The index is drawn in a search, or if the picture has no other subject. There is room for at least `leastRows`.
+export function layoutOf({ log, offset, leastRows = 0 }, width, files = log.files) {
   const hasRuler = 0 in log.rulers;
   const hasLoss = log.steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
   const isSearch = offset !== null;
   const hasIndex = isSearch || !(hasRuler || hasLoss);
   const extra = isSearch && width < NARROW_BELOW ? HEIGHTS.hops : 0; // the stages and the hops each need their own line
   const hasNotes = (file, step) => file.flushed || cutIn(file, step) || (hasIndex && file.entries) || isSearch;
-  const below = (file, step) => (file ? dropOf(file, step) + (hasNotes(file, step) ? HEIGHTS.notes : 0) : 0);
-  let height = HEIGHTS.heading + extra + (hasRuler ? HEIGHTS.ruler : 0);
-  const middles = log.files.map((_, row) => {
-    const middle = height + HEIGHTS.aboveMiddle + extra;
-    height = middle + HEIGHTS.belowMiddle + Math.max(...log.steps.map(step => below(step.files[row], step)));
-    return middle;
-  });
-  const rowHeight = HEIGHTS.aboveMiddle + HEIGHTS.belowMiddle + HEIGHTS.notes + extra;
-  return { middles, height: height + Math.max(0, leastRows - middles.length) * rowHeight, hasIndex, extra };
+  const plainHeight = HEIGHTS.aboveMiddle + HEIGHTS.belowMiddle + extra;
+  const rowHeights = {}; // by the offset in a file's name
+  for (const step of log.steps)
+    for (const file of step.files) {
+      const needed = plainHeight + dropOf(file, step) + (hasNotes(file, step) ? HEIGHTS.notes : 0);
+      rowHeights[file.base] = Math.max(needed, rowHeights[file.base] ?? 0);
+    }
+  const top = HEIGHTS.heading + extra + (hasRuler ? HEIGHTS.ruler : 0);
+  const bottomOf = rows => top + sum(rows.map(({ base }) => rowHeights[base]));
+  const middles = files.map((_, row) => bottomOf(files.slice(0, row)) + HEIGHTS.aboveMiddle + extra);
+  const spare = Math.max(0, leastRows - log.files.length) * (plainHeight + HEIGHTS.notes);
+  return { middles, height: Math.max(...log.steps.map(step => bottomOf(step.files))) + spare, hasIndex, extra };
 }
 
 // A filled rectangle of which this `part` has drained away.

@@ -8,7 +8,16 @@ import { cutIn, drawBatch, dropOf, layoutOf, NAME_LEFT, scaleOf, TALL } from "./
 import { drawCut, drawSafety, LOST } from "./segments.losses.js";
 import { drawRuler } from "./segments.ruler.js";
 import { drawSearch } from "./segments.search.js";
-import { CHECKING, conditionText, cutText, heldText, range, REFUSALS, stateTexts } from "./segments.words.js";
+import {
+  activeRow,
+  CHECKING,
+  conditionText,
+  cutText,
+  heldText,
+  range,
+  REFUSALS,
+  stateTexts,
+} from "./segments.words.js";
 
 const IN_MEMORY = { ...GROUNDS.landing, stroke_width: 1 };
 const HEADING = { baseline: 16, size: 14, share: 0.84, mostShare: 0.9 };
@@ -147,11 +156,9 @@ function drawArrival(p, { files, arrival }, { x }, middles) {
   if (left < p.width) drawBatch(p, [left, Math.min(right, p.width)], y, words, GROUNDS.landing);
 }
 
-function drawCheck(p, { files, checked }, x, middles) {
-  const row = files.findLastIndex(({ closed, deleted }) => !closed && !deleted);
-  const at = x(checked);
-  if (row < 0) return;
-  p.line(at, middles[row] - FRAME.half, at, middles[row] + FRAME.half, { stroke: "ink", stroke_width: 3 });
+function drawCheck(p, frame, x, middles) {
+  const [at, y] = [x(frame.checked), middles[activeRow(frame)]];
+  p.line(at, y - FRAME.half, at, y + FRAME.half, { stroke: "ink", stroke_width: 3 });
 }
 
 function drawHeading(p, { log, offset }, frame) {
@@ -176,14 +183,21 @@ function focusOf({ log, offset, is_built_in, last }, { step, part, index }, { st
   return is_built_in && last === "append" ? { marked: { first: log.steps[0].end, look: GROUNDS.landing } } : {};
 }
 
+// A replay makes room for a refused batch only if the boxes keep their labels in the smaller scale.
+function hasRunway(log, width) {
+  const labelsAt = zoomed =>
+    log.files.flatMap(file => batchesOf(file, scaleOf(log, width, zoomed).x).map(it => it.words));
+  return `${labelsAt(0)}` === `${labelsAt(1)}`;
+}
+
 export function drawFrame(state, width, moment, film) {
   const { log } = state;
   const { step, next, part } = moment;
   const p = new Picture(width);
   const frame = { ...frameOf(log, moment), ...focusOf(state, moment, film) };
   frame.isGrowing = frame.appended[0] < log.steps.at(-1).appended[0];
-  const scale = scaleOf(log, width, between(step.zoomed ?? 0, next.zoomed ?? 0, smooth(part)));
-  const layout = layoutOf(state, width);
+  const scale = scaleOf(log, width, between(step.zoomed ?? 0, next.zoomed ?? 0, smooth(part)), hasRunway(log, width));
+  const layout = layoutOf(state, width, frame.files);
   drawHeading(p, state, frame);
   if (frame.ruler) drawRuler(p, frame, log.rulers[log.steps.length - 1], scale.left);
   for (const row of frame.files.keys()) drawRow(p, frame, row, scale, layout);

@@ -18,10 +18,11 @@ const filesIn = bars => plural(sum(bars.map(({ count }) => count)), "file");
 const keptIn = bars => bars.filter(bar => !bar.isDeleted);
 const reachOf = bars => Math.max(0, ...bars.map(({ far }) => far));
 
-export const isBeyond = ({ limit, bars }) => limit !== null && reachOf(keptIn(bars)) > limit;
+// How far the files that are left reach, as a multiple of the retention limit. It is 0 without a limit.
+export const shareOf = ({ limit, bars }) => (limit === null ? 0 : reachOf(keptIn(bars)) / Math.max(1, limit));
 
 // The age of the oldest batch that is left, if it is beyond retention.ms.
-export const overdueUs = ruler => (ruler.unit === "ms" && isBeyond(ruler) ? reachOf(keptIn(ruler.bars)) : 0);
+export const overdueUs = ruler => (ruler.unit === "ms" && shareOf(ruler) > 1 ? reachOf(keptIn(ruler.bars)) : 0);
 
 // ---- between two steps -------------------------------------------------------------------------
 
@@ -31,11 +32,10 @@ export function aged(ruler, us) {
   return ruler.unit === "ms" ? { ...ruler, bars: ruler.bars.map(older) } : ruler;
 }
 
-// The ruler some time or some bytes earlier, when the log had this `end`.
-export function rewound(ruler, back, end) {
+// The ruler some time or some bytes earlier.
+export function rewound(ruler, back) {
   const moved = distance => Math.max(Math.min(0, distance), distance - back);
-  const begun = ruler.bars.filter(({ base }, i) => !i || base < end);
-  return { ...ruler, bars: begun.map(bar => ({ ...bar, far: moved(bar.far), near: moved(bar.near) })) };
+  return { ...ruler, bars: ruler.bars.map(bar => ({ ...bar, far: moved(bar.far), near: moved(bar.near) })) };
 }
 
 // Mark the files that were deleted in the ruler `from`, or at least `back` before the ruler `to`.

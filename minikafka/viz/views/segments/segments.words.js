@@ -53,6 +53,8 @@ export function stateTexts({ closed, deleted, hadOtherLimit }, before = {}) {
 
 export const holdsSentence = (log, step) => `${log.name} has ${contentsText(step)}.`;
 
+export const activeRow = ({ files }) => files.findLastIndex(({ closed, deleted }) => !closed && !deleted);
+
 // The file that a step has closed for its newest one, if both have a row.
 export function closedBy({ files }) {
   const old = files.at(-2);
@@ -64,7 +66,9 @@ export const openSentence = step =>
 
 function deleteSentence(before, step) {
   const count = step.removed - before.removed;
-  const file = step.files.find(({ deleted }, row) => deleted && !before.files[row]?.deleted);
+  const file = step.files.find(
+    ({ base, deleted }) => deleted && before.files.some(old => old.base === base && !old.deleted),
+  );
   const who = step.expired - before.expired === count ? "Retention" : "The broker";
   const what = count === 1 && file ? `the whole file ${fileName(file.base)}` : plural(count, "whole file");
   return `${who} deletes ${what}.`;
@@ -79,21 +83,24 @@ function crashSentence({ broker }, { loss }) {
 export function copySentence({ files, loss }) {
   const [flushed] = files.at(-1).flushed;
   const [end] = loss.offsets;
-  const copied = [end > flushed && offsetsText(flushed, end), loss.torn.length && "a part of the next batch"];
+  const whole = end > flushed && offsetsText(flushed, end);
+  const copied = [whole, loss.torn.length && `a part of the ${whole ? "next batch" : `batch at offset ${end}`}`];
   return `The operating system copies ${copied.filter(Boolean).join(" and ")} to the disk.`;
 }
 
 // Whether a restarted broker checks the log, and has any bytes to check in the active file.
-export const isChecked = ({ recovers, loss, files }) => recovers && (loss?.place ?? files.at(-1)?.places.at(-1)) > 0;
+export const isChecked = step => step.recovers && (step.loss?.place ?? step.files[activeRow(step)]?.places.at(-1)) > 0;
 
-export function eventSentence(log, before, step) {
+// The check of the log after a restart is told only once.
+export function eventSentence(log, before, step, isCheckTold) {
+  const check = isChecked(step) ? ", and checks the log for damage" : "";
   const sentences = {
     open: () => openSentence(step),
     delete: () => deleteSentence(before, step),
     crashed: () => crashSentence(log, step),
     killed: () => `${log.broker} is killed.`,
     stopped: () => `${log.broker} shuts down.`,
-    started: () => `${log.broker} restarts${isChecked(step) ? ", and checks the log for damage" : ""}.`,
+    started: () => `${log.broker} restarts${isCheckTold ? " again" : check}.`,
     cut: () => `${cutText(step.cut)}.`,
     trim: () => `The records before offset ${step.start} are deleted.`,
     limit: () => "A retention limit is changed.",
@@ -106,12 +113,13 @@ function crossingSentence(unit, stays) {
   return stays ? `${crossing}, but nothing is deleted yet.` : `${crossing}.`;
 }
 
-function clausesOf(broker, { opened, removed, started, cut }) {
+function clausesOf(broker, { opened, removed, outages, restarts, cuts }) {
+  const verbs = [outages && "goes down", restarts && "restarts"].filter(Boolean).join(" and ");
   return [
     opened > 0 && (opened > 1 ? `${opened} new files begin` : "a new file begins"),
     removed && (removed > 1 ? `${removed} files are deleted` : "a file is deleted"),
-    started && `${broker} restarts${started > 1 ? ` ${started} times` : ""}`,
-    cut && "the log is cut",
+    verbs && `${broker} ${verbs}${restarts > 1 ? ` ${restarts} times` : ""}`,
+    cuts && "the log is cut",
   ].filter(Boolean);
 }
 
@@ -125,6 +133,7 @@ export function stretchSentence({ broker }, tally, { isFirst, crossedUnit }) {
   const clauses = clausesOf(broker, crossedUnit ? { ...tally, opened: 0 } : tally);
   if (crossedUnit) return joined(crossingSentence(crossedUnit, !tally.removed), sentenceFrom(clauses));
   if (!tally.batches) return sentenceFrom(clauses) || `The clock advances by ${duration(tally.us)}.`;
+  if (tally.isOverdue && !clauses.length && tally.batches > 1) clauses.push("still nothing is deleted");
   if (tally.batches === 1) return sentenceFrom(["A batch arrives", ...clauses]);
   if (isFirst && !clauses.length) return "Each batch goes to the end of the active file.";
   return sentenceFrom([isFirst ? "Batches arrive" : "More batches arrive", ...clauses]);

@@ -149,8 +149,12 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         files = Files(run, _most_eventful(run))
         self._files = files
         chosen = files.choose(self.offset)
-        moments = moments_of(files, chosen, is_replayed=self.offset is None)
-        steps = [files.step(chosen, moment, kind) for moment, kind in moments]
+        rulers = Rulers(files) if self.offset is None else None
+        moments = moments_of(files, chosen, rulers)
+        steps = [
+            files.step(files.rows_at(chosen, moment) if rulers else chosen, moment, kind)
+            for moment, kind in moments
+        ]
         last = steps[-1]
         scene = Scene(
             name=files.partition.name,
@@ -158,7 +162,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
             limit=files.config.roll_bytes,
             files=last["files"],
             steps=steps,
-            rulers=_rulers(files, moments, steps) if self.offset is None else {},
+            rulers=_rulers(rulers, moments, steps) if rulers else {},
             searches=self._searches(),
         )
         if files.last < run.last:
@@ -275,8 +279,7 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         return walk(file, start, found)
 
 
-def _rulers(files: Files, moments: list[tuple[int, str]], steps: list[Step]) -> dict[str, Ruler]:
-    rulers = Rulers(files)
+def _rulers(rulers: Rulers, moments: list[tuple[int, str]], steps: list[Step]) -> dict[str, Ruler]:
     return {
         str(index): rulers.at(moment, steps[index]["time"])
         for index, (moment, _) in enumerate(moments)
