@@ -377,3 +377,9 @@ def test_a_trouble_is_drawn_as_long_as_it_is_told_and_not_before(fault):
         told = [number for number, frame in enumerate(frames[:-1]) if words in frame["sentence"]]
         drawn = [number for number, frame in enumerate(frames) if texts_in(frame, label)]
         assert set(told[1:]) <= set(drawn) and (not told or drawn[0] >= told[0])
+
+
+def test_a_poll_that_takes_from_several_fetches_is_not_told_with_the_numbers_of_one():
+    sim, *_ = drained(12, partitions=3, max_partition_fetch_bytes=50)
+    said = " ".join(sentences_of(frames_of(Fetching(sim))))
+    assert "records of several fetches wait" in said and "The record waits" not in said

@@ -381,7 +381,7 @@ def test_a_brokers_outage_and_a_long_calm_have_their_own_sentences():
     count = sum(read["read_ms"] * 1_000 > since for read in sim.reads())
     assert sentences_of(view)[-4:] == [
         "broker-1 was killed.",
-        "Time passed, and nobody read partitions 0 and 1.",
+        "Time passed, and the group read no new records.",
         "broker-1 started again.",
         f"Time passed, and Ann read {count} records.",
     ]
@@ -467,3 +467,26 @@ def test_a_click_begins_with_the_sentence_about_what_it_has_done():
     said = evaluated("groups", CLICKS, state={"films": view.films}, scenes=[*view.films])
     words = {"join": "asked to join.", "leave": "left, and told the group.", "kill": "was killed."}
     assert said == [f"{name} {words[what]}" for what, name in map(str.split, view.films)]
+
+
+def test_a_long_stall_is_told_from_its_beginning():
+    sim, _ = shop()
+    member = sim.consumer(client_id="A", group_id="g", auto_offset_reset="earliest")
+    member.subscribe(["meals"])
+    assert member.poll(8_000)
+    sim.run(400_000)
+    before, stall, _ = " ".join(sentences_of(Groups(sim))).partition("did not call poll")
+    assert stall and "Time passed" not in before
+
+
+def test_a_brokers_return_is_not_told_without_its_failure():
+    sim = mk.Simulator(seed=1)
+    *_, broker = sim.cluster(3, default_replication_factor=3)
+    sim.producer().send("meals", b"tea").result()
+    broker.kill()
+    Cook(sim, "Ann")
+    sim.run(20_000)
+    broker.restart()
+    sim.run(2_000)
+    said = " ".join(sentences_of(Groups(sim)))
+    assert "Ann got" in said and "broker-3" not in said

@@ -167,6 +167,30 @@ def test_the_high_watermark_does_not_step_back_at_a_takeover():
     assert len({it["x"] for frame in frames for it in texts_in(frame, "high watermark.*")}) == 1
 
 
+@either_view
+def test_a_record_with_acks_0_is_not_said_to_be_lost_before_it_is_sent(view):
+    sim, till, leader, *_ = replicated.started(acks=0)
+    leader.kill()
+    sim.run(2_000)
+    leader.restart()
+    sim.run(1_000)
+    till.send("orders", b"cake")
+    sim.run(3_000)
+    *steps, last = (it["sentence"] for it in steps_of(view(sim)))
+    assert [it for it in steps if "cake" in it] == ["Broker 2 gets “cake”, but does not write anything."]
+    assert "“cake” is lost" in last
+
+
+@either_view
+def test_a_wait_for_min_insync_replicas_is_told(view):
+    sim, till, _, *followers = replicated.started(topic={"min.insync.replicas": 2})
+    for each in followers:
+        each.kill()
+    till.send("orders", b"cake")
+    sim.run(20_000)
+    assert seconds_of(frames_of(view(sim)), "“cake” must wait: too few replicas") >= 4
+
+
 def test_a_lingering_record_is_seen_in_the_producer_before_it_leaves():
     sim, *_ = replicated.started()
     sim.producer(linger_ms=500).send("orders", b"cake").result()

@@ -366,3 +366,23 @@ def test_a_box_has_the_same_label_in_the_replay_as_in_the_still_picture(width):
     *frames, still = frames_of(Segments(sim), width)
     labels = {it["text"] for frame in frames for it in texts_in(frame, r"\d+( · tea)?")}
     assert labels == {it["text"] for it in texts_in(still, r"\d+( · tea)?")}
+
+
+@pytest.mark.parametrize("config", ["retention.bytes", "retention.ms"])
+def test_a_log_that_is_far_below_its_limit_has_a_replay(config):
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    sim.admin().create_topics([mk.NewTopic("t", configs={config: 1_000_000})])
+    sim.producer().send("t", b"tea").result()
+    assert "retention" not in str([it["sentence"] for it in frames_of(Segments(sim))])
+
+
+def test_nothing_is_said_to_be_undeleted_after_a_deletion():
+    configs = {"internal_segment_bytes": 300, "retention_ms": 60_000}
+    sim, producer = shop(10, pause_ms=1_000, value=b"tea", **configs)
+    sim.admin().alter_configs({("topic", "meals"): {"retention.ms": 3_000}})
+    for _ in range(8):
+        sim.run(1_000)
+        producer.send("meals", b"tea").result()
+    _, deletion, later = " ".join(sentences_of(frames_of(Segments(sim)))).partition("deletes")
+    assert deletion and "crosses" in later and "nothing is deleted" not in later

@@ -151,12 +151,18 @@ function pollSentence({ count, left }, before, hasWait) {
   return "The records wait in memory, until poll() takes them.";
 }
 
-function* pollsOf({ answer, polls, records, done }) {
+// Whether a poll takes records of several fetches, so that the numbers of one of them are not the poll's.
+const isShared = ({ fetches }, { time }) =>
+  fetches.filter(({ polls }) => polls?.some(it => it.time === time)).length > 1;
+
+function* pollsOf(scene, { answer, polls, records, done }) {
   const common = { rank: RANK.usual, waitMs: WAIT_MS.memory };
   let from = answer.end;
   for (const [i, poll] of polls.entries()) {
     const hasWait = poll.time - from >= SLACK_US / 2;
-    const sentence = pollSentence(poll, polls[i - 1]?.left ?? records, hasWait);
+    const sentence = isShared(scene, poll)
+      ? "The records of several fetches wait in memory, and one poll() takes from them."
+      : pollSentence(poll, polls[i - 1]?.left ?? records, hasWait);
     if (hasWait || poll.left || i > 0)
       yield { ...common, kind: `poll ${hasWait}`, from, to: poll.move.end, sentence, poll };
     from = poll.move.end;
@@ -193,7 +199,7 @@ export function eventsOf(scene, fetches) {
   const waits = ownWaits.filter(Boolean);
   markLongest(waits);
   const ends = fetches.flatMap((fetch, i) => [...endsOf(scene, fetch, ownWaits[i])]);
-  const polls = hasMemory(scene) ? fetches.filter(isHeld).flatMap(fetch => [...pollsOf(fetch)]) : [];
+  const polls = hasMemory(scene) ? fetches.filter(isHeld).flatMap(fetch => [...pollsOf(scene, fetch)]) : [];
   const orderOf = ({ isState, from, to }) => (isState ? from : to);
   return [...waits, ...ends, ...polls, ...troublesOf(scene)]
     .filter(event => orderOf(event) < scene.until + 1)

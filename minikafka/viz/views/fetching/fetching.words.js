@@ -58,6 +58,7 @@ function jumpText(scene) {
 }
 
 function unansweredText({ newest: { until, reason, bars }, least }) {
+  if (until === null && bytesIn(bars) >= least) return "A fetch still waits."; // a limit or a pause holds it up
   if (until === null) return `A fetch still waits, with ${thousands(bytesIn(bars))} of ${counted(least, "byte")}.`;
   return reason === "waiting" && "An answer is on its way.";
 }

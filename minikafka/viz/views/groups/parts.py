@@ -29,6 +29,7 @@ LONGEST_MS = 38_000
 LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
 LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
+MOST_AFTERMATH_US = 10_000_000  # less than a lull, which would get a sentence of its own
 MOST_TRIED = 24  # of a run's parts of one sort
 MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin", "again")  # lines or records
 EFFECTS = ("revoke", "again", "frozen")  # these are not causes
@@ -205,7 +206,9 @@ class Parts:
         begin, end = max(zip(begins, ends, strict=True), key=lambda it: it[1].time - it[0].time)
         if end.time - begin.time < LEAST_WAIT_US:
             return None
-        later = pace.between(begin, end, AFTERMATH)
+        later = pace.between(
+            begin, end, min(AFTERMATH, MOST_AFTERMATH_US / (end.time - begin.time))
+        )
         return Part(later, end, timer.kind, self.say.wait(timer, later.moment, end.moment))
 
     # --- a handover ---

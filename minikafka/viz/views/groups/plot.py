@@ -17,7 +17,8 @@ from minikafka.viz.views.run import first_moment, moment_of
 
 POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
-OUTAGES = ("killed", "crashed", "paused", "stopped", "started", "resumed")  # of a broker
+RETURNS = ("started", "resumed")
+OUTAGES = ("killed", "crashed", "paused", "stopped", *RETURNS)  # of a broker
 WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
 """The kinds of change that make the summary prefer a rebalance to later ones without them.
 
@@ -117,12 +118,13 @@ class Plot:
         """The faults of the cluster's brokers since the group has formed, and their returns."""
         run = self.run
         formed = max(run.before, first_moment(self.group.generation, default=0))
-        seen = set()
+        down = set()
         for moment, (_, node, kind, *_) in run.events_so_far(*OUTAGES):
-            is_new = kind == "started" and node not in seen
-            seen.add(node)
-            is_idle = moment in run.account.idle_kills
-            if node in self.brokers and moment > formed and not (is_new or is_idle):
+            if node not in self.brokers or moment <= formed or moment in run.account.idle_kills:
+                continue
+            if kind not in RETURNS:
+                down.add(node)
+            if node in down:
                 yield Change(moment, kind, node)
 
     def _repeats(self) -> list[Read]:

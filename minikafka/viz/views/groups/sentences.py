@@ -162,9 +162,11 @@ class Sentences:
         """The sentence for a long time between two moments that has no other sentence."""
         plot = self.plot
         reads = [read for same in plot.reads for read in same if first < read.moment <= last]
-        who = self.members({read.consumer for read in reads}) if reads else "nobody"
-        what = records_text(count_records(reads)) if reads else self.partitions(plot.partitions)
-        return f"Time passed, and {who} {plot.logs.verb_of(*self.group.states)} {what}."
+        verb = plot.logs.verb_of(*self.group.states)
+        if not reads:
+            return f"Time passed, and the group {verb} no new records."
+        who = self.members({read.consumer for read in reads})
+        return f"Time passed, and {who} {verb} {records_text(count_records(reads))}."
 
     def commit(self, who: str, partition: Partition, offset: int) -> str:
         return f"{self.name(who)} committed offset {offset}{self._in(partition)}."

@@ -5,7 +5,7 @@
 // share BARRIER: a "cut" link, or the "door" of a broker that is down, paused or busy. It `isLost` if it ends there.
 
 import { between } from "../view.shapes.js";
-import { cellsAt, harmOf, isHeld, listedWrites, momentBefore, timeOf } from "./three_logs.state.js";
+import { cellsAt, harmOf, isDropped, isHeld, listedWrites, momentBefore, timeOf } from "./three_logs.state.js";
 
 export const BARRIER = 0.5;
 const QUEUED_US = 5000; // a shorter wait in a broker is not drawn
@@ -63,7 +63,7 @@ function followed(run, message) {
       [due, BARRIER],
     ],
   };
-  if (barrier) return [{ ...stopped, barrier, isLost }];
+  if (barrier) return [{ ...stopped, barrier, isLost: isLost || isDropped(run.writes[message.number] ?? {}) }];
   if (message.broken) return [{ ...stopped, barrier: "door", isLost: true }];
   return due > run.until_us
     ? [

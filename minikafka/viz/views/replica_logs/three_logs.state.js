@@ -107,6 +107,9 @@ export const listedWrites = run => [...new Set(run.listed.map(([number]) => numb
 export const isPending = (write, moment) =>
   write.opened <= moment && !((write.acknowledged ?? write.abandoned) <= moment);
 
+// Whether a batch with acks=0 counts as lost from its departure on, because no broker has written it.
+export const isDropped = ({ acks, lost, tries }) => !acks && lost && !tries.some(each => each.written);
+
 // The sequence number of a write's first record, if the picture shows sequence numbers.
 export const sequenceOf = (run, number) =>
   Object.values(run.logs)

@@ -1,6 +1,6 @@
 // The steps about a producer's batch: its requests, and the answers to them. three_logs.steps.js describes a step.
 
-import { JUST, momentBefore, sequenceOf, timeOf } from "./three_logs.state.js";
+import { isDropped, JUST, LONG_US, momentBefore, sequenceOf, timeOf } from "./three_logs.state.js";
 import { RANK } from "./three_logs.steps.js";
 import { itOf, joined, named, producerOf, who } from "./three_logs.words.js";
 
@@ -27,12 +27,13 @@ function writeStep(leg, rank, write, wordsOf) {
 
 // A request that is lost. If its broker fails while it is on its way, it is seen to leave first.
 function lostRequestSteps(run, request, rank, sends) {
-  const { number, to, left } = request;
+  const { number, to, left, reached } = request;
   const leg = firstLeg(run, request);
-  const fails = (name, { count }) => `${name} ${count > 1 ? "do" : "does"} not reach ${who(to)}`;
+  const misses = (name, { count }) => `${name} ${count > 1 ? "do" : "does"} not reach ${who(to)}`;
+  const fails = reached ? name => `${who(to)} gets ${name}, but does not write anything` : misses;
   const isOnTheWay = ([at, , node, other]) => node === to && !other && left < at && at < leg.moment;
   const [failed] = run.faults.find(isOnTheWay) ?? [];
-  const steps = [writeStep(leg, rank, run.writes[number], fails)];
+  const steps = [writeStep(leg, isDropped(run.writes[number]) ? RANK.essential : rank, run.writes[number], fails)];
   if (timeOf(run, failed ?? left) > leg.begins) {
     const start = { begins: leg.begins, moment: failed - JUST, time: timeOf(run, failed) };
     steps.push(writeStep(start, rank, run.writes[number], sends));
@@ -96,13 +97,24 @@ function answerSteps(run, answer) {
   return step(leg, write.lost ? RANK.essential : RANK.story, name => `${who(from)} acknowledges ${name}`);
 }
 
+// The moment from which a written batch has to wait for long, because the ISR is smaller than its minimum.
+function starvedAt(run, { acks, tries, acknowledged, abandoned }) {
+  const written = tries.find(each => each.written)?.written;
+  const [moment] = run.isr.find(([at, names]) => written < at && names.length < run.minimum) ?? [];
+  const end = acknowledged ?? abandoned;
+  const waitedUs = (end ? timeOf(run, end) : run.until_us) - timeOf(run, moment);
+  return acks < 0 && moment && waitedUs >= LONG_US && moment + JUST;
+}
+
 // The steps in which no message moves. After a fault, the wait for the broker has its own step.
 function quietSteps(run, write) {
   const { opened, tries, twice, abandoned } = write;
   const left = tries[0]?.left ?? opened;
   const lingers = timeOf(run, left) - timeOf(run, opened) >= LINGER_US && !run.faults.some(([at]) => at < left);
   const isRepeated = twice && !tries.some(each => each.written === twice);
+  const starved = starvedAt(run, write);
   return [
+    starved && { moment: starved, rank: RANK.wait, words: `${named(write)} must wait: too few replicas are in sync` },
     lingers && { moment: opened, rank: RANK.story, words: `${producerOf(run)} holds ${named(write)} back` },
     isRepeated && { moment: twice, rank: RANK.essential, words: `the leader writes ${named(write)} a second time` },
     abandoned && { moment: abandoned, rank: RANK.cause, words: `${producerOf(run)} gives up on ${named(write)}` },

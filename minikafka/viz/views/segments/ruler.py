@@ -75,6 +75,8 @@ class Rulers:
 
     def crossing_appends(self) -> list[int]:
         """The appends before and after the log first reaches each multiple in `CROSSING`."""
+        if not self.unit:
+            return []
         files = self._files
         deletion = min((file.removed for file in files.gone), default=files.last + 1)
         appends = [moment for moment in files.appends if files.run.before < moment < deletion]

@@ -53,6 +53,7 @@ function tallyOf({ steps, rulers }, from, to) {
     restarts: countOf("started"),
     cuts: countOf("cut"),
     us: to.time - from.time,
+    hasDeleted: after.removed > 0,
     isOverdue: !after.removed && from.done in rulers && shareOf(rulers[from.done]) > 1,
   };
 }

@@ -131,7 +131,7 @@ function sentenceFrom(clauses) {
 // What happens between two events that have their own sentences. `tally` counts it; see segments.film.js.
 export function stretchSentence({ broker }, tally, { isFirst, crossedUnit }) {
   const clauses = clausesOf(broker, crossedUnit ? { ...tally, opened: 0 } : tally);
-  if (crossedUnit) return joined(crossingSentence(crossedUnit, !tally.removed), sentenceFrom(clauses));
+  if (crossedUnit) return joined(crossingSentence(crossedUnit, !tally.hasDeleted), sentenceFrom(clauses));
   if (!tally.batches) return sentenceFrom(clauses) || `The clock advances by ${duration(tally.us)}.`;
   if (tally.isOverdue && !clauses.length && tally.batches > 1) clauses.push("still nothing is deleted");
   if (tally.batches === 1) return sentenceFrom(["A batch arrives", ...clauses]);
