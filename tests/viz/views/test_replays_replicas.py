@@ -177,7 +177,9 @@ def test_a_record_with_acks_0_is_not_said_to_be_lost_before_it_is_sent(view):
     till.send("orders", b"cake")
     sim.run(3_000)
     *steps, last = (it["sentence"] for it in steps_of(view(sim)))
-    assert [it for it in steps if "cake" in it] == ["Broker 2 gets “cake”, but does not write anything."]
+    assert [it for it in steps if "cake" in it] == [
+        "Broker 2 gets “cake”, but does not write anything."
+    ]
     assert "“cake” is lost" in last
 
 
