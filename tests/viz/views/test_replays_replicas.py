@@ -193,6 +193,13 @@ def test_a_wait_for_min_insync_replicas_is_told(view):
     assert seconds_of(frames_of(view(sim)), "“cake” must wait: too few replicas") >= 4
 
 
+@pytest.mark.parametrize("program", [replicated.copied, lambda: replicated.retried(True)])
+def test_the_producer_has_its_answer_at_the_step_that_tells_it(program):
+    steps = steps_of(Replication(program()))
+    (step,) = [it for it in steps[:-1] if "acknowledges" in it["sentence"]]
+    assert "no answer yet" not in step["labels"]
+
+
 def test_a_lingering_record_is_seen_in_the_producer_before_it_leaves():
     sim, *_ = replicated.started()
     sim.producer(linger_ms=500).send("orders", b"cake").result()

@@ -93,8 +93,13 @@ function answerSteps(run, answer) {
     return step(leg, RANK.extra, name => `${who(from)} answers ${name} with an error: ${attempt.error}`);
   if (attempt !== write.tries.at(-1) || !write.acknowledged) return [];
   const knows = (name, group) => `${who(from)} already has ${name}, so it only acknowledges ${itOf(group)}`;
-  if (write.recognised) return step(bothWays, RANK.essential, knows);
-  return step(leg, write.lost ? RANK.essential : RANK.story, name => `${who(from)} acknowledges ${name}`);
+  const end = { moment: write.acknowledged }; // the producer reports this just after the answer has arrived
+  if (write.recognised) return step({ ...bothWays, ...end }, RANK.essential, knows);
+  return step(
+    { ...leg, ...end },
+    write.lost ? RANK.essential : RANK.story,
+    name => `${who(from)} acknowledges ${name}`,
+  );
 }
 
 // The moment from which a written batch has to wait for long, because the ISR is smaller than its minimum.
