@@ -305,7 +305,7 @@ class WireExplorer {
         this.corrupt,
         this.every,
       ),
-      element("div", { class: "mk-verdict" }, element("div", {}, this.mapBox, this.counts), this.answer),
+      element("div", { class: "mk-map-and-answer" }, element("div", {}, this.mapBox, this.counts), this.answer),
     );
     return this.resultsBox;
   }
