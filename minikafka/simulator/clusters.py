@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Any
@@ -10,6 +10,7 @@ from typing import Any
 from minikafka.engine.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.listeners import Endpoint, Listener
+from minikafka.engine.config import ConfigError
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.wire.types import random_uuid, uuid_text
 
@@ -54,25 +55,41 @@ def numbered(brokers: int, controllers: int, racks: Sequence[str]) -> list[NodeL
     return nodes + [NodeLayout(brokers + n + 1, None, False, True) for n in range(controllers)]
 
 
-def members(
-    nodes: Sequence[NodeLayout], prefix: str, given: Mapping[str, Any], random: Random
-) -> Iterator[tuple[str, BrokerConfig, Membership]]:
-    """What each node starts with. `given` has configs of brokers and of the quorum."""
-    replicas = min(3, sum(node.is_broker for node in nodes))
-    configs = {
-        "offsets_topic_replication_factor": replicas,
-        "transaction_state_log_replication_factor": replicas,
-        **given,  # last, because it may spell these names with dots
-    }
-    voters = fixed_voters({it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller})
-    cluster_id = uuid_text(random_uuid(random))
-    quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
-    quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
-    for node in nodes:
-        rack = {} if node.rack is None else {"broker_rack": node.rack}
+class Blueprint:
+    """What the nodes of one cluster share. `given` has configs of brokers and of the quorum."""
+
+    def __init__(
+        self, nodes: Sequence[NodeLayout], prefix: str, given: Mapping[str, Any], random: Random
+    ) -> None:
+        replicas = min(3, sum(node.is_broker for node in nodes))
+        self.prefix = prefix
+        self.configs = {
+            "offsets_topic_replication_factor": replicas,
+            "transaction_state_log_replication_factor": replicas,
+            **given,  # last, because it may spell these names with dots
+        }
+        self.voters = {it.id: f"{prefix}{it.name}:9093" for it in nodes if it.is_controller}
+        self.cluster_id = uuid_text(random_uuid(random))
+
+    def member(self, node: NodeLayout, /, **own: Any) -> tuple[str, BrokerConfig, Membership]:
+        """What a node starts with. Its `own` configs replace those of the cluster."""
+        if node.rack is not None:
+            own["broker_rack"] = node.rack
+        replaced = {key.replace(".", "_") for key in own}
+        configs = {k: v for k, v in self.configs.items() if k.replace(".", "_") not in replaced}
+        configs |= own
+        if any(key.replace(".", "_") in ("node_id", "broker_id") for key in configs):
+            raise ConfigError("node.id cannot be set, because the simulator numbers the nodes")
+        quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
+        quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
+        config = BrokerConfig.of(node_id=node.id, **configs)
         at = Endpoint("", 9093)
-        own = (Listener(CONTROLLER, at, at),) if node.is_controller else ()
-        config = BrokerConfig.of(node_id=node.id, **rack, **configs)
-        membership = Membership(voters, own, node.is_broker, cluster_id=cluster_id, quorum=quorum)
-        between = config.every_listener[0].name
-        yield prefix + node.name, config, membership._replace(inter_broker_listener=between)
+        membership = Membership(
+            fixed_voters(self.voters),
+            (Listener(CONTROLLER, at, at),) if node.is_controller else (),
+            node.is_broker,
+            inter_broker_listener=config.every_listener[0].name,
+            cluster_id=self.cluster_id,
+            quorum=quorum,
+        )
+        return self.prefix + node.name, config, membership

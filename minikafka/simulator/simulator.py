@@ -52,9 +52,9 @@ from minikafka.node import (
     Node,
 )
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.simulator import leaders, targets
+from minikafka.simulator import growth, leaders, targets
 from minikafka.simulator.arrivals import Arrivals
-from minikafka.simulator.clusters import MAIN_CONFIGS, NodeLayout, members, numbered
+from minikafka.simulator.clusters import MAIN_CONFIGS, Blueprint, NodeLayout, numbered
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.hardware import Hardware, Link
@@ -122,6 +122,7 @@ class Simulator(Transport, HidesInternals):
         sim.run(60_000)  # a minute of virtual time
 
     - Start nodes with `broker`, `cluster`, `producer`, `consumer`, `admin` and `process`.
+    - Let a running cluster grow with `add_broker`.
     - Let time pass with `run` and `run_until`, in milliseconds. `sim.now` is in microseconds.
     - Cause faults with `leader_of(topic).kill()`, `client.host.kill()`, `isolate` and `cut`.
     - Look at the run with `records` and `reads`, or end a notebook's cell with `sim`.
@@ -171,6 +172,7 @@ class Simulator(Transport, HidesInternals):
         """Timers that have fired, including the program's own (`call_later`)."""
         self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
+        self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
         self.running: object = None
@@ -339,6 +341,30 @@ class Simulator(Transport, HidesInternals):
             config_keywords.cluster(**configs)
         return self._start_cluster(numbered(*plain((brokers, controllers, racks))), name, configs)
 
+    @recorded
+    @lists_configs(BrokerConfig, QuorumConfig, main=MAIN_CONFIGS)
+    def add_broker(
+        self, *, cluster: str | None = None, rack: str | None = None, **configs: Any
+    ) -> SimulatedBroker:
+        """Add a broker to a running cluster, and return its machine once it has registered.
+
+            sim = mk.Simulator(seed=7)
+            sim.cluster(brokers=3)
+            sim.add_broker().name  # 'broker-4'
+
+        It takes the next free node id, and is no controller. As in Kafka, it stays empty until you
+        create partitions, or move some to it with `Admin.reassign_partitions`.
+
+        `cluster` is the name of a cluster; the default is the first one. The broker has the configs
+        that this cluster was started with, unless `configs` replace them.
+
+        Registering needs a majority of the controllers. If it has not succeeded after 60 s, this
+        raises a KafkaError, and the simulator has no new broker.
+        """
+        if TYPE_CHECKING:
+            config_keywords.cluster(**configs)
+        return growth.add_broker(self, cluster, rack, configs)
+
     def cluster_like(
         self, source: Snapshot | Admin | FilePath | str, topics: Iterable[str] = (), name: str = ""
     ) -> Copy:
@@ -364,9 +390,11 @@ class Simulator(Transport, HidesInternals):
         if not isinstance(name, str) or not (name == "" or name.isalnum()):
             raise ValueError(f"name must have only letters and digits, not {name!r}")
         hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
-        for member in members(nodes, prefix, configs, self.random_for(f"{prefix}cluster")):
-            hosts.append(self.start_member(*member))
+        blueprint = Blueprint(nodes, prefix, configs, self.random_for(f"{prefix}cluster"))
+        for node in nodes:
+            hosts.append(self.start_member(*blueprint.member(node)))
             hosts[-1].cluster = name
+        self._blueprints[name] = blueprint
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(
             lambda: all(len(each.node.image.live_brokers()) == brokers for each in machines),

@@ -30,7 +30,7 @@ MOST_BYTES = 32 << 20
 
 _TAKE_CALLBACKS = {"call_later", "arrivals", "run_until", "subscribe", "commit_async"}
 _CREATE = {"broker", "cluster", "producer", "consumer", "admin", "process", "arrivals"}
-_CREATE |= {"server", "send", "__iter__", "_start_cluster"}
+_CREATE |= {"add_broker", "server", "send", "__iter__", "_start_cluster"}
 _SPECIAL = ("__init__", "__iter__", "__exit__")
 _INTERNAL = {"add_callback", "tell"}  # public only because a DeliveryFuture calls them
 

@@ -1,0 +1,109 @@
+"""Adds a broker to a running cluster (`Simulator.add_broker`).
+
+      check the configs ─► wait for a quorum ─► start the machine ─► wait until it is unfenced
+
+The machine starts only when the controllers can answer. Otherwise its registration could wait in
+the network, and arrive after the call has failed.
+"""
+
+from __future__ import annotations
+
+from itertools import count
+from typing import TYPE_CHECKING, Any
+
+from minikafka.node import MS
+from minikafka.simulator.clusters import NodeLayout
+from minikafka.simulator.leaders import NoLeader, active_controller
+from minikafka.wire.errors import ErrorCode
+
+if TYPE_CHECKING:
+    from minikafka.simulator.machine import SimulatedBroker
+    from minikafka.simulator.simulator import Simulator
+
+MAX_REGISTRATION_MS = 60_000
+"""The default of Kafka's `initial.broker.registration.timeout.ms`, after which a broker exits."""
+MAX_SPREAD_MS = 1_000
+"""How long the other nodes get to learn of the new broker. One that is cut off never does."""
+
+
+def add_broker(
+    sim: Simulator, cluster: str | None, rack: str | None, configs: dict[str, Any]
+) -> SimulatedBroker:
+    name = _growing_cluster(sim, cluster)
+    blueprint = sim._blueprints[name]
+    blueprint.member(NodeLayout(1, rack), **configs)  # a wrong config fails before time passes
+    deadline = sim.now + MAX_REGISTRATION_MS * MS
+    if not sim.run_until(lambda: _has_quorum(sim, name), MAX_REGISTRATION_MS):
+        raise _failure("a majority of the controllers is dead, paused or cut off")
+
+    # The id is chosen only now, because a scheduled function may have added a broker meanwhile.
+    host = sim.start_member(*blueprint.member(NodeLayout(_free_id(sim, name), rack), **configs))
+    host.cluster = name
+    members = _members(sim, name)
+
+    def lists_it(member: SimulatedBroker) -> bool:
+        image = getattr(member.node, "image", None)  # it has none if it has died while starting
+        return bool(image and host.node_id in [each.broker_id for each in image.live_brokers()])
+
+    if not sim.run_until(lambda: any(map(lists_it, members)), max(deadline - sim.now, 0) / MS):
+        host.kill()
+        for address in [address for address, each in sim._hosts.items() if each is host]:
+            del sim._hosts[address]
+        raise _failure(f"{host.name} could not register with a controller, and was killed")
+    sim.run_until(lambda: all(map(lists_it, filter(_runs, members))), MAX_SPREAD_MS)
+    return host
+
+
+def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
+    """The name of the cluster that the user means. Raises ValueError if it cannot grow."""
+    hosts = sim._servers(cluster)
+    if hosts and hosts[0].cluster in sim._blueprints:
+        return hosts[0].cluster
+    if not hosts and cluster is not None:
+        problem = f"there is no cluster named {cluster!r}"
+    elif not hosts:
+        problem = "there is no cluster yet"
+    elif getattr(hosts[0], "is_engine", False):
+        problem = f"{hosts[0].name} is a stand-alone broker, which no other broker can join"
+    else:
+        problem = f"{hosts[0].name} is a tiny broker or a node of your own, and these cannot grow"
+    choices = " or ".join(f"cluster={name!r}" for name in sim._blueprints)
+    fix = f"pass {choices}" if choices else "start a cluster with sim.cluster(brokers=3)"
+    raise ValueError(f"cannot add a broker: {problem}; {fix}")
+
+
+def _members(sim: Simulator, cluster: str) -> list[Any]:
+    """The cluster's machines, without the stand-alone brokers that are listed beside them."""
+    return [host for host in sim.cluster_hosts(cluster) if hasattr(host.node, "membership")]
+
+
+def _runs(host: SimulatedBroker) -> bool:
+    return host.alive and not host.is_paused
+
+
+def _has_quorum(sim: Simulator, cluster: str) -> bool:
+    """Whether the active controller runs, and a majority of the voters can answer it."""
+    voters = [host for host in _members(sim, cluster) if host.node.membership.listeners]
+    try:
+        leader = active_controller(voters)
+    except NoLeader:
+        return False
+    cut = {name for ends in sim.network.held if leader.name in ends for name in ends}
+    answering = [it for it in voters if _runs(it) and (it is leader or it.name not in cut)]
+    return leader in answering and len(answering) > len(voters) // 2
+
+
+def _free_id(sim: Simulator, cluster: str) -> int:
+    """The first id after those of the cluster whose name no other node has."""
+    prefix = sim._blueprints[cluster].prefix
+    taken = {address.rpartition(":")[0] for address in sim.servers} | sim.processes.keys()
+    first = max(host.node.static.node_id for host in _members(sim, cluster)) + 1
+    return next(n for n in count(first) if prefix + NodeLayout(n).name not in taken)
+
+
+def _failure(why: str) -> NoLeader:
+    return NoLeader(
+        ErrorCode.NOT_CONTROLLER,
+        f"no broker was added within {MAX_REGISTRATION_MS // 1_000} s: {why}. Restart, resume or "
+        "heal the controllers, and call add_broker again",
+    )
