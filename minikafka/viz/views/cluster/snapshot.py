@@ -1,0 +1,147 @@
+"""The state of a whole cluster at one moment, as cluster.js draws it.
+
+    past.py: any moment of a run ──┐
+                                   ├─► Snapshot ─► words.py, cluster.js
+    live.py: the present moment ───┘
+
+The picture derives all movement from the difference between two snapshots. A replay and a live
+view therefore differ only in where their snapshots come from. Nodes have their names, such as
+"broker-1".
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+
+from minikafka.viz.views.run import first_few, left_out
+
+MOST_BROKERS = 6
+MOST_ROWS = 6
+DEAD = ("killed", "crashed", "stopped")
+FAULTS = (*DEAD, "paused")
+"""The kinds of event after which a node does not run. "started" and "resumed" end that."""
+
+
+@dataclass
+class Replica:
+    """One partition's log on one broker."""
+
+    start: int  # the log start offset
+    end: int  # the log end offset
+    shared: int  # the leader's log has the same records below this offset, and none of the later
+    is_in_sync: bool
+    is_deposed: bool = False  # its broker still acts as the leader, but another one is elected
+    truncated: int = 0  # how many records it has deleted so far, because a leader lacked them
+
+
+@dataclass
+class Reader:
+    """The consumer that reads a partition."""
+
+    name: str  # "" while its group has given the partition to nobody
+    group: str  # "" for a consumer without a group
+    offset: int | None  # its position, or else its group's committed offset, if either is known
+    is_active: bool = True  # otherwise it is dead or paused, and still owns the partition
+    colour: int = 0  # see viz/shared/colour_assignment.py
+
+
+@dataclass
+class Row:
+    """A partition, with its replicas and its clients."""
+
+    topic: str
+    name: str  # such as "orders-0"
+    leader: str  # the controller's choice, or "" if it has none
+    high_watermark: int
+    replicas: dict[str, Replica]  # by broker, in the order of the assignment
+    moving_to: list[str] = field(default_factory=list)  # the target of a running reassignment
+    producers: list[str] = field(default_factory=list)  # those that have written to it so far
+    target: str = ""  # a deposed leader, if it has taken the producers' latest batch
+    reader: Reader | None = None
+
+    @property
+    def lag(self) -> int:
+        if self.reader is None or self.reader.offset is None:
+            return 0
+        return max(0, self.high_watermark - self.reader.offset)
+
+    @property
+    def has_trouble(self) -> bool:
+        replicas = self.replicas.values()
+        return not self.leader or any(it.truncated or not it.is_in_sync for it in replicas)
+
+
+@dataclass
+class Broker:
+    fault: str  # one of FAULTS, "cut off" from all other nodes, "partly cut off", or ""
+    replicas: int  # how many it has, including those of the rows that are left out
+    leaders: int  # how many of them lead
+
+
+@dataclass
+class Snapshot:
+    time: int  # in µs
+    brokers: dict[str, Broker]
+    rows: list[Row]
+    idle: list[Reader]  # the members of the rows' groups that have no partition
+    cuts: list[tuple[str, str]]  # the cut directions between brokers, controllers and clients
+    lost: int = 0  # how many acknowledged records are known to be lost
+
+
+def brokers_of(
+    faults: Mapping[str, str], rows: list[Row], cuts: Collection[tuple[str, str]]
+) -> dict[str, Broker]:
+    """The brokers among a cluster's nodes. `faults` has one of FAULTS, or "", for each node.
+
+    A cut has two ends. If one end is cut off from all other nodes, the other end has no fault.
+    """
+    unreachable = {
+        node: {other for other in faults if (node, other) in cuts or (other, node) in cuts}
+        for node in faults
+    }
+    isolated = {node for node in faults if 0 < len(unreachable[node]) == len(faults) - 1}
+    replicas = Counter(broker for row in rows for broker in row.replicas)
+    leaders = Counter(row.leader for row in rows)
+    brokers = {}
+    for node, fault in faults.items():
+        if node in isolated:
+            fault = fault or "cut off"
+        elif unreachable[node] - isolated:
+            fault = fault or "partly cut off"
+        if "controller-" not in node:
+            brokers[node] = Broker(fault, replicas[node], leaders[node])
+    return brokers
+
+
+class Selection:
+    """The rows and brokers that fit into the picture, chosen from a snapshot that has them all.
+
+    Partitions in trouble come first, and then those in `changed` and those with records.
+    """
+
+    def __init__(self, snapshot: Snapshot, changed: Collection[str] = ()) -> None:
+        def urgency(row: Row) -> tuple[bool, ...]:
+            has_diverged = any(it.truncated or it.shared < it.end for it in row.replicas.values())
+            return has_diverged, row.has_trouble, row.name in changed, row.high_watermark > 0
+
+        rows = sorted(snapshot.rows, key=urgency, reverse=True)[:MOST_ROWS]
+        brokers = snapshot.brokers
+        wanted = [
+            *(row.leader for row in rows if row.leader in brokers),
+            *(name for name, broker in brokers.items() if broker.fault),
+            *(name for row in rows for name in row.replicas if name in brokers),
+            *brokers,
+        ]
+        self.rows = {row.name for row in rows}
+        self.brokers = first_few(wanted, MOST_BROKERS)
+        self.note = left_out(
+            partition=len(snapshot.rows) - len(rows), broker=len(brokers) - len(self.brokers)
+        )
+
+    def of(self, snapshot: Snapshot) -> Snapshot:
+        """The chosen part of any snapshot of the same run."""
+        brokers = {name: it for name, it in snapshot.brokers.items() if name in self.brokers}
+        rows = [row for row in snapshot.rows if row.name in self.rows]
+        return replace(snapshot, brokers=brokers, rows=rows)
