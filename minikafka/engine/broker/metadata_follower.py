@@ -72,6 +72,7 @@ class MetadataFollower:
         if not broker.is_open:
             for at, record in enumerate(records, offset):
                 image.apply(record, at)
+            self._report_partitions("decided", records)
             return
         removed = [
             image.topics_by_id[record.topic_id]
@@ -89,11 +90,7 @@ class MetadataFollower:
         for record in records:
             if type(record) is ClientQuotaRecord:
                 self._emit_quota_change(record)
-            if broker.trace is not None and type(record) in (
-                PartitionRecord,
-                PartitionChangeRecord,
-            ):
-                self._report_leader(record.topic_id, record.partition_id)
+            self._report_partitions("elected", [record])
             broker.unclean_elections += is_unclean_election(record)
         created = [record.topic_id for record in records if type(record) is TopicRecord]
         expanded = {record.topic_id for record in records if type(record) is PartitionRecord}
@@ -112,18 +109,31 @@ class MetadataFollower:
                 leader_epoch=topic.partitions[len(topic.partitions) - 1].leader_epoch,
             )
 
-    def _report_leader(self, topic_id: bytes, index: int) -> None:
-        """Every node reports it, because the controller may die before it applies its decision."""
-        topic = self._broker.image.topics_by_id.get(topic_id)
-        if topic is not None and index in topic.partitions:
-            self._broker.add_report(
-                "elected",
-                topic=topic.name,
-                topic_id=uuid_text(topic_id),
-                partition=index,
-                leader=topic.partitions[index].leader,
-                leader_epoch=topic.partitions[index].leader_epoch,
-            )
+    def _report_partitions(self, kind: str, records: Sequence[Any]) -> None:
+        """Report the new state of each partition that these records have changed.
+
+        Every node does so, because the controller may die before it applies its decision.
+        """
+        broker, image = self._broker, self._broker.image
+        for record in records if broker.trace is not None else ():
+            if type(record) not in (PartitionRecord, PartitionChangeRecord):
+                continue
+            topic = image.topics_by_id.get(record.topic_id)
+            if topic is not None and record.partition_id in topic.partitions:
+                state = topic.partitions[record.partition_id]
+                broker.add_report(
+                    kind,
+                    topic=topic.name,
+                    topic_id=uuid_text(topic.topic_id),
+                    partition=record.partition_id,
+                    leader=state.leader,
+                    leader_epoch=state.leader_epoch,
+                    replicas=state.replicas,
+                    isr=state.isr,
+                    adding=state.adding_replicas,
+                    removing=state.removing_replicas,
+                    metadata_offset=image.offset,
+                )
 
     def _remove(self, topics: list[TopicImage], now: int) -> None:
         """Delete the logs and the committed offsets of topics that have left the image."""

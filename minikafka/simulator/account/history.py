@@ -12,6 +12,7 @@ a history, and do not rebuild the logs themselves.
 
 The controller's committed decisions say who is `elected`. That broker is the `leader` from when it
 has heard of it and serves. It stays so until the next one serves, because its log still counts.
+The same decisions give `assigned`, `moving_to` and `decided_isr`, which an admin would be told.
 
 An append names only offsets. Its records are in the produce request that has caused it, and they
 are decoded when somebody asks for them.
@@ -87,8 +88,17 @@ class Partition:
         self.index = index
         self.name = f"{topic}-{index}"
         self.logs = ByName(Log)  # by broker
-        self.replicas = sorted(replicas)  # the brokers' names; empty on a stand-alone broker
+        self.replicas = sorted(replicas)  # all that ever hold it; empty on a stand-alone broker
         self.logs.update((broker, Log()) for broker in self.replicas)
+        self.assigned: Timeline[list[str]] = Timeline([])
+        """The brokers that should hold it, in the order of `describe_topics`. A reassignment lists
+        both the old and the new ones. It is empty while the partition does not exist."""
+        self.moving_to: Timeline[list[str]] = Timeline([])
+        """The target of the running reassignment, or empty. One that needs no copying never runs,
+        and only changes `assigned`."""
+        self.decided_isr: Timeline[list[str]] = Timeline([])
+        """The ISR that the controller has committed. `isr` is the leader's view, which lags behind
+        while the leader is dead or cut off."""
         self.elected = Timeline("")  # the controller's choice, or "" while nobody leads
         self.leader = Timeline("")  # the broker that has led the latest epoch, even if it has died
         self.has_restarted = Timeline(False)  # `leader` has restarted since it began to lead
@@ -164,6 +174,7 @@ class History:
         self._batches: dict[tuple[Partition, int, int, int], Batch] = {}  # base, end and epoch
         self._deliveries: dict[tuple[str, Key, Number], int] = {}  # of transactional batches
         self._elections: dict[Partition, tuple[int, int]] = {}  # the latest epoch, and its leader
+        self._decisions: dict[Partition, int] = {}  # the version of the latest reported state
 
         # Committed offsets and positions. A *shard* is a partition of __consumer_offsets.
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
@@ -285,7 +296,8 @@ class History:
             partition = self.partition_at((what["topic"], index), node)
             if not partition.replicas:
                 partition.leader.set(moment, node)
-            if node in (partition.replicas or [node]):
+            is_decided = partition.replicas and partition in self._decisions
+            if node in (partition.assigned.last if is_decided else partition.replicas or [node]):
                 partition.logs.add(node).open(moment, 0)
 
     _on_partitions_created = _on_topic_created
@@ -314,6 +326,8 @@ class History:
                 partition.elected.set(moment, "")
                 partition.leader.set(moment, "")
                 partition.epoch.set(moment, 0)
+                for brokers in partition.assigned, partition.moving_to, partition.decided_isr:
+                    brokers.set(moment, [])
                 for offsets in *partition.commits.values(), *partition.positions.values():
                     offsets.set(moment, ABSENT)
         self._deleted.add(what.get("topic_id", ""))
@@ -345,6 +359,29 @@ class History:
         if is_new and what.get("topic_id") not in self._deleted:
             self._elections[partition] = election
             partition.elected.set(moment, _broker_name(node, what["leader"]))
+        if "replicas" in what:
+            self._on_decided(moment, node, what)
+
+    def _on_decided(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Note a partition's replicas and ISR, unless the node only repeats an older decision."""
+        partition = self.find((what["topic"], what["partition"]), node)
+        version = what.get("metadata_offset", what.get("partition_epoch", 0))
+        if not partition or version <= self._decisions.get(partition, -1):
+            return
+        if what.get("topic_id") not in self._deleted:
+            self._decisions[partition] = version
+            removing = what.get("removing", ())
+            is_moving = removing or what.get("adding")
+            target = [each for each in what["replicas"] if is_moving and each not in removing]
+            partition.assigned.set(moment, _broker_names(node, what["replicas"]))
+            partition.moving_to.set(moment, _broker_names(node, target))
+            partition.decided_isr.set(moment, _broker_names(node, what["isr"]))
+
+    def _assume_decided(self, moment: int, partition: Partition, isr: list[str]) -> None:
+        """Take the leader's word for a tiny Kafka that reports no decisions."""
+        if partition not in self._decisions:
+            partition.assigned.set(moment, partition.replicas or isr)
+            partition.decided_isr.set(moment, isr)
 
     def _on_follows(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Note the leader that a replica names, because a tiny Kafka may report no elections."""
@@ -379,6 +416,17 @@ class History:
         for partition in self.all_partitions():
             if node == partition.leader.last:
                 partition.has_restarted.set(moment, True)
+
+    def _on_stray(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """Remove the log of a replica that has moved away while its broker was down."""
+        if "partition" in what:  # a log that stays has only set damaged segments aside
+            return
+        topic, _, index = what["directory"].rpartition("-")
+        partition = self.find((topic, int(index)), node) if index.isdecimal() else None
+        if partition and node in partition.logs and partition.logs[node] not in self._stale:
+            what = {"topic": topic, "partition": partition.index}
+            self._imply(moment, node, "replica_removed", what)
+            partition.logs[node].apply(moment, "replica_removed", what)
 
     def _on_recovered(self, moment: int, node: str, what: dict[str, Any]) -> None:
         partition = self.partition_of(what, node)
@@ -415,6 +463,7 @@ class History:
         partition = self.partition_of(what, node)
         if node == partition.leader.last:
             partition.isr.set(moment, _isr_of(node, what))
+            self._assume_decided(moment, partition, partition.isr.last)
 
     def _on_append(self, moment: int, node: str, what: dict[str, Any]) -> None:
         key = what["topic"], what["partition"]
@@ -423,6 +472,7 @@ class History:
         if not (partition.leader.last or is_outdated):  # a stand-alone broker emits no "leads"
             partition.elected.set(moment, node)
             partition.leader.set(moment, node)
+            self._assume_decided(moment, partition, [node])
 
         base = what["base_offset"]
         end = what["last_offset"] + 1
@@ -583,8 +633,12 @@ def _broker_name(node: str, node_id: int) -> str:
     return "-".join([*cluster, "broker", str(node_id)]) if node_id >= 0 else ""
 
 
+def _broker_names(node: str, node_ids: Iterable[int]) -> list[str]:
+    return [_broker_name(node, node_id) for node_id in node_ids]
+
+
 def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
-    return [_broker_name(node, node_id) for node_id in sorted(what.get("isr", ()))]
+    return _broker_names(node, sorted(what.get("isr", ())))
 
 
 def _find_clashes(trace: Trace) -> set[tuple[str, str]]:
