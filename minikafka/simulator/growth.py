@@ -37,7 +37,10 @@ def add_broker(
         raise _failure("a majority of the controllers is dead, paused or cut off")
 
     # The id is chosen only now, because a scheduled function may have added a broker meanwhile.
-    host = sim.start_member(*blueprint.member(NodeLayout(_free_id(sim, name), rack), **configs))
+    node = NodeLayout(_free_id(sim, name), rack)
+    for place in _isolated(sim, name):
+        sim._cut(place, blueprint.prefix + node.name, both_ways=True)
+    host = sim.start_member(*blueprint.member(node, **configs))
     host.cluster = name
     members = _members(sim, name)
 
@@ -90,7 +93,20 @@ def _has_quorum(sim: Simulator, cluster: str) -> bool:
         return False
     cut = {name for ends in sim.network.held if leader.name in ends for name in ends}
     answering = [it for it in voters if _runs(it) and (it is leader or it.name not in cut)]
-    return leader in answering and len(answering) > len(voters) // 2
+    is_reachable = leader in answering and leader.name not in _isolated(sim, cluster)
+    return is_reachable and len(answering) > len(voters) // 2
+
+
+def _isolated(sim: Simulator, cluster: str) -> list[str]:
+    """The nodes that `isolate` still keeps from this cluster, and so from its new broker too."""
+    members = _members(sim, cluster)
+
+    def is_cut_off(place: str) -> bool:
+        is_member = any(host.name == place for host in members)
+        others = [it.name for it in members if it.name != place and (is_member or it.address)]
+        return bool(others) and all((place, other) in sim.network.held for other in others)
+
+    return sorted(filter(is_cut_off, sim._isolated))
 
 
 def _free_id(sim: Simulator, cluster: str) -> int:

@@ -173,6 +173,7 @@ class Simulator(Transport, HidesInternals):
         self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
         self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
+        self._isolated: set[str] = set()  # ever; see growth.py
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
         self.running: object = None
@@ -288,7 +289,8 @@ class Simulator(Transport, HidesInternals):
             broker.crash()
             broker.restart()
 
-        `configs` are Kafka's broker configs in snake case.
+        `configs` are Kafka's broker configs in snake case. Each such broker is a cluster of its
+        own. For brokers that share their topics, use `cluster` and `add_broker`.
         """
         from minikafka.engine.broker.broker import Broker
 
@@ -308,6 +310,7 @@ class Simulator(Transport, HidesInternals):
 
         host = SimulatedBroker(self, make, address, files)
         self._hosts[address] = host
+        self._separate.cluster_ids[host] = address
         return host
 
     @recorded
@@ -428,6 +431,7 @@ class Simulator(Transport, HidesInternals):
         first = next(iter(addresses)) if for_clients else None
         host = SimulatedBroker(self, make, first, MemoryFiles(self.hardware))
         self._hosts |= dict.fromkeys(addresses, host)
+        self._separate.cluster_ids[host] = membership.cluster_id
         return host
 
     def _servers(self, cluster: str | None) -> list[SimulatedHost]:
@@ -537,6 +541,9 @@ class Simulator(Transport, HidesInternals):
             if "bootstrap.servers" not in keywords:  # that form may name a broker that starts later
                 raise ConfigError(problem)
             warn_caller(problem)
+        if "bootstrap_servers" not in configs:
+            client_id = configs.get("client_id", ours["client_id"])
+            self._separate.note_default(str(client_id), ours["bootstrap_servers"])
         return ours | configs
 
     def problem_with(self, servers: object) -> str:
@@ -687,6 +694,7 @@ class Simulator(Transport, HidesInternals):
 
         A broker or a controller loses the other servers of its cluster, but clients still reach it.
         A client or a process loses all brokers, and so do the clients that share its links (`cut`).
+        A broker that `add_broker` starts meanwhile cannot reach it either.
         """
         name = self._name_of(target)
         warn_unknown("node", [name], self.starts)
@@ -702,6 +710,7 @@ class Simulator(Transport, HidesInternals):
             )
         for other in others:
             self._cut(name, other, both_ways=True)
+        self._note_isolated(name)
         for other in others:  # afterwards, because a warning can raise an exception
             self.network._warn_of_spared(target, other, lambda ends: ends in self.network.held)
 
@@ -737,6 +746,10 @@ class Simulator(Transport, HidesInternals):
         for ends in (places, places[::-1])[: 1 + both_ways]:
             self.record(ends[0], "cut", {"to": ends[1]})
             self.network.cut(*ends)
+
+    @recorded
+    def _note_isolated(self, name: str) -> None:
+        self._isolated.add(self.network.place(name))
 
     @recorded
     def _heal(self, names: tuple[str, ...]) -> None:

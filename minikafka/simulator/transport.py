@@ -23,6 +23,7 @@ from minikafka.node import (
 )
 from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network, message_bytes
 from minikafka.simulator.replay.recording import recorded
+from minikafka.simulator.separate_clusters import SeparateClusters
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_response
@@ -65,6 +66,7 @@ class Transport:
         self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
         self.pushed = 0
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
+        self._separate = SeparateClusters(self)
 
     @property
     def servers(self) -> Mapping[str, SimulatedHost]:
@@ -181,6 +183,7 @@ class Transport:
         if self._bytes_on_wire:
             path.codec = BytesOnWire(channel, server.node)
         source.channels[channel] = server.channels[channel] = None
+        self._separate.on_connected(source, server)
         return True
 
     def _lose(self, source: SimulatedHost, channel: Channel, message: Message, sent: int) -> None:

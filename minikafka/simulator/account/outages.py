@@ -84,9 +84,8 @@ class Outages:
 
     def _is_isolated(self, leader: str) -> bool:
         """Whether a broker's link to each other server of its cluster is cut, one way or both."""
-        others = [
-            each for each in self.servers - {leader} if cluster_of(each) == cluster_of(leader)
-        ]
+        started = self.servers.intersection(self._states) - {leader}
+        others = [each for each in started if cluster_of(each) == cluster_of(leader)]
         return all(self._cuts & {(leader, other), (other, leader)} for other in others)
 
 

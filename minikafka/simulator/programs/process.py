@@ -289,10 +289,10 @@ class _Run:
     def __init__(self, sim: Any, process: Any) -> None:
         self.name, self.rules, self.state = process.name, sim.rules, "running"
         self._sim, self._process = sim, process
-        servers = sim.address(process.cluster)
+        self._servers = sim.address(process.cluster)
         sim.starts[self.name] += 1
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
-        self._app = App(self, servers, self.name, random)
+        self._app = App(self, self._servers, self.name, random)
         self._sleep_watch = SleepWatch(process.program)
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
@@ -318,9 +318,10 @@ class _Run:
     def host(self, node: Node, **_: Any) -> Any:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
             node.name = f"{self.name}-{node.name}"
-        servers = getattr(getattr(node, "config", None), "bootstrap_servers", ())
-        if problem := self._sim.problem_with(servers):
+        config = getattr(node, "config", None)
+        if problem := self._sim.problem_with(getattr(config, "bootstrap_servers", ())):
             warn_caller(problem)
+        self._sim._separate.note_default(getattr(config, "client_id", ""), self._servers)
         host = self._sim.host_in_process(node, self.name, self.check_soon)
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process

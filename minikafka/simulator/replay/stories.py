@@ -177,6 +177,7 @@ def begin(sim: Simulator, act: Act) -> None:
         case "isolate":
             for name in others:
                 sim.cut(names[0], name)
+            sim._note_isolated(names[0])
         case "cut" | "cut-one-way":
             disturb(sim, act.what, *names)
         case "slow":
@@ -254,6 +255,7 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
         case "isolate":
             for host in sim.broker_hosts():
                 sim.cut(process.name, host.name)
+            sim._note_isolated(process.name)
         case "mend":
             process.kill_at_step(None)
             sim.heal(process.name)

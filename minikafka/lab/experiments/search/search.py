@@ -96,6 +96,7 @@ class _Judge(Invariants):
     def __init__(self, sim: Simulator, hosts: list[SimulatedBroker], harms: list[Harm]) -> None:
         super().__init__(hosts)
         self._sim, self._harms = sim, harms
+        self._server_count = len(sim.servers)
         assert sim.trace is not None
         sim.trace.listeners.append(self._on_event)
 
@@ -103,7 +104,15 @@ class _Judge(Invariants):
         if event.kind == "crashed":
             self.unflushed |= {each for each, host in self.hosts.items() if host.name == event.node}
 
+    def _watch_added_brokers(self) -> None:
+        self._server_count = len(self._sim.servers)
+        for host in self._sim.cluster_hosts():
+            if isinstance(host.node, Member) and host not in self.hosts.values():
+                self.watch(host)
+
     def check(self, host: SimulatedBroker) -> None:
+        if len(self._sim.servers) != self._server_count:
+            self._watch_added_brokers()
         try:
             if not self._harms:
                 super().check(host)
