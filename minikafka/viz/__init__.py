@@ -1,6 +1,6 @@
 """Pictures of a run, drawn from its trace and from `statistics()`, never from private fields.
 
-    views/        the overview, and the eight views with one idea each; a folder for each
+    views/        the overview, and the nine views with one idea each; a folder for each
     instruments/  the detailed widgets, which a view opens with **more**; a folder for each
     course/       the cards for predictions and progress
     widgets/      what all widgets share: base classes, shapes, symbols and the play bar
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from minikafka.viz.instruments.wire_explorer.widget import WireExplorer
     from minikafka.viz.render.plots import Chart
     from minikafka.viz.views.batching.widget import Batching
+    from minikafka.viz.views.cluster.widget import Cluster
     from minikafka.viz.views.election.widget import Election
     from minikafka.viz.views.failover.widget import Failover
     from minikafka.viz.views.fetching.widget import Fetching
@@ -63,6 +64,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Batching",
     "Chart",
+    "Cluster",
     "ClusterWatch",
     "Compaction",
     "Election",
@@ -93,6 +95,7 @@ _MODULES = {
     "Compaction": "instruments.compaction.widget",
     "Election": "views.election.widget",
     "EventTime": "instruments.event_time.widget",
+    "Cluster": "views.cluster.widget",
     "Failover": "views.failover.widget",
     "Fetching": "views.fetching.widget",
     "GroupView": "instruments.group_view.widget",

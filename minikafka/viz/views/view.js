@@ -192,7 +192,7 @@ export class View {
     const { state } = this;
     this.painted = { state, width: this.width, scale: enlarged(this.root) };
     const film = drawingOf(this.view, state).filmOf(state);
-    this.motion.follow(this.isBuiltIn ? film : { ...film, key: "no button starts it" });
+    this.motion.follow(this.isBuiltIn || film.isLive ? film : { ...film, key: "no button starts it" });
     this.root.querySelector("h2").textContent = this.model.get("title");
     this.note.textContent = smallPrint(state);
     for (const control of this.controls) control.show?.();

@@ -1,4 +1,4 @@
-"""The base classes of the eight views. A view draws any run, with one sentence for each step.
+"""The base classes of the nine views. A view draws any run, with one sentence for each step.
 
     Simulator ─► Run (run.py) ─► a view's `_read` ─► its traits ─► its drawing (view.js)
 
@@ -182,7 +182,11 @@ class StoryView(View):
             self._play_story(**options)
         else:
             refuse(ONLY_BUILT_IN, **options)
-            self._draw(Run(sim, part.topic, part.partition, part.since_ms, part.until_ms))
+            self._draw_part(sim)
+
+    def _draw_part(self, sim: Simulator) -> None:
+        part = self._part
+        self._draw(Run(sim, part.topic, part.partition, part.since_ms, part.until_ms))
 
     @cached_property
     def sim(self) -> Simulator:

@@ -1,1 +1,1 @@
-"""The `Cluster` view: producers, brokers with their replicas, and consumers in one picture."""
+"""`Cluster`: widget.py has its class, and cluster.js draws it."""

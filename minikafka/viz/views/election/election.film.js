@@ -1,11 +1,10 @@
 // The film of an election: the parts of its replay (election.parts.js), and the points on the way to each.
 
-import { readingMs, scheduleOf } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.motion.js";
 import { sum } from "../view.shapes.js";
 import { LONG_US, partsOf } from "./election.parts.js";
 import { progressOf, TRIP_US } from "./election.steps.js";
 
-const LONGEST_MS = 30_000; // a longer film is told in fewer parts
 const MS = { round: 1200, mostWait: 8000, toFault: 400, leastLastVote: 2400, mostLastVote: 8000, margin: 50 };
 const AFTERMATH = { mostUs: 1_500_000, shareOfWait: 0.25 };
 const SLOW_MOTION = 2; // a wait takes at least this many times as long as in the run, up to `mostWait`
@@ -72,12 +71,10 @@ function pointsFor(parts) {
   return steps;
 }
 
-const lengthOf = steps => sum(scheduleOf({ steps }, 0, false).map(([, , ms]) => ms));
-
 // The same points, with all the time that is left for the last part, within the limits for a winning vote.
 function withSlowEnd(points) {
   const { goal } = points.at(-1);
-  const spareMs = LONGEST_MS - MS.margin - lengthOf(points) + MS.round;
+  const spareMs = LONGEST_FILM_MS - MS.margin - lengthOf(points) + MS.round;
   const slower = Math.max(MS.leastLastVote, Math.min(MS.mostLastVote, Math.floor(spareMs))) / MS.round;
   return points.map(point => (point.goal === goal && point.isEarly ? { ...point, ms: point.ms * slower } : point));
 }
@@ -88,9 +85,9 @@ export function filmStepsOf(scene, steps) {
   let points;
   for (const first of DETAILS.keys()) {
     points = pointsWith(DETAILS.slice(first));
-    if (lengthOf(points) <= LONGEST_MS) return points;
+    if (lengthOf(points) <= LONGEST_FILM_MS) return points;
   }
   // The winning vote gives up its sentence only if that is enough.
   const briefest = withSlowEnd(pointsWith([]));
-  return lengthOf(briefest) <= LONGEST_MS ? briefest : points;
+  return lengthOf(briefest) <= LONGEST_FILM_MS ? briefest : points;
 }

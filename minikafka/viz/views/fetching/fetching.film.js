@@ -2,13 +2,12 @@
 //
 //     events (fetching.events.js) ─► the first of each kind, with the other outcomes counted between them ─► steps
 
-import { scheduleOf } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
 import { sum } from "../view.shapes.js";
 import { eventsOf, RANK, repeatsText } from "./fetching.events.js";
 import { timetableOf, WITHIN_US } from "./fetching.moves.js";
 import { SLACK_US, summaryOf } from "./fetching.words.js";
 
-const LONGEST_MS = 29500; // of a replay; the least important events give way
 const MOVE_MS = { ask: 300, entry: 600, refusal: 1800, answer: 900, poll: 900 };
 const MS = { mostForSentence: 7000, mostForRepeats: 4000, repeat: 1000, gap: 600, least: 40, instant: 1 };
 const WHOLE_WAIT_US = 3000; // a shorter stretch of time counts as a part of such a wait
@@ -104,8 +103,6 @@ function stepsOf(scene, moves, stretches) {
   return steps;
 }
 
-const lengthOf = steps => sum(scheduleOf({ steps }, 0, true).map(([, , ms]) => ms));
-
 // The first event of each kind, by rank. A run with trouble is about that trouble, so its fetches are only counted.
 function candidatesOf(events) {
   const firsts = events.filter(event => event === events.find(({ kind }) => kind === event.kind));
@@ -120,6 +117,6 @@ export function filmOfScene(scene) {
   const stepsWith = some => stepsOf(scene, moves, stretchesOf(scene, events, some));
   const chosen = [];
   for (const event of candidatesOf(events))
-    if (event.rank === RANK.trouble || lengthOf(stepsWith([...chosen, event])) <= LONGEST_MS) chosen.push(event);
+    if (event.rank === RANK.trouble || lengthOf(stepsWith([...chosen, event])) <= LONGEST_FILM_MS) chosen.push(event);
   return { key: "", steps: stepsWith(chosen), fetches };
 }

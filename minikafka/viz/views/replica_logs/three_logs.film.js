@@ -5,7 +5,7 @@
 //
 // `motions` holds the run's `messages` (three_logs.messages.js) and `silences` (three_logs.silences.js).
 
-import { readingMs, scheduleOf } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.motion.js";
 import { between, sum } from "../view.shapes.js";
 import { valueAt } from "../../instruments/theatre/theatre.state.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
@@ -15,7 +15,6 @@ import { inOrder, RANK } from "./three_logs.steps.js";
 import { sentences } from "./three_logs.words.js";
 
 const MOST_STEPS = 9;
-const LONGEST_MS = 29_900; // a longer film is told in fewer steps
 const MS = { step: 1200, wait: 3000, slowestTrip: 5000, untoldTrip: 800, mostUntold: 2400 };
 const AFTERMATH = 0.25; // the share of the next step that passes while the sentence of a sudden step is read
 const TOGETHER = 0.75; // a message that has come this far when another one arrives is told with it
@@ -163,8 +162,6 @@ function pointsFor(run, motions, opening, steps) {
   return points;
 }
 
-const lengthOf = steps => sum(scheduleOf({ steps }, 0, steps[1].isEarly).map(([, , ms]) => ms));
-
 // The points of a film from `opening` to the `summary`, with as many of the `candidates` as its time allows.
 export function filmSteps(run, motions, opening, candidates, summary) {
   const ending = { moment: run.end, time: run.until_us, sentence: summary };
@@ -177,6 +174,6 @@ export function filmSteps(run, motions, opening, candidates, summary) {
   const fewest = Math.min(MOST_STEPS, all.filter(step => step.rank === RANK.essential).length);
   for (let count = MOST_STEPS; ; count--) {
     const points = pointsFor(run, motions, opening, [...chosenSteps(all, count), ending]);
-    if (count === fewest || lengthOf(points) <= LONGEST_MS) return points;
+    if (count === fewest || lengthOf(points) <= LONGEST_FILM_MS) return points;
   }
 }

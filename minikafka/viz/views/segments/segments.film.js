@@ -1,13 +1,12 @@
 // The film of a log: which of the points from segments.points.js are told, and by which sentences.
 
-import { readingMs, scheduleOf } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.motion.js";
 import { sum } from "../view.shapes.js";
 import { batchesBetween, crossingIn, pointsOf } from "./segments.points.js";
 import { shareOf } from "./segments.ruler.js";
 import { appendSentence, closedBy, copySentence, endSentence } from "./segments.words.js";
 import { eventSentence, holdsSentence, openSentence, stretchSentence } from "./segments.words.js";
 
-const LONGEST_MS = 30_000; // a longer film gives fewer events their own sentence
 const LONG_WAIT_MS = 1500; // from this length on, a wait has its own sentence
 const ZOOM_MS = 240;
 const BUILT_IN_MS = { arrive: 1000, approach: 1000, refuse: 400, roll: 1600 };
@@ -115,7 +114,7 @@ function partsOf(log, points, told) {
 }
 
 export const stillAt = ({ steps }, to, more) => ({ to, done: to, motion: "sudden", time: steps[to].time, ...more });
-const fits = steps => sum(scheduleOf({ steps }, 0, false).map(([, , ms]) => ms)) <= LONGEST_MS;
+const fits = steps => lengthOf(steps) <= LONGEST_FILM_MS;
 
 // A film is `zoomed` out until its last step; see `scaleOf`.
 function ended(log, points, sentence) {

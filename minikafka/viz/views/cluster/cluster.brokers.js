@@ -1,0 +1,150 @@
+// The middle of the picture: a column for each broker, and a box with a log for each of its replicas.
+
+import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
+import { batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
+import { duration, straightArrow } from "../view.shapes.js";
+
+const CELL = { widest: 13, thinnest: 5, tall: 12, drop: 22 };
+const LEAST_CELLS = 8; // a short log does not fill its box
+const TAIL = 0.4; // the least share of a bar for the part in which two logs differ
+const PAD = 6;
+const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 1.2 };
+const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["partly cut off", "a cut link", "cut"] };
+
+export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
+export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
+
+function stateWords({ fault, replicas, leaders }) {
+  if (fault) return FAULT_WORDS[fault] ?? [fault, fault.slice(0, 3)];
+  if (!replicas) return ["empty"];
+  return [
+    `leads ${leaders}, follows ${replicas - leaders}`,
+    `leads ${leaders} of ${replicas}`,
+    `${leaders} of ${replicas}`,
+  ];
+}
+
+// `waited` is how long a broker has been silent, and how long it will be until the cluster reacts.
+export function drawBroker(p, layout, name, { broker, was, waited }) {
+  const { x, wide } = layout.columns[name];
+  const pad = Math.min(10, wide / 16);
+  const look = broker.fault ? DEAD : { stroke: "edge", stroke_width: 1.2 };
+  p.rect(x, 1, wide, layout.bottom, { rx: 8, fill: isDead(broker) ? "surface" : "raised", ...look });
+  const harm = layout.glide(Number(isDead(was)), Number(isDead(broker)));
+  if (harm) crack(p, x + wide, 8, 8 + 30 * harm);
+  else if (broker.fault.includes("cut")) cut(p, x + wide - 1, 14);
+
+  const id = name.split("-").at(-1);
+  const hasRing = waited && wide > 85;
+  const room = wide - 2 * pad;
+  const size = wide > 120 ? 14 : 12;
+  p.text(x + pad, 18, fitting([`broker ${id}`, id], room, size, true), "ink", size, { bold: 1 });
+  const wordings = stateWords(broker);
+  if (waited) wordings.unshift(`${wordings.at(0)}, ${duration(waited.us)}`);
+  p.text(x + pad, 34, fitting(wordings, room, 11), broker.fault ? "lost-text" : "ink-2", 11);
+  if (hasRing) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.999, waited.us / waited.ofUs), "");
+}
+
+// The x of each offset in a box of this row. Where logs have diverged, their ends are enlarged, so that they show.
+export function scaleOf(row, reach, box) {
+  const room = box.wide - 2 * PAD - (box.wide > 60 ? textWidth(thousands(reach), 11) + 3 : 0);
+  const unit = Math.min(CELL.widest, room / Math.max(LEAST_CELLS, reach));
+  const replicas = Object.values(row.replicas);
+  const fork = Math.min(...replicas.filter(it => it.shared < it.end).map(it => it.shared));
+  const longest = Math.max(...replicas.map(it => it.end));
+  const hasKnee = fork < longest && unit < CELL.thinnest && (longest - fork) * unit < TAIL * room;
+  const xOf = offset => {
+    if (!hasKnee) return box.x + PAD + offset * unit;
+    const share = offset <= fork ? ((1 - TAIL) * offset) / fork : 1 - (TAIL * (longest - offset)) / (longest - fork);
+    return box.x + PAD + room * (share || 0);
+  };
+  return { xOf, fork, hasCells: unit >= CELL.thinnest };
+}
+
+// A log has up to three parts: committed records, the others, and those that the leader lacks.
+function drawLog(p, row, replica, box, { xOf, hasCells }) {
+  const { start, shared, end } = replica;
+  const y = box.y + CELL.drop;
+  const committed = Math.min(shared, row.high);
+  const parts = [
+    [start, committed, (x, wide) => batchBox(p, "committed", x, y, wide, CELL.tall)],
+    [committed, shared, (x, wide) => batchBox(p, "written", x, y, wide, CELL.tall)],
+    [shared, end, (x, wide) => p.rect(x, y, wide, CELL.tall, { rx: 2, ...LOST, stroke_dasharray: "3 1.5" })],
+  ];
+  for (const [low, to, draw] of parts) {
+    const from = Math.max(start, low);
+    if (hasCells) for (let offset = from; offset < to; offset++) draw(xOf(offset), xOf(1) - xOf(0) - 1.5);
+    else if (from < to) draw(xOf(from), Math.max(2, xOf(to) - xOf(from)));
+  }
+  if (replica.deleting) cross(p, xOf(end), y + CELL.tall / 2, 5);
+  if (box.wide > 60) p.text(box.x + box.wide - PAD + 1, y + 10, thousands(end), "ink-2", 11, { text_anchor: "end" });
+}
+
+// What is wrong with a replica, in several lengths, or nothing.
+function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }) {
+  if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
+  if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
+  if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "not ISR", "out"];
+  return truncated ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
+}
+
+function roleOf(row, broker, replica) {
+  if (row.moving_to.includes(broker) && !replica.is_in_sync) return ["copying", "new"];
+  if (row.moving_to.length && !row.moving_to.includes(broker)) return ["leaving", "old"];
+  return null;
+}
+
+function drawLabel(p, row, broker, box, isNarrow) {
+  const replica = row.replicas[broker];
+  const isLeader = broker === row.leader;
+  const trouble = troubleOf(row, broker, replica);
+  const special = trouble ?? roleOf(row, broker, replica);
+  const indent = isLeader || replica.is_deposed ? 17 : 0;
+  const room = box.wide - PAD - 2 - indent;
+  const role = isLeader ? "leader" : "follower";
+  const plain = isNarrow ? [role] : [`${row.name} ${role}`, row.label(room, isLeader)];
+  const wordings = special ? [`${row.name}: ${special[0]}`, ...special] : plain;
+  const colour = isLeader ? "rule-text" : "ink-2";
+  const words = fitting(wordings, room, 11, isLeader);
+  p.text(box.x + PAD + indent, box.y + 15, words, trouble ? "lost-text" : colour, 11, { bold: isLeader });
+  if (replica.is_deposed) crown(p, box.x + PAD + 6, box.y + 11, "edge");
+}
+
+function outlineOf(row, broker) {
+  const { is_in_sync } = row.replicas[broker];
+  if (broker === row.leader) return { stroke: "rule", stroke_width: 2 };
+  if (is_in_sync) return { stroke: "edge", stroke_width: 1 };
+  return row.moving_to.includes(broker) ? GROUNDS.gone : { ...DEAD, stroke_width: 1.2 };
+}
+
+export function drawReplicas(p, layout, row, reach) {
+  for (const [broker, replica] of Object.entries(row.replicas)) {
+    const box = layout.boxOf(broker, row.index);
+    if (!box) continue;
+    const tall = layout.tall * replica.size;
+    p.rect(box.x, box.y + (layout.tall - tall) / 2, box.wide, tall, {
+      rx: 6,
+      ...outlineOf(row, broker),
+      fill: "surface",
+    });
+    if (replica.size < 0.9) continue;
+    drawLog(p, row, replica, box, scaleOf(row, reach, box));
+    drawLabel(p, row, broker, box, layout.isNarrow);
+  }
+  const [from, to] = [row.before, row.after].map(({ leader }) => layout.boxOf(leader, row.index)?.x);
+  if (layout.columns[row.leader]) crown(p, layout.glide(from, to) + PAD + 6, layout.topOf(row.index) + 11);
+}
+
+// An arrow from the leader to each follower that can copy. It passes behind the boxes between them.
+export function drawCopying(p, layout, row, snapshot) {
+  const leader = layout.boxOf(row.leader, row.index);
+  const y = layout.topOf(row.index) + layout.tall / 2;
+  for (const [broker, replica] of Object.entries(row.replicas)) {
+    const box = layout.boxOf(broker, row.index);
+    const isDown = [broker, row.leader].some(name => isDead(snapshot.brokers[name]));
+    if (!leader || !box || broker === row.leader || isDown || replica.size < 1) continue;
+    const [from, to] = box.x > leader.x ? [leader.x + leader.wide, box.x] : [leader.x, box.x + box.wide];
+    if (Math.abs(to - from) > 10) straightArrow(p, from, y, to, y, "ink-2", { stroke_width: 1.2 });
+    if (isCut(snapshot, broker, row.leader)) cut(p, to - Math.sign(to - from) * 14, y);
+  }
+}

@@ -1,0 +1,193 @@
+// The clients of each row: producers on the left, readers on the right, their arrows, and the records that travel.
+
+import { fitting, thousands } from "../../widgets/drawing.js";
+import { arrowHead, cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
+import { CENTRED, clipped, pointAlong, READ, shortNames, smooth } from "../view.shapes.js";
+import { isCut, isDead, scaleOf } from "./cluster.brokers.js";
+
+const PRODUCER = { wide: 72, tall: 36 };
+const READER = { gap: 22, pad: 7 };
+const LANE = 8; // an arrow runs this far above or below its row
+const RECORD = 12;
+const END = { text_anchor: "end" };
+
+const targetOf = row => row.target || row.leader;
+const readerOf = ({ reader }) => reader?.name;
+
+// Neighbouring rows with the same client share its box. Each span has the indices of its first and its last row.
+function spansOf(rows, keyOf) {
+  const spans = [];
+  for (const row of rows) {
+    const key = keyOf(row);
+    const last = spans.at(-1);
+    if (key && last?.key === key && last.to === row.index - 1) last.to = row.index;
+    else if (key) spans.push({ key, row, from: row.index, to: row.index });
+  }
+  return spans;
+}
+
+function drawArrow(p, points, stroke, isBroken) {
+  const look = { stroke, stroke_width: 1.6, ...(isBroken && { stroke_dasharray: "3 3" }) };
+  p.path(["M", ...points[0], ...points.slice(1).flatMap(point => ["L", ...point])], look);
+  arrowHead(p, ...points.at(-2), ...points.at(-1), stroke, 4.5);
+}
+
+// The x of an offset in a broker's log, unless the picture lacks that log.
+function xIn({ layout, reach }, row, broker, offset) {
+  const box = row.replicas[broker] && layout.boxOf(broker, row.index);
+  return box ? scaleOf(row, reach, box).xOf(offset ?? row.replicas[broker].end) : undefined;
+}
+
+// The same for the broker that a client uses. It glides when that broker changes.
+function glidingX(frame, row, brokerOf, offset) {
+  const [from, to] = [row.before, row.after].map(each => xIn(frame, row, brokerOf(each), offset));
+  return xIn(frame, row, brokerOf(row), offset) && frame.layout.glide(from, to);
+}
+
+// ---- producers ---------------------------------------------------------------------------------
+
+// The way from the producer at the height `y` to a point above the row.
+function wayIn({ layout }, row, y, x) {
+  const top = layout.topOf(row.index);
+  const trunk = PRODUCER.wide + 9;
+  const start = layout.isNarrow
+    ? [[0, top - LANE]]
+    : [
+        [PRODUCER.wide, y],
+        [trunk, y],
+        [trunk, top - LANE],
+      ];
+  return [...start, [x, top - LANE], [x, top]];
+}
+
+// A producer's arrow ends above the end of the log.
+function drawWriting(p, frame, row, y) {
+  const { layout, snapshot } = frame;
+  const x = glidingX(frame, row, targetOf);
+  const hasCut = row.after.producers.some(name => isCut(snapshot, name, targetOf(row)));
+  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isDead(snapshot.brokers[targetOf(row)]));
+  if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE);
+}
+
+export function drawProducers(p, frame) {
+  const { layout, rows } = frame;
+  const producersOf = row => (layout.part ? row.after : row).producers;
+  const spans = spansOf(rows, row => [...producersOf(row)].sort().join("\n"));
+  const firsts = spans.map(span => producersOf(span.row)[0]);
+  const names = shortNames([...new Set(firsts)], PRODUCER.wide - 12, 12, true);
+  spans.forEach(({ row: first, from, to }, i) => {
+    const y = (layout.topOf(from) + layout.topOf(to) + layout.tall) / 2;
+    const name = names[[...new Set(firsts)].indexOf(firsts[i])];
+    const others = producersOf(first).length - 1;
+    for (const row of rows.filter(({ index }) => from <= index && index <= to)) {
+      row.producer = { y, words: others ? `${name} +${others}` : name };
+      drawWriting(p, frame, row, y);
+    }
+    if (layout.isNarrow) return;
+    tag(p, 0, y - PRODUCER.tall / 2, PRODUCER.wide, { h: PRODUCER.tall });
+    p.text(PRODUCER.wide / 2 - 2, y + (others ? -2 : 4), name, "write-text", 12, { bold: 1, ...CENTRED });
+    if (others) p.text(PRODUCER.wide / 2 - 2, y + 11, `+${others} more`, "write-text", 11, CENTRED);
+  });
+}
+
+// ---- readers -----------------------------------------------------------------------------------
+
+export const readersLeft = layout => layout.right + READER.gap;
+
+// The way from a point below the row to its reader.
+function wayOut({ layout }, row, x) {
+  const bottom = layout.topOf(row.index) + layout.tall;
+  const [trunk, y] = [layout.right + 8, bottom - 10];
+  const end = layout.isNarrow
+    ? [[layout.right, bottom + LANE]]
+    : [
+        [trunk, bottom + LANE],
+        [trunk, y],
+        [readersLeft(layout), y],
+      ];
+  return [[x, bottom], [x, bottom + LANE], ...end];
+}
+
+function lagWords({ reader, read, high }) {
+  const lag = Number.isFinite(read.value) ? `lag ${thousands(Math.max(0, high - read.value))}` : "";
+  return reader.name && !reader.is_active ? [`silent, ${lag}`.replace(/, $/, ""), lag] : [lag];
+}
+
+// A reader's arrow begins below its position.
+function drawReading(p, frame, row) {
+  const { layout, snapshot } = frame;
+  const { name, colour, is_active } = row.reader;
+  const bottom = layout.topOf(row.index) + layout.tall;
+  const x = name && glidingX(frame, row, each => each.leader, Math.min(row.read.value ?? 0, row.high));
+  const hasCut = isCut(snapshot, name, row.leader);
+  const isBroken = hasCut || !is_active || isDead(snapshot.brokers[row.leader]);
+  if (x) drawArrow(p, wayOut(frame, row, x), colour ? `who-${colour}` : "read", isBroken);
+  if (x && hasCut) cut(p, layout.right - 14, bottom + LANE);
+
+  const left = readersLeft(layout) + READER.pad;
+  if (layout.isNarrow) {
+    const words = [clipped(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
+    p.text(p.width - 2, bottom + LANE + 14, words, "ink", 11, END);
+    return;
+  }
+  if (!name) p.text(left, bottom - 24, "no reader", "ink-2", 12);
+  p.text(left, bottom - 6, fitting(lagWords(row), p.width - left - 2, 11), "ink-2", 11);
+}
+
+// A member's box covers the rows that it reads. It glides to its new rows, or unfolds there.
+function drawMember(p, layout, from, to, label) {
+  const edgesOf = (span, other) => (span ? [span.from, span.to + 1] : Array(2).fill((other.from + other.to + 1) / 2));
+  const [old, now] = [edgesOf(from, to), edgesOf(to, from)];
+  const [first, last] = [0, 1].map(edge => layout.topOf(layout.glide(old[edge], now[edge])));
+  const tall = last - first - (layout.pitch - layout.tall) + 4;
+  const { reader } = layout.part && to ? to.row.after : (from ?? to).row.before;
+  const left = readersLeft(layout);
+  if (tall <= 0) return;
+  p.rect(left, first - 2, p.width - left - 1, tall, {
+    rx: 6,
+    ...whoLook(reader.colour),
+    ...(!reader.is_active && DEAD),
+  });
+  if (tall > layout.tall / 2) p.text(left + READER.pad, first + 15, label, "ink", 12, { bold: 1 });
+}
+
+export function drawReaders(p, frame) {
+  const { layout, rows } = frame;
+  const [before, after] = ["before", "after"].map(when => spansOf(rows, row => readerOf(row[when])));
+  const names = [...new Set([...before, ...after].map(span => span.key))];
+  const labels = shortNames(names, p.width - readersLeft(layout) - READER.pad - 3, 12, true);
+  for (const [at, name] of layout.isNarrow ? [] : names.entries()) {
+    const [old, now] = [before, after].map(spans => spans.filter(span => span.key === name));
+    for (let i = 0; i < Math.max(old.length, now.length); i++) drawMember(p, layout, old[i], now[i], labels[at]);
+  }
+  for (const row of rows) if (row.reader) drawReading(p, frame, row);
+}
+
+// ---- records -----------------------------------------------------------------------------------
+
+function drawTravellers(p, points, trips, look) {
+  if (points.flat().includes(undefined)) return;
+  for (const share of trips) {
+    const [x, y] = pointAlong(points, smooth(share));
+    p.rect(x - RECORD / 2, y - RECORD / 2, RECORD, RECORD, { rx: 2, ...look });
+  }
+}
+
+// The records on their way to a leader, from there to the followers, and to the reader.
+export function drawRecords(p, frame, row) {
+  const logY = frame.layout.topOf(row.index) + frame.layout.tall - RECORD;
+  const inLog = broker => [xIn(frame, row, broker), logY];
+  for (const [broker, { trips, is_deposed }] of Object.entries(row.replicas)) {
+    const isWritten = is_deposed || broker === row.after.leader || (broker === row.before.leader && row.after.target);
+    if (!isWritten) drawTravellers(p, [inLog(row.leader), inLog(broker)], trips, GROUNDS.written);
+    else if (row.producer)
+      drawTravellers(
+        p,
+        [...wayIn(frame, row, row.producer.y, inLog(broker)[0]), inLog(broker)],
+        trips,
+        GROUNDS.landing,
+      );
+  }
+  const x = xIn(frame, row, row.leader, Math.min(row.read.value, row.high));
+  if (row.reader?.name) drawTravellers(p, [[x, logY], ...wayOut(frame, row, x)], row.read.trips, READ);
+}

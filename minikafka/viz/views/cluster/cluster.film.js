@@ -1,0 +1,82 @@
+// The film of Cluster, and its frames. The picture moves from one snapshot (snapshot.py) to the next, and all movement
+// follows from their difference.
+
+import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
+import { between, partOf } from "../view.shapes.js";
+
+const MS = { told: 900, untold: 500 };
+const MOST_TRAVELLERS = 5; // on one arrow from one snapshot to the next; each may stand for many records
+const TRIP = 0.55; // the share of a movement that each of several travellers takes
+
+function stepsOf(film, told) {
+  const steps = [{ snapshot: film.opening.snapshots[0], sentence: film.opening.sentence }];
+  for (const scene of film.scenes) {
+    const isTold = told.includes(scene);
+    const ms = isTold ? MS.told : MS.untold / scene.snapshots.length;
+    const wait = scene.silent && {
+      brokers: scene.silent,
+      from: steps.at(-1).snapshot.time,
+      to: scene.snapshots.at(-1).time,
+    };
+    steps.push(...scene.snapshots.map(snapshot => ({ snapshot, wait, ms, isEarly: isTold || film.is_live })));
+    if (isTold) steps.at(-1).sentence = scene.sentence;
+  }
+  steps.push({ snapshot: steps.at(-1).snapshot, sentence: film.summary, ms: 0, isEarly: true });
+  return steps.map(step => ({ ...step, time: step.snapshot.time }));
+}
+
+// The most important scenes keep their sentences, as far as the film's time allows.
+export function filmOfScenes(film) {
+  const told = [];
+  for (const scene of film.scenes.filter(each => each.sentence).sort((a, b) => a.rank - b.rank))
+    if (lengthOf(stepsOf(film, [...told, scene])) <= LONGEST_FILM_MS) told.push(scene);
+  const steps = stepsOf(film, told);
+  const rows = steps.flatMap(step => step.snapshot.rows);
+  return {
+    steps,
+    key: film.key,
+    isLive: film.is_live,
+    names: [...new Set([...steps.at(-1).snapshot.rows, ...rows].map(row => row.name))],
+    topics: [...new Set(rows.map(row => row.topic))],
+    reach: Math.max(1, ...rows.flatMap(row => Object.values(row.replicas).map(replica => replica.end))),
+    hasProducers: rows.some(row => row.producers.length),
+    hasReaders: rows.some(row => row.reader),
+  };
+}
+
+// An offset on its way from one value to a higher one. It grows when a traveller arrives, and `trips` has the share of
+// the way that each of the others has covered.
+function growth(from, to, part) {
+  const count = Math.min(MOST_TRAVELLERS, to - from);
+  if (!(count > 0)) return { value: part ? to : from, trips: [] };
+  const gap = count > 1 ? (1 - TRIP) / (count - 1) : 0;
+  const shares = Array.from({ length: count }, (_, i) => partOf(part, i * gap, count > 1 ? i * gap + TRIP : 1));
+  const arrived = shares.filter(share => share >= 1).length;
+  return { value: Math.floor(between(from, to, arrived / count)), trips: shares.filter(it => 0 < it && it < 1) };
+}
+
+// A replica that appears or goes has a `size` below 1. One that deletes records shrinks to what it shares.
+function replicaAt(before, after, part) {
+  if (!before || !after) return { ...(before ?? after), trips: [], size: before ? 1 - part : part };
+  if (part && after.truncated > before.truncated) {
+    const end = Math.ceil(between(before.end, Math.min(before.shared, after.end), part));
+    return { ...before, end, trips: [], size: 1, deleting: after.truncated - before.truncated };
+  }
+  const { value: end, trips } = growth(before.end, after.end, part);
+  const state = part < 0.5 ? before : after;
+  const shared = after.shared < after.end ? Math.min(end, after.shared) : end;
+  return { ...state, end, trips, size: 1, shared: part ? shared : before.shared };
+}
+
+// A row between two snapshots. `before` and `after` stay available for what glides.
+export function rowAt(before, after, part) {
+  const brokers = Object.keys({ ...before.replicas, ...after.replicas });
+  const entries = brokers.map(name => [name, replicaAt(before.replicas[name], after.replicas[name], part)]);
+  const replicas = Object.fromEntries(entries.filter(([, replica]) => replica.size));
+  const state = part < 0.5 ? before : after;
+  const copied = Math.min(...entries.filter(([, it]) => it.is_in_sync).map(([, it]) => it.end));
+  const high = part ? Math.min(after.high_watermark, Math.max(before.high_watermark, copied)) : before.high_watermark;
+  const offset = before.reader?.offset ?? state.reader?.offset;
+  const read = growth(offset, after.reader?.offset ?? offset, part);
+  return { ...state, before, after, replicas, high, read };
+}

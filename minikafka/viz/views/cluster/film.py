@@ -1,0 +1,203 @@
+"""Cuts a run into the scenes that cluster.film.js plays.
+
+    opening ─ flow ─ change ─ flow ─ change ─ flow ─ summary
+
+A *change* is a fault, a repair, a decision of the controller, a truncation or a rebalance. In the
+*flow* between two changes, records are written, copied and read.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from itertools import pairwise
+from typing import Any, NotRequired, TypedDict
+
+from minikafka.node import MS
+from minikafka.viz.views.cluster import words
+from minikafka.viz.views.cluster.past import Past
+from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
+
+MOST_CHANGES = 10
+MOST_HOPS = 9  # a flow with more of them is sampled at equal intervals
+SAMPLES = 4
+TOGETHER_US = 50 * MS
+REBALANCE_US = 5_000 * MS  # the steps of a rebalance may be this far apart
+LONG_US = 1_000 * MS  # a wait for the controller gets a timer from here on
+RANKS = ("fault", "truncation", "decision", "repair", "group", "wait", "flow")
+"""The kinds of scene. If a replay would be too long, the last kinds lose their sentences first."""
+
+
+class Scene(TypedDict):
+    sentence: str
+    rank: int
+    snapshots: list[dict[str, Any]]  # the picture moves through these
+    silent: NotRequired[list[str]]  # the brokers whose silence the controller is about to notice
+
+
+class Film(TypedDict):
+    opening: Scene
+    scenes: list[Scene]
+    summary: str
+    key: NotRequired[int]  # the film plays when this changes
+    is_live: NotRequired[bool]
+
+
+@dataclass
+class Change:
+    """Events of one kind that follow each other closely, from the `first` moment to the `last`."""
+
+    kind: str
+    first: int
+    last: int
+
+
+def scene(kind: str, sentence: str, *snapshots: Snapshot) -> Scene:
+    return Scene(sentence=sentence, rank=RANKS.index(kind), snapshots=[*map(asdict, snapshots)])
+
+
+class Replay:
+    """The `film` of a run's span, with the `note` on what it leaves out."""
+
+    def __init__(self, past: Past) -> None:
+        self._past = past
+        self._run = run = past.run
+        self.last = past.snapshot(run.last)
+        changed = [it.name for it in past.partitions if self._has_changed(it)]
+        self._selection = Selection(self.last, changed)
+        self._partitions = [it for it in past.partitions if it.name in self._selection.rows]
+        self._snapshots: dict[int, Snapshot] = {}
+
+        created = [it.assigned.moments(0, run.last)[0] for it in self._partitions]
+        topic_time = run.history.time_of(min(created, default=run.last))
+        together = [it for it in created if run.history.time_of(it) == topic_time]
+        self._begin = max(run.before, max(together, default=run.last))
+        self.first = self._at(self._begin)
+
+        changes = self._changes()
+        told = sorted(changes, key=lambda it: (RANKS.index(it.kind), -it.last))[:MOST_CHANGES]
+        self.note = self._selection.note
+        if len(told) < len(changes):
+            self.note += f" The replay shows {len(told)} of {len(changes)} changes."
+        self.film = Film(
+            opening=scene("flow", words.layout(self.first), self.first),
+            scenes=[*self._scenes(sorted(told, key=lambda it: it.first))],
+            summary=words.summary(self.last, self.last.brokers.keys() - self._brokers_at_first()),
+        )
+
+    def _brokers_at_first(self) -> set[str]:
+        return {node for node, it in self._past.faults.items() if it.at(self._begin) is not None}
+
+    def _has_changed(self, partition: Any) -> bool:
+        """Whether the controller has changed a partition in the span, other than by creating it."""
+        timelines = partition.elected, partition.assigned
+        created = partition.assigned.moments(0, self._run.last)[:1]
+        since = max([self._run.before, *created]) + 1
+        return any(it.moments(since, self._run.last) for it in timelines)
+
+    def _at(self, moment: int) -> Snapshot:
+        if moment not in self._snapshots:
+            self._snapshots[moment] = self._selection.of(self._past.snapshot(moment))
+        return self._snapshots[moment]
+
+    def _events(self) -> Iterator[tuple[int, str]]:
+        """The moment and the kind of each event that changes the picture, other than a flow."""
+        for broker in self._selection.brokers:
+            for moment, fault in self._past.faults[broker]:
+                yield moment, "fault" if fault else "repair"
+        cuts = [(0, self._past.cuts.at(-1)), *self._past.cuts]
+        for (_, old), (moment, new) in pairwise(cuts):
+            yield moment, "fault" if new > old else "repair"
+        for partition in self._partitions:
+            for kind, timeline in self._past.changing(partition):
+                yield from ((moment, kind) for moment, _ in timeline)
+
+    def _changes(self) -> list[Change]:
+        """The changes in the span. The start of a reassignment is apart from its end."""
+        time_of = self._run.history.time_of
+        starts = {at for it in self._partitions for at, target in it.moving_to if target}
+        changes: list[Change] = []
+        for moment, kind in sorted(set(self._events())):
+            if not self._begin < moment <= self._run.last:
+                continue
+            reach_us = REBALANCE_US if kind == "group" else TOGETHER_US
+            last = changes[-1] if changes else None
+            is_alike = last and last.kind == kind and (last.last in starts) == (moment in starts)
+            if last and last.last == moment:
+                continue
+            if last and is_alike and time_of(moment) - time_of(last.last) <= reach_us:
+                last.last = moment
+            else:
+                changes.append(Change(kind, moment, moment))
+        return changes
+
+    def _scenes(self, changes: list[Change]) -> Iterator[Scene]:
+        reached = self._begin
+        for change in changes:
+            before, after = self._at(change.first - 1), self._at(change.last)
+            if sentence := words.changes(before, after):
+                yield from self._flow(reached, change.first - 1, after)
+                yield scene(change.kind, sentence, after)
+                reached = change.last
+        yield from self._flow(reached, self._run.last, self._at(self._run.last))
+
+    def _flow(self, first: int, last: int, coming: Snapshot) -> Iterator[Scene]:
+        """The scene between two changes, if anything moves in it. `coming` ends the next change."""
+        before, after = self._at(first), self._at(last)
+        snapshots = [self._at(moment) for moment in self._stops(first, last)]
+        written: Counter[str] = Counter()
+        for partition in self._partitions:
+            for moment, producer, count in self._past.written[partition.name]:
+                if first < moment <= last:
+                    written[producer] += count
+        sentence = words.flow(before, after, written)
+        silent = _noticed(before, after, coming)
+        if silent and after.time - before.time >= LONG_US:
+            sentence = words.wait(coming.time - before.time, written)
+            yield scene("wait", sentence, *snapshots) | {"silent": silent}
+        elif (before.rows, before.brokers, before.idle) != (after.rows, after.brokers, after.idle):
+            yield scene("flow", sentence, *snapshots)
+
+    def _stops(self, first: int, last: int) -> list[int]:
+        """The moments in a flow at which to take a snapshot, up to `last`.
+
+        A *hop* brings records to a leader, a follower or a reader. Hops in different rows that
+        follow each other at once share a stop.
+        """
+        time_of = self._run.history.time_of
+        hops = sorted(
+            (moment, partition.name)
+            for partition in self._partitions
+            for timeline in self._past.flowing(partition)
+            for moment in timeline.moments(first + 1, last)
+        )
+        stops: list[int] = []
+        moving: set[str] = set()
+        for (previous, name), (moment, next_name) in pairwise(hops):
+            moving.add(name)
+            is_apart = next_name in moving or time_of(moment) - time_of(previous) > TOGETHER_US
+            if is_apart and moment > previous:
+                stops.append(previous)
+                moving = set()
+        if len(stops) >= MOST_HOPS:
+            stops = [stops[len(stops) * each // SAMPLES] for each in range(1, SAMPLES)]
+        return [*stops, last]
+
+
+def _noticed(before: Snapshot, after: Snapshot, coming: Snapshot) -> list[str]:
+    """The brokers that have a fault throughout a flow, and lose a role in the coming change."""
+    next_rows = {row.name: row for row in coming.rows}
+    demoted = set()
+    for row in after.rows:
+        later = next_rows.get(row.name, row)
+        if later.leader != row.leader:
+            demoted.add(row.leader)
+        for name in row.replicas.keys() & later.replicas:
+            if row.replicas[name].is_in_sync and not later.replicas[name].is_in_sync:
+                demoted.add(name)
+    return [
+        name
+        for name, broker in before.brokers.items()
+        if name in demoted and broker.fault and broker.fault == after.brokers[name].fault
+    ]

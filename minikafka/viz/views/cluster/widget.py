@@ -1,0 +1,162 @@
+"""The `Cluster` view: producers, brokers with their replicas, and consumers in one picture."""
+
+from __future__ import annotations
+
+import threading
+from typing import Any
+
+import traitlets
+
+from minikafka.node import MS
+from minikafka.simulator.listening.lock import exclusively
+from minikafka.simulator.simulator import Simulator
+from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.viz.views.cluster import words
+from minikafka.viz.views.cluster.film import Film, Replay, scene
+from minikafka.viz.views.cluster.live import Live
+from minikafka.viz.views.cluster.past import Past
+from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
+from minikafka.viz.views.cluster.toy import OPENING, Toy
+from minikafka.viz.views.run import Missing, Run
+from minikafka.viz.views.view import ClickedView, Part
+
+FRAME_S = 0.5
+
+
+class Cluster(ClickedView, files="cluster"):
+    """A whole cluster: a column for each broker, a row for each partition, and their clients.
+
+        sim = mk.Simulator(seed=7)
+        sim.cluster(brokers=3, num_partitions=3, default_replication_factor=2)
+        sim.producer().send("orders", b"tea").result()
+        Cluster(sim)
+
+    It draws up to six brokers and six partitions, and those in trouble come first. `topic`,
+    `partition`, `since_ms` and `until_ms` choose a part of the run, and `group` the readers.
+
+    While the simulator listens to real clients, the picture updates itself, until you `close` it.
+    With `since_ms` or `until_ms`, it replays that span instead.
+
+    `Cluster()` has a built-in story. `act` does what one of its four buttons does: "send", "kill",
+    "broker" or "consumer".
+    """
+
+    shown = ("film",)
+    film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The scenes that cluster.js draws: a `Film` of film.py."""
+    buttons: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
+    """The words on the buttons of the built-in story, by the names that `act` takes."""
+    _live: Live | None = None
+    _closed: threading.Event | None = None  # ends the thread of a live view
+
+    def __init__(
+        self,
+        sim: Simulator | None = None,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        group: str | None = None,
+        since_ms: float | None = None,
+        until_ms: float | None = None,
+        title: str = "How does it all fit together?",
+    ) -> None:
+        part = Part(topic, partition, since_ms, until_ms, group)
+        super().__init__(sim, part, title)
+
+    def __repr__(self) -> str:
+        return "Cluster()" if self.is_built_in else f"Cluster({self.sim!r})"
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        past = Past(run, self._part.group)
+        if not any(fault.at(run.last) is not None for fault in past.faults.values()):
+            raise Missing("No broker has started. Call sim.cluster() or sim.broker().")
+        replay = Replay(past)
+        return {"film": replay.film, "note": replay.note}
+
+    def _make_instrument(self) -> Theatre:
+        until = self.sim.now if self._live or self.is_built_in else self._drawn.until
+        return Auditorium(self.sim, view="brokers", at_ms=-(-until // MS))
+
+    # --- the built-in story ---
+    def _play_story(self) -> None:
+        self._toy = Toy()
+        self.sim = self._toy.sim
+        self._show_act(OPENING, since=0)
+
+    def act(self, what: str) -> None:
+        """Do what the button "send", "kill", "broker" or "consumer" of the built-in story says.
+
+        Raises ValueError for any other name, or if the view shows your own run.
+        """
+        if not self.is_built_in:
+            raise ValueError("a view never changes your run; use its clients, and draw it again")
+        if what not in self.buttons:
+            raise ValueError(f"cannot do {what!r}; choose send, kill, broker or consumer")
+        act = self._toy.buttons()[what].act
+        if act is None:
+            self._play_story()
+            return
+        self._toy.acts += 1
+        self.sim.run(1)  # so that a span of time has only this act
+        since = self.sim.now
+        self._show_act(act(), since)
+
+    def _show_act(self, outcome: str, since: int) -> None:
+        self._drawn = Run(self.sim, since_ms=since / MS)
+        film = Replay(Past(self._drawn)).film
+        with self.hold_sync():
+            self.film = {**film, "summary": outcome, "key": self.film.get("key", 0) + 1}
+            self.buttons = {name: button.words for name, button in self._toy.buttons().items()}
+            if self._made is not None:
+                self._renew_instrument()
+
+    # --- a simulator that listens ---
+    def _draw_part(self, sim: Simulator) -> None:
+        """Draw the present of a simulator that listens, or else the run so far."""
+        topic, partition, since_ms, until_ms, group, _ = self._part
+        is_listening = getattr(sim, "_listener", None) is not None and sim.trace is not None
+        if not is_listening or (partition, since_ms, until_ms) != (None, None, None):
+            super()._draw_part(sim)
+            return
+        self.sim = sim
+        self._live = Live(sim, topic, group)
+        self._shown_last: Snapshot | None = None
+        self._show_present()
+        self.open()
+
+    def _show_present(self) -> None:
+        """Move the picture from its latest snapshot to the present."""
+        assert self._live is not None
+        whole = exclusively(self._live.snapshot)
+        selection = Selection(whole, [row.name for row in getattr(self._shown_last, "rows", ())])
+        present = selection.of(whole)
+        before, self._shown_last = self._shown_last or present, present
+        sentence = words.summary(whole)
+        film = Film(
+            opening=scene("flow", sentence, before),
+            scenes=[scene("flow", "", present)],
+            summary=sentence,
+            key=whole.time,
+            is_live=True,
+        )
+        with self.hold_sync():
+            self.film = dict(film)
+            self.note = selection.note
+
+    def open(self) -> None:
+        super().open()
+        if self._live and not self._closed:
+            self._closed = closed = threading.Event()
+
+            def follow() -> None:
+                while not closed.wait(FRAME_S) and self.sim._listener is not None:
+                    self._show_present()
+
+            threading.Thread(target=follow, name="Cluster", daemon=True).start()
+
+    def close(self) -> None:
+        """Disconnect from the browser and stop updating, until the view is displayed again."""
+        if self._closed:
+            self._closed.set()
+            self._closed = None
+        super().close()

@@ -1,0 +1,272 @@
+"""The sentences of the `Cluster` view. Each describes a `Snapshot`, or the difference of two."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from itertools import islice
+
+from minikafka.viz.views.cluster.snapshot import DEAD, Row, Snapshot
+from minikafka.viz.views.run import counted, duration, listed, paragraph
+
+MOST_SENTENCES = 2
+HAPPENS = {
+    "killed": ("is killed", "are killed"),
+    "crashed": ("loses power", "lose power"),
+    "stopped": ("shuts down", "shut down"),
+    "paused": ("is paused", "are paused"),
+    "cut off": ("is cut off from the cluster", "are cut off from the cluster"),
+    "partly cut off": ("loses a link", "lose links"),
+    "added": ("joins the cluster", "join the cluster"),
+    "restarted": ("starts again", "start again"),
+    "resumed": ("resumes", "resume"),
+    "healed": ("can be reached again", "can be reached again"),
+}
+"""What happens to one broker, and to several."""
+
+
+def brokers(names: Iterable[str]) -> str:
+    """The names of brokers as text, such as "broker 2" or "brokers 1 and 3"."""
+    ids = sorted({int(name.rpartition("-")[2]) for name in names})
+    return f"broker{'s' * (len(ids) > 1)} {listed(map(str, ids))}"
+
+
+def partitions(names: Iterable[str]) -> str:
+    return listed(names, "partitions")
+
+
+def _verb(subjects: Collection[object], one: str, several: str) -> str:
+    return one if len(set(subjects)) == 1 else several
+
+
+def _about(names: Collection[str], one: str, several: str) -> str:
+    """A sentence whose subject is these brokers."""
+    return f"{brokers(names).capitalize()} {_verb(names, one, several)}."
+
+
+def _first(sentences: Iterable[str]) -> str:
+    return paragraph(*islice(sentences, MOST_SENTENCES))
+
+
+# --- one snapshot ---
+def layout(snapshot: Snapshot) -> str:
+    """How the partitions are spread over the brokers."""
+    rows = snapshot.rows
+    if not rows:
+        return f"The cluster has {counted(len(snapshot.brokers), 'broker')}, and no topic."
+    topics = [row.topic for row in rows]
+    subject = _verb(topics, "The topic {} has", "The topics {} have").format(listed(topics))
+    if len(set(topics)) > 3:
+        subject = f"{len(set(topics))} topics have"
+    sizes = {len(row.replicas) for row in rows}
+    spread = f"{', each' * (len(rows) > 1)} on {counted(max(sizes), 'broker')}"
+    return f"{subject} {counted(len(rows), 'partition')}{spread * (len(sizes) == 1)}."
+
+
+def summary(snapshot: Snapshot, added: Collection[str] = ()) -> str:
+    """What matters most in a snapshot that has all rows. `added` names the new brokers."""
+    found = [*_harms(snapshot), *_remarks(snapshot, added)]
+    has_copies = any(len(row.replicas) > 1 for row in snapshot.rows)
+    if found:
+        return _first(found)
+    return paragraph(layout(snapshot), "All replicas are in sync." * has_copies)
+
+
+def _harms(snapshot: Snapshot) -> Iterator[str]:
+    rows = snapshot.rows
+    faults = {name: broker.fault for name, broker in snapshot.brokers.items() if broker.fault}
+    if snapshot.lost:
+        yield f"{counted(snapshot.lost, 'acknowledged record')} {_is(snapshot.lost)} lost."
+    ahead = [(row, name) for row in rows for name, it in row.replicas.items() if it.shared < it.end]
+    for row, name in ahead[:1]:
+        own = row.replicas[name]
+        has = "still acts as the leader of" if own.is_deposed else "has a replica of"
+        extra = f"{counted(own.end - own.shared, 'record')} that {brokers([row.leader])} lacks"
+        yield f"{brokers([name]).capitalize()} {has} {row.name}, with {extra}."
+    if orphans := [row.name for row in rows if not row.leader]:
+        yield f"{partitions(orphans)} {_verb(orphans, 'has', 'have')} no leader."
+    for state in dict.fromkeys("down" if it in DEAD else it for it in faults.values()):
+        names = [name for name, it in faults.items() if state == ("down" if it in DEAD else it)]
+        if led := [row.name for row in rows if row.leader in names]:
+            rest = f", but no other broker has taken over {partitions(led)}"
+        else:
+            rest = ", but every partition has a leader" * (bool(rows) and not orphans)
+        yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
+
+
+def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
+    rows = snapshot.rows
+    if moving := [row.name for row in rows if row.moving_to]:
+        yield f"A reassignment of {partitions(moving)} is running."
+    behind = [
+        (name, row.name)
+        for row in rows
+        for name, it in row.replicas.items()
+        if not (it.is_in_sync or name in row.moving_to or snapshot.brokers[name].fault)
+    ]
+    yield from _for_rows(behind, "is out of sync for", "are out of sync for")
+    truncated = [(name, it.truncated) for row in rows for name, it in row.replicas.items()]
+    if total := sum(count for _, count in truncated):
+        what = f"deleted {counted(total, 'record')} that a new leader lacked"
+        yield _about([name for name, count in truncated if count], f"has {what}", f"have {what}")
+    if empty := [name for name in added if rows and not snapshot.brokers[name].replicas]:
+        why = "Kafka moves no partition by itself"
+        yield _about(
+            empty, f"has joined, but is empty: {why}", f"have joined, but are empty: {why}"
+        )
+    readers = [(row.name, row.reader) for row in rows if row.reader and row.reader.group]
+    if unread := [name for name, reader in readers if not reader.is_active]:
+        yield f"Nobody reads {partitions(unread)} now."
+    if idle := [member.name for member in snapshot.idle]:
+        yield f"{listed(idle, 'consumers')} {_verb(idle, 'has', 'have')} no partition to read."
+
+
+def _is(count: int) -> str:
+    return "is" if count == 1 else "are"
+
+
+def _for_rows(pairs: Collection[tuple[str, str]], one: str, several: str) -> Iterator[str]:
+    """A sentence for each set of rows in these pairs of a broker and a row."""
+    rows_of = defaultdict(list)
+    for broker, row in pairs:
+        rows_of[broker].append(row)
+    for rows in dict.fromkeys(map(tuple, rows_of.values())):
+        names = [name for name in rows_of if tuple(rows_of[name]) == rows]
+        yield _about(names, f"{one} {partitions(rows)}", f"{several} {partitions(rows)}")
+
+
+# --- two snapshots ---
+def changes(before: Snapshot, after: Snapshot) -> str:
+    """What has changed, other than by the flow of records, or "" if nothing has."""
+    pairs = _pairs(before, after)
+    return _first(
+        [
+            *_broker_changes(before, after),
+            *_topic_changes(before, after),
+            *_replica_changes(pairs),
+            *_reader_changes(before, after, pairs),
+        ]
+    )
+
+
+def _pairs(before: Snapshot, after: Snapshot) -> list[tuple[Row, Row]]:
+    old = {row.name: row for row in before.rows}
+    return [(old[row.name], row) for row in after.rows if row.name in old]
+
+
+def _broker_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
+    happenings = defaultdict(list)
+    for name, broker in after.brokers.items():
+        if name not in before.brokers:
+            happenings["added"].append(name)
+        elif (old := before.brokers[name].fault) != broker.fault:
+            repair = "restarted" if old in DEAD else "resumed" if old == "paused" else "healed"
+            is_repair = not broker.fault or (repair != "healed" and "cut" in broker.fault)
+            happenings[repair if is_repair else broker.fault].append(name)
+    for kind, names in happenings.items():
+        yield _about(names, *HAPPENS[kind])
+    if happenings:
+        return
+    clients = {name for row in after.rows for name in row.producers}
+    clients |= {row.reader.name for row in after.rows if row.reader}
+    for links, verb in (
+        (set(after.cuts) - set(before.cuts), "cut"),
+        (set(before.cuts) - set(after.cuts), "repaired"),
+    ):
+        if names := sorted(clients & {end for link in links for end in link}):
+            yield f"Links of {listed(names, 'clients')} are {verb}."
+
+
+def _topic_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
+    for one, other, verb in (after, before, "created"), (before, after, "deleted"):
+        known = {row.name for row in other.rows}
+        if names := [row.name for row in one.rows if row.name not in known]:
+            yield f"{partitions(names)} {_is(len(names))} {verb}."
+
+
+def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
+    found: dict[str, list[tuple[str, str]]] = defaultdict(list)  # pairs of a broker and a row
+    for old, new in pairs:
+        if new.leader != old.leader:
+            found["leads" if new.leader else "orphan"].append((new.leader, new.name))
+        for name in old.replicas.keys() - new.replicas:
+            found["gives up"].append((name, new.name))
+        for name, replica in new.replicas.items():
+            if name not in old.replicas:
+                found["gets"].append((name, new.name))
+            elif replica.truncated > old.replicas[name].truncated:
+                count = replica.truncated - old.replicas[name].truncated
+                what = f"{counted(count, 'record')} of {new.name} that the leader lacks"
+                yield f"{brokers([name]).capitalize()} deletes {what}."
+            elif replica.is_in_sync != old.replicas[name].is_in_sync:
+                found["in" if replica.is_in_sync else "out"].append((name, new.name))
+    if found["gets"]:
+        names, rows = zip(*found["gets"], strict=True)
+        yield f"A reassignment copies {partitions(rows)} to {brokers(names)}."
+    if found["gives up"]:
+        names, rows = zip(*found["gives up"], strict=True)
+        yield f"The reassignment removes {partitions(rows)} from {brokers(names)}."
+    if orphans := [row for _, row in found["orphan"]]:
+        yield f"{partitions(orphans)} {_verb(orphans, 'loses its', 'lose their')} leader."
+    yield from _for_rows(found["leads"], "now leads", "now lead")
+    for kind, words in ("out", "out of sync"), ("in", "in sync"):
+        if found[kind]:
+            subject = _verb(found[kind], "A replica on {} is", "Replicas on {} are")
+            yield f"{subject.format(brokers(name for name, _ in found[kind]))} now {words}."
+
+
+def _reader_changes(
+    before: Snapshot, after: Snapshot, pairs: list[tuple[Row, Row]]
+) -> Iterator[str]:
+    taken = defaultdict(list)
+    unread = []
+    for old, new in pairs:
+        was, now = (
+            it.reader.name if it.reader and it.reader.is_active else "" for it in (old, new)
+        )
+        if now and now != was:
+            taken[now].append(new.name)
+        elif was and not now:
+            unread.append(new.name)
+    if unread:
+        yield f"Nobody reads {partitions(unread)} now."
+    if len(taken) > MOST_SENTENCES:
+        yield f"{listed(taken, 'consumers')} get partitions to read."
+    else:
+        yield from (f"{name} now reads {partitions(rows)}." for name, rows in taken.items())
+    known = {member.name for member in before.idle}
+    if idle := [member.name for member in after.idle if member.name not in known]:
+        yield f"{listed(idle, 'consumers')} {_verb(idle, 'has', 'have')} no partition."
+
+
+def _writes(written: Counter[str]) -> str:
+    verb = _verb(written, "writes", "write")
+    return f"{listed(written, 'producers')} {verb} {counted(written.total(), 'record')}"
+
+
+def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
+    """Who has written, copied and read between two snapshots. `written` counts by producer."""
+    copying = []
+    reading = []
+    for old, new in _pairs(before, after):
+        for name in new.replicas.keys() & old.replicas:
+            is_follower = name != new.leader and not new.replicas[name].is_deposed
+            if is_follower and new.replicas[name].end > old.replicas[name].end:
+                copying.append(name)
+        if old.reader and new.reader and (new.reader.offset or 0) > (old.reader.offset or 0):
+            reading.append(new.reader.name or new.reader.group)
+    clauses = [_writes(written)] if written else []
+    if copying and written:
+        clauses.append("followers copy")
+    elif copying:
+        clauses.append(_about(copying, "copies from the leader", "copy from the leaders")[:-1])
+    if reading:
+        clauses.append(f"{listed(reading, 'consumers')} {_verb(reading, 'reads', 'read')}")
+    *others, last = clauses or [""]
+    return last and f"{', '.join([*others, 'and ' * bool(others) + last])}."
+
+
+def wait(us: int, written: Counter[str]) -> str:
+    """The time that passes before the brokers with a fault lose their roles."""
+    sentence = f"The cluster takes {duration(us)} to react."
+    return paragraph(sentence, f"Meanwhile, {_writes(written)}." if written else "")
