@@ -366,7 +366,7 @@ check("20.4", mended)
 #
 # Partition 1 of payments was on brokers 5 and 2, which are both in rack b. Without that rack, only
 # one replica was left, and `min.insync.replicas` is 2. On a real cluster, `minikafka reassign`
-# moves the replica, which is called *partition reassignment*.
+# moves the replica, which is called *partition reassignment* ([chapter 22](22_scaling_out.ipynb)).
 # </details>
 
 # %% [markdown]

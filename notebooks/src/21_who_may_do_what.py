@@ -408,6 +408,4 @@ check("21.3", for_ann)
 # an action needs a matching ALLOW, and no matching DENY. The manual's page *Security* has the files
 # for a real broker.
 #
-# You have now seen each piece of Kafka. In the next eight notebooks, you build your own Kafka.
-#
-# **Next:** [B1 · Segments: a log that survives](from_scratch/1_segments.ipynb)
+# **Next:** [22 · Scaling out: adding, replacing and retiring brokers](22_scaling_out.ipynb)

@@ -422,6 +422,12 @@
 # over racks is *rack awareness*.
 # *서버 랙 (rack)*
 #
+# ### reassignment
+#
+# Giving a partition a new list of replicas, to move it to other brokers or to change its
+# replication factor (chapter [22](22_scaling_out.ipynb)).
+# *파티션 재할당*
+#
 # ### rebalance
 #
 # A group shares out its partitions again, usually because a member has joined or left. When that
@@ -448,8 +454,7 @@
 # ### replication factor
 #
 # The number of replicas of each partition of a topic (chapter [06](06_replication.ipynb)). To
-# increase it later, you need a *partition reassignment*, which gives a partition a new list of
-# replicas.
+# increase it later, you need a partition [reassignment](#reassignment).
 # *복제 계수*
 #
 # ### request

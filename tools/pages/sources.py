@@ -30,6 +30,7 @@ OTHER_FILES = {
     "11": PACKAGE / "lab/experiments/search/search.py",
     "13": PACKAGE / "connect/worker.py",
     "14": PACKAGE / "streams/dsl.py",
+    "22": PACKAGE / "engine/controller/partitions.py",
 }
 """The main file of each chapter whose subject the tiny Kafka does not have."""
 

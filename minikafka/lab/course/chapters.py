@@ -169,6 +169,12 @@ CHAPTERS = [
         "Security: who may do what",
         "Who can read my records, and who may?",
     ),
+    Chapter(
+        "22",
+        "22_scaling_out.ipynb",
+        "Scaling out: adding, replacing and retiring brokers",
+        "How does a cluster grow, and how large must it be?",
+    ),
 ]
 
 LESSONS = [

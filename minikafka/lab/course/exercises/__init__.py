@@ -46,6 +46,7 @@ from minikafka.lab.course.exercises import (
     chapter_16,
     chapter_20,
     chapter_21,
+    chapter_22,
     workshop,
 )
 from minikafka.lab.course.exercises.loop_limit import EndlessLoop, limited
@@ -82,6 +83,7 @@ EXERCISES: dict[str, Judge] = {
     **chapter_16.EXERCISES,
     **chapter_20.EXERCISES,
     **chapter_21.EXERCISES,
+    **chapter_22.EXERCISES,
     **workshop.EXERCISES,
     **{exercise: partial(_check_function, name) for exercise, name in TASKS.items()},
 }
