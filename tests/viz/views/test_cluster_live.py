@@ -9,11 +9,13 @@ import pytest
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.viz import Cluster
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.run import Run
 from tests.simulator.account import random_story
 from tests.simulator.account.test_assignments import disturb, repair
+from tests.waiting import wait_until
 
 QUICK = {"offsets_topic_num_partitions": 1, "group_initial_rebalance_delay_ms": 0}
 
@@ -280,3 +282,23 @@ def test_the_work_of_a_snapshot_does_not_grow_with_the_run(is_losing):
     early, late = work_after(10), work_after(3_000)
     assert late < 1.1 * early
     assert live.snapshot().lost == is_losing * 3_110
+
+
+@pytest.mark.real_time
+def test_the_view_follows_a_simulator_while_it_listens_and_says_when_it_stops():
+    sim, brokers, _ = cluster([1, 2, 3])
+    with sim.listen():
+        view = Cluster(sim)
+        film = view.film
+        sim.run(1_200)
+        assert view.film is film  # nothing has changed, so nothing is sent
+        sim.isolate(brokers[2])
+        wait_until(view.text, lambda text: "Broker 3 is cut off" in text, within_s=60)
+        view.close()
+        sim.heal()
+        sim.run(1_200)
+        assert "Broker 3 is cut off" in view.text()
+        view.open()
+        wait_until(view.text, lambda text: "cut off" not in text, within_s=60)
+    wait_until(view.text, lambda text: "no longer listens" in text, within_s=60)
+    view.close()

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import threading
+from dataclasses import replace
 from typing import Any
 
 import traitlets
 
 from minikafka.node import MS
-from minikafka.simulator.listening.lock import exclusively
+from minikafka.simulator.listening.lock import exclusively, listeners
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.views.cluster import words
@@ -17,13 +18,14 @@ from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
 from minikafka.viz.views.cluster.toy import OPENING, Toy
-from minikafka.viz.views.run import Missing, Run
-from minikafka.viz.views.view import ClickedView, Part
+from minikafka.viz.views.run import Missing, Run, paragraph
+from minikafka.viz.views.view import Part, StoryView
 
 FRAME_S = 0.5
+STOPPED = "The simulator no longer listens, so the picture has stopped."
 
 
-class Cluster(ClickedView, files="cluster"):
+class Cluster(StoryView, files="cluster"):
     """A whole cluster: a column for each broker, a row for each partition, and their clients.
 
         sim = mk.Simulator(seed=7)
@@ -46,6 +48,8 @@ class Cluster(ClickedView, files="cluster"):
     """The scenes that cluster.js draws: a `Film` of film.py."""
     buttons: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
     """The words on the buttons of the built-in story, by the names that `act` takes."""
+    click: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The last click's "act", with a random "id". The name `request` belongs to the theatre."""
     _live: Live | None = None
     _closed: threading.Event | None = None  # ends the thread of a live view
 
@@ -74,8 +78,9 @@ class Cluster(ClickedView, files="cluster"):
         return {"film": replay.film, "note": replay.note}
 
     def _make_instrument(self) -> Theatre:
-        until = self.sim.now if self._live or self.is_built_in else self._drawn.until
-        return Auditorium(self.sim, view="brokers", at_ms=-(-until // MS))
+        until = self.sim.now if self._live else self._drawn.until
+        theatre = Theatre if self.is_built_in else Auditorium
+        return theatre(self.sim, view="brokers", at_ms=-(-until // MS))
 
     # --- the built-in story ---
     def _play_story(self) -> None:
@@ -101,6 +106,10 @@ class Cluster(ClickedView, files="cluster"):
         since = self.sim.now
         self._show_act(act(), since)
 
+    @traitlets.observe("click")
+    def _on_click(self, _: object = None) -> None:
+        self.act(self.click["act"])
+
     def _show_act(self, outcome: str, since: int) -> None:
         self._drawn = Run(self.sim, since_ms=since / MS)
         film = Replay(Past(self._drawn)).film
@@ -114,7 +123,7 @@ class Cluster(ClickedView, files="cluster"):
     def _draw_part(self, sim: Simulator) -> None:
         """Draw the present of a simulator that listens, or else the run so far."""
         topic, partition, since_ms, until_ms, group, _ = self._part
-        is_listening = getattr(sim, "_listener", None) is not None and sim.trace is not None
+        is_listening = getattr(sim, "_listener", None) in listeners and sim.trace is not None
         if not is_listening or (partition, since_ms, until_ms) != (None, None, None):
             super()._draw_part(sim)
             return
@@ -124,14 +133,20 @@ class Cluster(ClickedView, files="cluster"):
         self._show_present()
         self.open()
 
-    def _show_present(self) -> None:
-        """Move the picture from its latest snapshot to the present."""
-        assert self._live is not None
-        whole = exclusively(self._live.snapshot)
+    def _show_present(self) -> bool:
+        """Move the picture to the present. Returns whether the simulator still listens."""
+        live = self._live
+        whole = exclusively(lambda: live and self.sim._listener in listeners and live.snapshot())
+        if not whole:
+            self.note = paragraph(self.note.removesuffix(STOPPED).strip(), STOPPED)
+            return False
         selection = Selection(whole, [row.name for row in getattr(self._shown_last, "rows", ())])
         present = selection.of(whole)
         before, self._shown_last = self._shown_last or present, present
         sentence = words.summary(whole)
+        is_same = replace(before, time=present.time) == present
+        if is_same and (sentence, selection.note) == (self.film.get("summary"), self.note):
+            return True
         film = Film(
             opening=scene("flow", sentence, before),
             scenes=[scene("flow", "", present)],
@@ -142,15 +157,17 @@ class Cluster(ClickedView, files="cluster"):
         with self.hold_sync():
             self.film = dict(film)
             self.note = selection.note
+        return True
 
     def open(self) -> None:
         super().open()
-        if self._live and not self._closed:
+        if self._live and (not self._closed or self._closed.is_set()):
             self._closed = closed = threading.Event()
 
             def follow() -> None:
-                while not closed.wait(FRAME_S) and self.sim._listener is not None:
-                    self._show_present()
+                while not closed.wait(FRAME_S):
+                    if not self._show_present():
+                        closed.set()
 
             threading.Thread(target=follow, name="Cluster", daemon=True).start()
 
@@ -158,5 +175,4 @@ class Cluster(ClickedView, files="cluster"):
         """Disconnect from the browser and stop updating, until the view is displayed again."""
         if self._closed:
             self._closed.set()
-            self._closed = None
         super().close()
