@@ -26,7 +26,7 @@ from minikafka.viz import Offsets
 Offsets()
 
 # %% [markdown]
-# **You need:** basic Python. **Time:** 40 minutes.
+# **You need:** basic Python. **Time:** 45 minutes.
 #
 # This picture shows the main idea of Kafka. It keeps the orders in a [log](glossary.ipynb#log), a
 # list that grows only at its end. Each entry is a [record](glossary.ipynb#record), which most
@@ -181,6 +181,23 @@ Failover(sim, title="The leader dies")
 # Press **replay** to see why. One server, the [controller](glossary.ipynb#controller), watches the
 # brokers. When it had heard nothing from the leader for about ten seconds, it made a follower the
 # new leader. The producer found that one by itself, and sent the cake there.
+#
+# ## How does it all fit together?
+#
+# This picture has all the parts. Each column is a broker, and each row is a partition with its two
+# copies, which Kafka calls [replicas](glossary.ipynb#replica). The consumers on the right form a
+# [consumer group](glossary.ipynb#consumer-group), whose members share the partitions.
+#
+# Send some orders, and follow them. Then kill a broker, add a new one, and add some consumers.
+
+# %%
+from minikafka.viz import Cluster
+
+Cluster()
+
+# %% [markdown]
+# Kafka replaces a dead leader by itself. But a new broker stays empty until you move partitions to
+# it, and three partitions can keep only three consumers of a group busy.
 #
 # ## Exercises
 #

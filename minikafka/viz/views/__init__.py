@@ -1,4 +1,4 @@
-"""The eight views. Each shows one idea in plain words; view.py says how they work.
+"""The nine views. Each shows one idea in plain words; view.py says how they work.
 
 overview/ leads a reader to them. In a large run, things get thinner, and then a view chooses a
 part. **more** opens the instrument in parentheses.
@@ -15,6 +15,8 @@ part. **more** opens the instrument in parentheses.
   else the last. If the run has gone on after it, the picture has the last state.
 - `Election` (`Theatre`): the last election, among at most 5 voters.
 - `Failover` (`Theatre`): the partition that has lost a record, or else one with a failed replica.
+- `Cluster` (`Theatre`): 6 brokers and 6 partitions of one cluster, those in trouble first, and one
+  group for each partition. It replays at most 10 changes.
 
 A long key or value is shortened. A JSON object may lose its field names, as in `{kim, 2}`. Binary
 data looks like `0x00ff`.

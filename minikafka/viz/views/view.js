@@ -173,9 +173,9 @@ export class View {
   }
 
   // Ask the kernel to act. A busy kernel has not answered the greeting yet, so the request is sent anyway.
-  ask(act) {
+  ask(act, trait = "request") {
     this.needKernel();
-    this.save({ request: { id: Math.random(), act } });
+    this.save({ [trait]: { id: Math.random(), act } });
   }
 
   // "more" has been pressed, but there is no instrument yet.

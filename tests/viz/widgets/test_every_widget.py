@@ -22,6 +22,7 @@ from minikafka.streams import TimeWindows
 from minikafka.trace import Trace
 from minikafka.viz import (
     Batching,
+    Cluster,
     Compaction,
     Election,
     EventTime,
@@ -124,6 +125,7 @@ WIDGETS: dict[str, Callable[[Trace], Any]] = {
     "Segments": lambda _: Segments(),
     "Fetching": lambda _: Fetching(),
     "Groups": lambda _: Groups(),
+    "Cluster": lambda _: Cluster(),
 }
 
 

@@ -1,11 +1,12 @@
 // The middle of the picture: a column for each broker, and a box with a log for each of its replicas.
 
 import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
-import { batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import { duration, straightArrow } from "../view.shapes.js";
+import { arrowHead, batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
+import { duration } from "../view.shapes.js";
 
-const CELL = { widest: 13, thinnest: 5, tall: 12, drop: 22 };
+const CELL = { widest: 13, thinnest: 5, tall: 12, drop: 21 };
 const LEAST_CELLS = 8; // a short log does not fill its box
+const LEAST_BAR = 20; // a narrower box has no room for its end offset
 const TAIL = 0.4; // the least share of a bar for the part in which two logs differ
 const PAD = 6;
 const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 1.2 };
@@ -20,6 +21,7 @@ function stateWords({ fault, replicas, leaders }) {
   return [
     `leads ${leaders}, follows ${replicas - leaders}`,
     `leads ${leaders} of ${replicas}`,
+    `leads ${leaders}`,
     `${leaders} of ${replicas}`,
   ];
 }
@@ -31,38 +33,40 @@ export function drawBroker(p, layout, name, { broker, was, waited }) {
   const look = broker.fault ? DEAD : { stroke: "edge", stroke_width: 1.2 };
   p.rect(x, 1, wide, layout.bottom, { rx: 8, fill: isDead(broker) ? "surface" : "raised", ...look });
   const harm = layout.glide(Number(isDead(was)), Number(isDead(broker)));
-  if (harm) crack(p, x + wide, 8, 8 + 30 * harm);
-  else if (broker.fault.includes("cut")) cut(p, x + wide - 1, 14);
+  const isRoomy = wide > 85;
+  if (harm && isRoomy) crack(p, x + wide, 8, 8 + 30 * harm);
+  else if (broker.fault.includes("cut") && isRoomy) cut(p, x + wide - 1, 14);
 
   const id = name.split("-").at(-1);
-  const hasRing = waited && wide > 85;
   const room = wide - 2 * pad;
   const size = wide > 120 ? 14 : 12;
   p.text(x + pad, 18, fitting([`broker ${id}`, id], room, size, true), "ink", size, { bold: 1 });
   const wordings = stateWords(broker);
   if (waited) wordings.unshift(`${wordings.at(0)}, ${duration(waited.us)}`);
   p.text(x + pad, 34, fitting(wordings, room, 11), broker.fault ? "lost-text" : "ink-2", 11);
-  if (hasRing) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.999, waited.us / waited.ofUs), "");
+  if (waited && isRoomy) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.999, waited.us / waited.ofUs), "");
 }
 
 // The x of each offset in a box of this row. Where logs have diverged, their ends are enlarged, so that they show.
 export function scaleOf(row, reach, box) {
-  const room = box.wide - 2 * PAD - (box.wide > 60 ? textWidth(thousands(reach), 11) + 3 : 0);
+  const number = textWidth(thousands(reach), 11) + 3;
+  const hasNumber = box.wide - 2 * PAD - number >= LEAST_BAR;
+  const room = box.wide - 2 * PAD - (hasNumber ? number : 0);
   const unit = Math.min(CELL.widest, room / Math.max(LEAST_CELLS, reach));
   const replicas = Object.values(row.replicas);
   const fork = Math.min(...replicas.filter(it => it.shared < it.end).map(it => it.shared));
-  const longest = Math.max(...replicas.map(it => it.end));
+  const longest = Math.max(...replicas.map(it => it.was ?? it.end));
   const hasKnee = fork < longest && unit < CELL.thinnest && (longest - fork) * unit < TAIL * room;
   const xOf = offset => {
     if (!hasKnee) return box.x + PAD + offset * unit;
     const share = offset <= fork ? ((1 - TAIL) * offset) / fork : 1 - (TAIL * (longest - offset)) / (longest - fork);
     return box.x + PAD + room * (share || 0);
   };
-  return { xOf, fork, hasCells: unit >= CELL.thinnest };
+  return { xOf, hasNumber, hasCells: unit >= CELL.thinnest };
 }
 
 // A log has up to three parts: committed records, the others, and those that the leader lacks.
-function drawLog(p, row, replica, box, { xOf, hasCells }) {
+function drawLog(p, row, replica, box, { xOf, hasNumber, hasCells }) {
   const { start, shared, end } = replica;
   const y = box.y + CELL.drop;
   const committed = Math.min(shared, row.high);
@@ -77,14 +81,14 @@ function drawLog(p, row, replica, box, { xOf, hasCells }) {
     else if (from < to) draw(xOf(from), Math.max(2, xOf(to) - xOf(from)));
   }
   if (replica.deleting) cross(p, xOf(end), y + CELL.tall / 2, 5);
-  if (box.wide > 60) p.text(box.x + box.wide - PAD + 1, y + 10, thousands(end), "ink-2", 11, { text_anchor: "end" });
+  if (hasNumber) p.text(box.x + box.wide - PAD + 1, y + 10, thousands(end), "ink-2", 11, { text_anchor: "end" });
 }
 
 // What is wrong with a replica, in several lengths, or nothing.
 function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }) {
   if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
   if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
-  if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "not ISR", "out"];
+  if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "no sync", "out"];
   return truncated ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
 }
 
@@ -135,16 +139,20 @@ export function drawReplicas(p, layout, row, reach) {
   if (layout.columns[row.leader]) crown(p, layout.glide(from, to) + PAD + 6, layout.topOf(row.index) + 11);
 }
 
-// An arrow from the leader to each follower that can copy. It passes behind the boxes between them.
+export function drawArrow(p, points, stroke, isBroken, stroke_width = 1.6) {
+  const look = { stroke, stroke_width, ...(isBroken && { stroke_dasharray: "3 3" }) };
+  p.path(["M", ...points[0], ...points.slice(1).flatMap(point => ["L", ...point])], look);
+  arrowHead(p, ...points.at(-2), ...points.at(-1), stroke, 4.5);
+}
+
+// An arrow from the leader to each follower, if both run.
 export function drawCopying(p, layout, row, snapshot) {
-  const leader = layout.boxOf(row.leader, row.index);
-  const y = layout.topOf(row.index) + layout.tall / 2;
-  for (const [broker, replica] of Object.entries(row.replicas)) {
-    const box = layout.boxOf(broker, row.index);
-    const isDown = [broker, row.leader].some(name => isDead(snapshot.brokers[name]));
-    if (!leader || !box || broker === row.leader || isDown || replica.size < 1) continue;
-    const [from, to] = box.x > leader.x ? [leader.x + leader.wide, box.x] : [leader.x, box.x + box.wide];
-    if (Math.abs(to - from) > 10) straightArrow(p, from, y, to, y, "ink-2", { stroke_width: 1.2 });
-    if (isCut(snapshot, broker, row.leader)) cut(p, to - Math.sign(to - from) * 14, y);
+  for (const [broker, replica] of Object.entries(layout.isNarrow ? {} : row.replicas)) {
+    const way = broker !== row.leader && replica.size === 1 && layout.copyWay(row, broker);
+    if (!way || [broker, row.leader].some(name => isDead(snapshot.brokers[name]))) continue;
+    const hasCut = isCut(snapshot, broker, row.leader);
+    const [[x0], [x1, y]] = way.slice(-2);
+    drawArrow(p, way, "ink-2", hasCut, 1.1);
+    if (hasCut) cut(p, x1 - 12 * Math.sign(x1 - x0), y);
   }
 }

@@ -1,15 +1,15 @@
 // The clients of each row: producers on the left, readers on the right, their arrows, and the records that travel.
 
 import { fitting, thousands } from "../../widgets/drawing.js";
-import { arrowHead, cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
+import { cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
 import { CENTRED, clipped, pointAlong, READ, shortNames, smooth } from "../view.shapes.js";
-import { isCut, isDead, scaleOf } from "./cluster.brokers.js";
+import { drawArrow, isCut, isDead, scaleOf } from "./cluster.brokers.js";
 
-const PRODUCER = { wide: 72, tall: 36 };
-const READER = { gap: 22, pad: 7 };
-const LANE = 8; // an arrow runs this far above or below its row
+const PRODUCER = { gap: 14, tall: 36 };
+const READER = { gap: 20, pad: 7 };
+const LANE = { above: 7, below: 10 }; // how far from its row an arrow runs
 const RECORD = 12;
-const END = { text_anchor: "end" };
+const END = { text_anchor: "end", halo: "raised" };
 
 const targetOf = row => row.target || row.leader;
 const readerOf = ({ reader }) => reader?.name;
@@ -26,16 +26,10 @@ function spansOf(rows, keyOf) {
   return spans;
 }
 
-function drawArrow(p, points, stroke, isBroken) {
-  const look = { stroke, stroke_width: 1.6, ...(isBroken && { stroke_dasharray: "3 3" }) };
-  p.path(["M", ...points[0], ...points.slice(1).flatMap(point => ["L", ...point])], look);
-  arrowHead(p, ...points.at(-2), ...points.at(-1), stroke, 4.5);
-}
-
 // The x of an offset in a broker's log, unless the picture lacks that log.
-function xIn({ layout, reach }, row, broker, offset) {
+function xIn({ layout, film }, row, broker, offset) {
   const box = row.replicas[broker] && layout.boxOf(broker, row.index);
-  return box ? scaleOf(row, reach, box).xOf(offset ?? row.replicas[broker].end) : undefined;
+  return box ? scaleOf(row, film.reach, box).xOf(offset ?? row.replicas[broker].end) : undefined;
 }
 
 // The same for the broker that a client uses. It glides when that broker changes.
@@ -49,15 +43,15 @@ function glidingX(frame, row, brokerOf, offset) {
 // The way from the producer at the height `y` to a point above the row.
 function wayIn({ layout }, row, y, x) {
   const top = layout.topOf(row.index);
-  const trunk = PRODUCER.wide + 9;
+  const [tip, lane] = [layout.left - PRODUCER.gap, top - LANE.above];
   const start = layout.isNarrow
-    ? [[0, top - LANE]]
+    ? [[0, lane]]
     : [
-        [PRODUCER.wide, y],
-        [trunk, y],
-        [trunk, top - LANE],
+        [tip, y],
+        [tip + 6, y],
+        [tip + 6, lane],
       ];
-  return [...start, [x, top - LANE], [x, top]];
+  return [...start, [x, lane], [x, top]];
 }
 
 // A producer's arrow ends above the end of the log.
@@ -66,28 +60,30 @@ function drawWriting(p, frame, row, y) {
   const x = glidingX(frame, row, targetOf);
   const hasCut = row.after.producers.some(name => isCut(snapshot, name, targetOf(row)));
   if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isDead(snapshot.brokers[targetOf(row)]));
-  if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE);
+  if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
 }
 
 export function drawProducers(p, frame) {
   const { layout, rows } = frame;
   const producersOf = row => (layout.part ? row.after : row).producers;
   const spans = spansOf(rows, row => [...producersOf(row)].sort().join("\n"));
-  const firsts = spans.map(span => producersOf(span.row)[0]);
-  const names = shortNames([...new Set(firsts)], PRODUCER.wide - 12, 12, true);
-  spans.forEach(({ row: first, from, to }, i) => {
+  const wide = layout.left - PRODUCER.gap;
+  const names = shortNames(frame.film.producers, layout.isNarrow ? p.width / 3 : wide - 10, 11);
+  for (const { row: first, from, to } of spans) {
     const y = (layout.topOf(from) + layout.topOf(to) + layout.tall) / 2;
-    const name = names[[...new Set(firsts)].indexOf(firsts[i])];
-    const others = producersOf(first).length - 1;
+    const [own, ...others] = producersOf(first);
+    const name = names[frame.film.producers.indexOf(own)];
+    const more = others.length ? `+${others.length} more` : "";
     for (const row of rows.filter(({ index }) => from <= index && index <= to)) {
-      row.producer = { y, words: others ? `${name} +${others}` : name };
+      row.producer = { y, words: `${name} ${more}`.trim() };
       drawWriting(p, frame, row, y);
     }
-    if (layout.isNarrow) return;
-    tag(p, 0, y - PRODUCER.tall / 2, PRODUCER.wide, { h: PRODUCER.tall });
-    p.text(PRODUCER.wide / 2 - 2, y + (others ? -2 : 4), name, "write-text", 12, { bold: 1, ...CENTRED });
-    if (others) p.text(PRODUCER.wide / 2 - 2, y + 11, `+${others} more`, "write-text", 11, CENTRED);
-  });
+    if (layout.isNarrow) continue;
+    const bold = Boolean(fitting([name], wide - 10, 12, true));
+    tag(p, 0, y - PRODUCER.tall / 2, wide, { h: PRODUCER.tall });
+    p.text(wide / 2 - 2, y + (more ? -2 : 4), name, "write-text", bold ? 12 : 11, { bold, ...CENTRED });
+    p.text(wide / 2 - 2, y + 11, more, "write-text", 11, CENTRED);
+  }
 }
 
 // ---- readers -----------------------------------------------------------------------------------
@@ -97,15 +93,15 @@ export const readersLeft = layout => layout.right + READER.gap;
 // The way from a point below the row to its reader.
 function wayOut({ layout }, row, x) {
   const bottom = layout.topOf(row.index) + layout.tall;
-  const [trunk, y] = [layout.right + 8, bottom - 10];
+  const [trunk, lane, y] = [layout.right + 7, bottom + LANE.below, bottom - 10];
   const end = layout.isNarrow
-    ? [[layout.right, bottom + LANE]]
+    ? [[layout.right, lane]]
     : [
-        [trunk, bottom + LANE],
+        [trunk, lane],
         [trunk, y],
         [readersLeft(layout), y],
       ];
-  return [[x, bottom], [x, bottom + LANE], ...end];
+  return [[x, bottom], [x, lane], ...end];
 }
 
 function lagWords({ reader, read, high }) {
@@ -122,12 +118,12 @@ function drawReading(p, frame, row) {
   const hasCut = isCut(snapshot, name, row.leader);
   const isBroken = hasCut || !is_active || isDead(snapshot.brokers[row.leader]);
   if (x) drawArrow(p, wayOut(frame, row, x), colour ? `who-${colour}` : "read", isBroken);
-  if (x && hasCut) cut(p, layout.right - 14, bottom + LANE);
+  if (x && hasCut) cut(p, layout.right - 14, bottom + LANE.below);
 
   const left = readersLeft(layout) + READER.pad;
   if (layout.isNarrow) {
     const words = [clipped(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
-    p.text(p.width - 2, bottom + LANE + 14, words, "ink", 11, END);
+    p.text(p.width - 2, bottom + LANE.below + 13, words, "ink", 11, END);
     return;
   }
   if (!name) p.text(left, bottom - 24, "no reader", "ink-2", 12);
@@ -179,7 +175,13 @@ export function drawRecords(p, frame, row) {
   const inLog = broker => [xIn(frame, row, broker), logY];
   for (const [broker, { trips, is_deposed }] of Object.entries(row.replicas)) {
     const isWritten = is_deposed || broker === row.after.leader || (broker === row.before.leader && row.after.target);
-    if (!isWritten) drawTravellers(p, [inLog(row.leader), inLog(broker)], trips, GROUNDS.written);
+    if (!isWritten)
+      drawTravellers(
+        p,
+        [...(frame.layout.copyWay(row, broker) ?? [[undefined]]), inLog(broker)],
+        trips,
+        GROUNDS.written,
+      );
     else if (row.producer)
       drawTravellers(
         p,

@@ -5,7 +5,7 @@ import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
 import { between, partOf } from "../view.shapes.js";
 
 const MS = { told: 900, untold: 500 };
-const MOST_TRAVELLERS = 5; // on one arrow from one snapshot to the next; each may stand for many records
+const MOST_TRAVELLERS = 3; // on one arrow from one snapshot to the next; each may stand for many records
 const TRIP = 0.55; // the share of a movement that each of several travellers takes
 
 function stepsOf(film, told) {
@@ -39,8 +39,9 @@ export function filmOfScenes(film) {
     names: [...new Set([...steps.at(-1).snapshot.rows, ...rows].map(row => row.name))],
     topics: [...new Set(rows.map(row => row.topic))],
     reach: Math.max(1, ...rows.flatMap(row => Object.values(row.replicas).map(replica => replica.end))),
-    hasProducers: rows.some(row => row.producers.length),
-    hasReaders: rows.some(row => row.reader),
+    producers: [...new Set(rows.flatMap(row => row.producers))],
+    readers: [...new Set(rows.flatMap(({ reader }) => (reader ? [reader.name] : [])))],
+    brokers: Object.keys(steps.at(-1).snapshot.brokers).length,
   };
 }
 
@@ -60,12 +61,11 @@ function replicaAt(before, after, part) {
   if (!before || !after) return { ...(before ?? after), trips: [], size: before ? 1 - part : part };
   if (part && after.truncated > before.truncated) {
     const end = Math.ceil(between(before.end, Math.min(before.shared, after.end), part));
-    return { ...before, end, trips: [], size: 1, deleting: after.truncated - before.truncated };
+    return { ...before, end, trips: [], size: 1, deleting: after.truncated - before.truncated, was: before.end };
   }
   const { value: end, trips } = growth(before.end, after.end, part);
   const state = part < 0.5 ? before : after;
-  const shared = after.shared < after.end ? Math.min(end, after.shared) : end;
-  return { ...state, end, trips, size: 1, shared: part ? shared : before.shared };
+  return { ...state, end, trips, size: 1, shared: state.shared < state.end ? Math.min(end, state.shared) : end };
 }
 
 // A row between two snapshots. `before` and `after` stay available for what glides.
@@ -78,5 +78,6 @@ export function rowAt(before, after, part) {
   const high = part ? Math.min(after.high_watermark, Math.max(before.high_watermark, copied)) : before.high_watermark;
   const offset = before.reader?.offset ?? state.reader?.offset;
   const read = growth(offset, after.reader?.offset ?? offset, part);
-  return { ...state, before, after, replicas, high, read };
+  const { moving_to } = part && after.moving_to.length ? after : before; // a replica that appears or goes belongs to it
+  return { ...state, before, after, replicas, high, read, moving_to };
 }

@@ -35,6 +35,8 @@ function drawBrokers(p, { layout, snapshot }, { step, next, part, time }) {
   }
 }
 
+const groupsOf = rows => [...new Set(rows.map(row => row.reader?.group).filter(Boolean))];
+
 function drawHeadings(p, { layout, rows }) {
   if (layout.isNarrow) {
     for (const row of rows) {
@@ -45,11 +47,11 @@ function drawHeadings(p, { layout, rows }) {
     return;
   }
   if (rows.some(row => row.producer)) p.text(0, 18, "producer", "ink-2", 11);
-  const groups = [...new Set(rows.filter(row => row.reader).map(row => row.reader.group))];
-  const named = groups.filter(Boolean);
+  const groups = groupsOf(rows);
   const left = readersLeft(layout);
-  if (groups.length) p.text(left, 18, ["consumer", "consumer group"][named.length] ?? "groups", "ink-2", 11);
-  p.text(left, 34, clipped(named.join(", "), p.width - left, 13, true), "ink", 13, { bold: 1 });
+  if (rows.some(row => row.reader))
+    p.text(left, 18, ["consumer", "consumer group"][groups.length] ?? "groups", "ink-2", 11);
+  p.text(left, 34, clipped(groups.join(", "), p.width - left, 13, true), "ink", 13, { bold: 1 });
 }
 
 // The members without a partition stand below the others.
@@ -63,39 +65,52 @@ function drawIdle(p, { layout, snapshot: { idle } }, y) {
 }
 
 // Each entry has its words, its symbol, and whether the frame shows that.
-function legendOf({ rows }, { topics }, room) {
+function legendOf({ rows, layout, film: { topics } }) {
+  const room = layout.right - layout.left;
   const replicas = rows.flatMap(row => Object.values(row.replicas).map(replica => ({ ...replica, high: row.high })));
   const what = topics.length === 1 ? `a partition of topic ${clipped(topics[0], room / 3, 11)}` : "a partition";
   const cell = kind => (p, x, y) => batchBox(p, kind, x + 2, y - 10, 11, 12);
   return [
     [`row: ${what}`, null, rows.length],
     ["leader", (p, x, y) => crown(p, x + 7, y - 4), rows.some(row => row.leader)],
-    ["copy", (p, x, y) => straightArrow(p, x - 3, y - 4, x + 15, y - 4, "ink-2"), replicas.length > rows.length],
-    ["records", cell("committed"), replicas.some(it => it.end)],
+    layout.isNarrow
+      ? [`group: ${clipped(groupsOf(rows).join(", "), room / 2, 11)}`, null, groupsOf(rows).length]
+      : ["copy", (p, x, y) => straightArrow(p, x - 3, y - 4, x + 15, y - 4, "ink-2"), replicas.length > rows.length],
+    ["records; number: log end", cell("committed"), replicas.some(it => it.end)],
     ["not committed", cell("written"), replicas.some(it => it.shared > it.high)],
   ];
 }
 
-// Returns its lower edge, which is the same in every frame.
-function drawLegend(p, frame, film) {
-  const { layout } = frame;
-  let [x, y] = [layout.left, layout.bottom + LEGEND.line];
-  for (const [words, symbol, isShown] of legendOf(frame, film, layout.right - layout.left)) {
-    const indent = symbol ? LEGEND.symbol : 0;
-    const wide = indent + textWidth(words, 11);
-    if (x > layout.left && x + wide > layout.right) [x, y] = [layout.left, y + LEGEND.line];
-    if (isShown) symbol?.(p, x, y);
-    if (isShown) p.text(x + indent, y, words, "ink-2", 11);
+// The place of each entry, in as many lines as they need.
+function placed(entries, { left, right, bottom }) {
+  let [x, y] = [left, bottom + LEGEND.line];
+  return entries.map(([words, symbol]) => {
+    const wide = (symbol ? LEGEND.symbol : 0) + textWidth(words, 11);
+    if (x > left && x + wide > right) [x, y] = [left, y + LEGEND.line];
     x += wide + LEGEND.gap;
+    return { words, symbol, x: x - wide - LEGEND.gap, y };
+  });
+}
+
+// Returns its lower edge, which leaves room for the entries that other frames need.
+function drawLegend(p, frame) {
+  const { layout } = frame;
+  const entries = legendOf(frame);
+  for (const { words, symbol, x, y } of placed(
+    entries.filter(([, , isShown]) => isShown),
+    layout,
+  )) {
+    symbol?.(p, x, y);
+    p.text(x + (symbol ? LEGEND.symbol : 0), y, words, "ink-2", 11);
   }
-  return y + 5;
+  return layout.isNarrow ? layout.bottom + 3 * LEGEND.line + 5 : placed(entries, layout).at(-1).y + 5;
 }
 
 export function pictureOf(_, width, moment, film) {
   const p = new Picture(width);
   const layout = new Layout(film, width, moment);
   const { snapshot } = moment.part ? moment.next : moment.step;
-  const frame = { layout, snapshot, rows: rowsAt(moment, film), reach: film.reach };
+  const frame = { layout, snapshot, rows: rowsAt(moment, film), film };
   p.group(() => drawBrokers(p, frame, moment));
   for (const row of frame.rows) {
     p.group(() => drawCopying(p, layout, row, snapshot));
@@ -104,8 +119,8 @@ export function pictureOf(_, width, moment, film) {
   p.group(() => drawProducers(p, frame));
   p.group(() => drawReaders(p, frame));
   drawHeadings(p, frame);
-  const legendEnd = drawLegend(p, frame, film);
-  const idleTop = layout.isNarrow && film.hasReaders ? legendEnd + 2 : layout.bottom + 3;
+  const legendEnd = drawLegend(p, frame);
+  const idleTop = layout.isNarrow && film.readers.length ? legendEnd + 2 : layout.bottom + 3;
   drawIdle(p, frame, idleTop);
   for (const row of frame.rows) drawRecords(p, frame, row);
   p.height = Math.max(legendEnd, idleTop + FOOT - 4);
@@ -124,7 +139,7 @@ class Cluster extends View {
 
   buildControls() {
     return Object.keys(this.model.get("buttons")).map(act => {
-      const node = button("", () => this.ask(act), { class: "mk-toy" });
+      const node = button("", () => this.ask(act, "click"), { class: "mk-toy" });
       const show = () => (node.textContent = this.model.get("buttons")[act]);
       return Object.assign(node, { show });
     });

@@ -1,12 +1,15 @@
 // Where Cluster draws its columns and rows. A narrow picture has no margins for the clients, and writes their names
 // beside the arrows instead.
 
+import { textWidth } from "../../widgets/drawing.js";
 import { between, smooth } from "../view.shapes.js";
 
 const NARROW = 560;
-const MARGIN = { producers: 92, readers: 122 };
+const MARGIN = { producers: 92, readers: 118, more: 44 }; // with few brokers, long names get `more`
+const FEW_BROKERS = 4;
+const NAME_ROOM = 72;
 const HEAD = 42; // a broker's name and state
-const BOX = { tall: 40, inset: 7, narrowInset: 2 };
+const BOX = { tall: 38, inset: 7, narrowInset: 2 };
 const PITCH = { roomy: 68, tight: 60, narrow: 88 };
 const ROOMY_ROWS = 4;
 const WIDEST_COLUMN = 230;
@@ -16,6 +19,12 @@ function columnsOf(snapshot, left, right, gap) {
   const pitch = Math.min(WIDEST_COLUMN, (right - left + gap) / names.length);
   const start = (left + right + gap - pitch * names.length) / 2;
   return Object.fromEntries(names.map((name, i) => [name, { x: start + i * pitch, wide: pitch - gap }]));
+}
+
+function marginOf(names, least, brokers) {
+  if (!names.length) return 1;
+  const excess = Math.max(...names.map(name => textWidth(name, 12, true))) - NAME_ROOM;
+  return least + (brokers > FEW_BROKERS ? 0 : Math.max(0, Math.min(MARGIN.more, excess)));
 }
 
 function pitchOf(isNarrow, rows) {
@@ -28,11 +37,11 @@ export class Layout {
 
   constructor(film, width, { step, next, part }) {
     this.isNarrow = width < NARROW;
-    this.left = film.hasProducers && !this.isNarrow ? MARGIN.producers : 1;
-    this.right = width - (film.hasReaders && !this.isNarrow ? MARGIN.readers : 1);
+    this.left = this.isNarrow ? 1 : marginOf(film.producers, MARGIN.producers, film.brokers);
+    this.right = width - (this.isNarrow ? 1 : marginOf(film.readers, MARGIN.readers, film.brokers));
     this.inset = this.isNarrow ? BOX.narrowInset : BOX.inset;
     this.pitch = pitchOf(this.isNarrow, film.names.length);
-    this.bottom = HEAD + this.pitch * Math.max(1, film.names.length);
+    this.bottom = HEAD + this.pitch * Math.max(1, film.names.length) + 4;
     this.part = part;
     this.eased = smooth(part);
 
@@ -52,6 +61,30 @@ export class Layout {
   // The upper edge of the boxes in the row with this index.
   topOf(index) {
     return HEAD + this.pitch * index + (this.pitch - BOX.tall) / 2;
+  }
+
+  // The way from a leader's box to a follower's. It passes below the boxes between them, so that it is no chain.
+  copyWay(row, follower) {
+    const [from, to] = [row.leader, follower].map(broker => this.boxOf(broker, row.index));
+    if (!from || !to) return null;
+    const side = Math.sign(to.x - from.x);
+    const [x0, x1] = side > 0 ? [from.x + from.wide, to.x] : [from.x, to.x + to.wide];
+    const isBetween = box => (box?.x - from.x) * (to.x - box?.x) > 0;
+    const [middle, low, below] = [from.y + this.tall / 2, from.y + this.tall - 7, from.y + this.tall + 4];
+    if (!Object.keys(row.replicas).some(broker => isBetween(this.boxOf(broker, row.index))))
+      return [
+        [x0, middle],
+        [x1, middle],
+      ];
+    const [out, back] = [x0 + 4 * side, x1 - 12 * side];
+    return [
+      [x0, low],
+      [out, low],
+      [out, below],
+      [back, below],
+      [back, low],
+      [x1, low],
+    ];
   }
 
   // The box of a replica, unless its broker is left out.

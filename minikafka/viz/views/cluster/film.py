@@ -15,9 +15,11 @@ from itertools import pairwise
 from typing import Any, NotRequired, TypedDict
 
 from minikafka.node import MS
+from minikafka.simulator.account.history import Partition
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
+from minikafka.viz.views.run import paragraph
 
 MOST_CHANGES = 10
 MOST_HOPS = 9  # a flow with more of them is sampled at equal intervals
@@ -25,7 +27,7 @@ SAMPLES = 4
 TOGETHER_US = 50 * MS
 REBALANCE_US = 5_000 * MS  # the steps of a rebalance may be this far apart
 LONG_US = 1_000 * MS  # a wait for the controller gets a timer from here on
-RANKS = ("fault", "truncation", "decision", "repair", "group", "wait", "flow")
+RANKS = ("fault", "truncation", "decision", "repair", "wait", "group", "in sync", "flow")
 """The kinds of scene. If a replay would be too long, the last kinds lose their sentences first."""
 
 
@@ -77,9 +79,9 @@ class Replay:
 
         changes = self._changes()
         told = sorted(changes, key=lambda it: (RANKS.index(it.kind), -it.last))[:MOST_CHANGES]
-        self.note = self._selection.note
+        self.note = paragraph(self._selection.note, *past.notes(self._at(run.last)))
         if len(told) < len(changes):
-            self.note += f" The replay shows {len(told)} of {len(changes)} changes."
+            self.note = paragraph(self.note, "The replay skips some lesser changes.")
         self.film = Film(
             opening=scene("flow", words.layout(self.first), self.first),
             scenes=[*self._scenes(sorted(told, key=lambda it: it.first))],
@@ -89,7 +91,7 @@ class Replay:
     def _brokers_at_first(self) -> set[str]:
         return {node for node, it in self._past.faults.items() if it.at(self._begin) is not None}
 
-    def _has_changed(self, partition: Any) -> bool:
+    def _has_changed(self, partition: Partition) -> bool:
         """Whether the controller has changed a partition in the span, other than by creating it."""
         timelines = partition.elected, partition.assigned
         created = partition.assigned.moments(0, self._run.last)[:1]
@@ -110,6 +112,8 @@ class Replay:
         for (_, old), (moment, new) in pairwise(cuts):
             yield moment, "fault" if new > old else "repair"
         for partition in self._partitions:
+            for (_, isr), (moment, new_isr) in pairwise(partition.decided_isr):
+                yield moment, "in sync" if set(new_isr) > set(isr) else "decision"
             for kind, timeline in self._past.changing(partition):
                 yield from ((moment, kind) for moment, _ in timeline)
 
@@ -118,7 +122,7 @@ class Replay:
         time_of = self._run.history.time_of
         starts = {at for it in self._partitions for at, target in it.moving_to if target}
         changes: list[Change] = []
-        for moment, kind in sorted(set(self._events())):
+        for moment, kind in sorted(set(self._events()), key=lambda it: (it[0], RANKS.index(it[1]))):
             if not self._begin < moment <= self._run.last:
                 continue
             reach_us = REBALANCE_US if kind == "group" else TOGETHER_US
@@ -154,7 +158,7 @@ class Replay:
         sentence = words.flow(before, after, written)
         silent = _noticed(before, after, coming)
         if silent and after.time - before.time >= LONG_US:
-            sentence = words.wait(coming.time - before.time, written)
+            sentence = words.wait(coming.time - before.time)
             yield scene("wait", sentence, *snapshots) | {"silent": silent}
         elif (before.rows, before.brokers, before.idle) != (after.rows, after.brokers, after.idle):
             yield scene("flow", sentence, *snapshots)

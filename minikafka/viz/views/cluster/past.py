@@ -11,7 +11,9 @@ from typing import Any
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.history import ABSENT, Log, Partition, Timeline, cluster_of
 from minikafka.simulator.account.members import Group
+from minikafka.simulator.account.reads import Read
 from minikafka.trace import Event
+from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.snapshot import (
     FAULTS,
     Reader,
@@ -20,7 +22,7 @@ from minikafka.viz.views.cluster.snapshot import (
     Snapshot,
     brokers_of,
 )
-from minikafka.viz.views.run import Run, check_choice
+from minikafka.viz.views.run import Run, check_choice, listed
 
 Place = tuple[Partition, str]  # a partition on a broker
 Changing = tuple[str, Timeline[Any]]  # a value, and the kind of its changes
@@ -44,6 +46,8 @@ class Past:
             host.name: Timeline(None) for host in self.hosts
         }
         self.partitions = [it for it in run.partitions if self.faults.keys() & it.logs]
+        chosen = set(self.partitions)
+        self._losses = [it for it in run.account.writes.losses if it.write.partition in chosen]
         self.cuts: Timeline[frozenset[tuple[str, str]]] = Timeline(frozenset())
         self._is_down: dict[str, Timeline[bool]] = defaultdict(partial(Timeline, False))
         self._acts_as_leader: dict[Place, Timeline[bool]] = defaultdict(partial(Timeline, False))
@@ -102,14 +106,13 @@ class Past:
         faults = {node: fault.at(moment) for node, fault in self.faults.items()}
         started = {node: fault for node, fault in faults.items() if fault is not None}
         cuts = self.cuts.at(moment)
-        losses = [it for it in self.run.account.writes.losses if it.moment <= moment]
         return Snapshot(
             time=self.run.history.time_of(moment),
             brokers=brokers_of(started, rows, cuts),
             rows=rows,
             idle=[*self._idle_members(rows, moment)],
             cuts=sorted({(a, b) for ends in cuts for a, b in self._named_links(*ends)}),
-            lost=sum(it.records for it in losses if it.write.partition in self.partitions),
+            lost=sum(loss.records for loss in self._losses if loss.moment <= moment),
         )
 
     def _named_links(self, source: str, target: str) -> Iterator[tuple[str, str]]:
@@ -186,11 +189,41 @@ class Past:
                 if state.at(moment) == "member" and who not in busy:
                     yield self._reader_named(who, group.name, ABSENT, is_active=True)
 
+    def notes(self, shown: Snapshot) -> Iterator[str]:
+        """The sentences about what the picture of this snapshot leaves out or simplifies."""
+        names = {row.name for row in shown.rows}
+        readers = [row.reader for row in shown.rows if row.reader]
+        others = [it for it in self.run.history.partitions.values() if it not in self.partitions]
+        held = {it.topic for it in others if self.faults.keys() & it.assigned.at(self.run.last)}
+        held.discard(METADATA_TOPIC)
+        if any(not topic.startswith("__") for topic in held):
+            yield "Only the chosen partitions are shown and counted."
+        elif held:
+            yield "Kafka’s internal topics are hidden."
+        if len(self.hosts) < len({*self.hosts, *self.run.sim._hosts.values()}):
+            yield "Only one cluster is shown."
+        groups = self.run.account.groups.by_name.values()
+        reading = {it.name for it in groups if names & it.readers_at(self.run.last).keys()}
+        if hidden := sorted(reading - {reader.group for reader in readers}):
+            yield f"Other groups: {listed(hidden, 'more')}."
+        polls = [reads[0] for reads in self.run.account.reads.polls]
+        polls = [read for read in polls if read.partition.name in names]
+        if readers and not all(read.is_polled for read in polls):
+            yield "For another library’s consumer, the lag counts from the committed offset."
+        if any(map(self._is_from_follower, polls)):
+            yield "Some records were read from a follower, which the arrows do not show."
+
+    def _is_from_follower(self, read: Read) -> bool:
+        if read.fetched is None or not read.partition.replicas:
+            return False
+        events = self.run.trace.events
+        answered = events[read.fetched].cause
+        return not self._acts_as_leader[read.partition, events[answered].node].at(answered)
+
     # --- what changes ---
     def changing(self, partition: Partition) -> Iterator[Changing]:
         """The values in a partition's row whose change is an event of its own."""
         yield "decision", _leaders_of(partition)
-        yield "decision", partition.decided_isr
         yield "decision", partition.assigned
         for broker in partition.logs:
             yield "truncation", self._truncated[partition, broker]

@@ -82,6 +82,15 @@ class Cluster(StoryView, files="cluster"):
         theatre = Theatre if self.is_built_in else Auditorium
         return theatre(self.sim, view="brokers", at_ms=-(-until // MS))
 
+    def _forget_instrument(self) -> None:
+        """The run has gone on, so **more** needs a new theatre. That is made when it is opened."""
+        if self.more:
+            self._renew_instrument()
+        elif self._made is not None:
+            self._stop_sharing()
+            self._made = None
+            self.behind = {}
+
     # --- the built-in story ---
     def _play_story(self) -> None:
         self._toy = Toy()
@@ -116,8 +125,7 @@ class Cluster(StoryView, files="cluster"):
         with self.hold_sync():
             self.film = {**film, "summary": outcome, "key": self.film.get("key", 0) + 1}
             self.buttons = {name: button.words for name, button in self._toy.buttons().items()}
-            if self._made is not None:
-                self._renew_instrument()
+            self._forget_instrument()
 
     # --- a simulator that listens ---
     def _draw_part(self, sim: Simulator) -> None:

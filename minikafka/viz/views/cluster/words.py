@@ -110,10 +110,8 @@ def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
         what = f"deleted {counted(total, 'record')} that a new leader lacked"
         yield _about([name for name, count in truncated if count], f"has {what}", f"have {what}")
     if empty := [name for name in added if rows and not snapshot.brokers[name].replicas]:
-        why = "Kafka moves no partition by itself"
-        yield _about(
-            empty, f"has joined, but is empty: {why}", f"have joined, but are empty: {why}"
-        )
+        what = "joined, with none of these partitions: Kafka moves none by itself"
+        yield _about(empty, f"has {what}", f"have {what}")
     readers = [(row.name, row.reader) for row in rows if row.reader and row.reader.group]
     if unread := [name for name, reader in readers if not reader.is_active]:
         yield f"Nobody reads {partitions(unread)} now."
@@ -209,10 +207,9 @@ def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
     if orphans := [row for _, row in found["orphan"]]:
         yield f"{partitions(orphans)} {_verb(orphans, 'loses its', 'lose their')} leader."
     yield from _for_rows(found["leads"], "now leads", "now lead")
-    for kind, words in ("out", "out of sync"), ("in", "in sync"):
-        if found[kind]:
-            subject = _verb(found[kind], "A replica on {} is", "Replicas on {} are")
-            yield f"{subject.format(brokers(name for name, _ in found[kind]))} now {words}."
+    if found["out"]:
+        yield _about([name for name, _ in found["out"]], "falls out of sync", "fall out of sync")
+    yield from _for_rows(found["in"], "is in sync for", "are in sync for")
 
 
 def _reader_changes(
@@ -266,7 +263,6 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
     return last and f"{', '.join([*others, 'and ' * bool(others) + last])}."
 
 
-def wait(us: int, written: Counter[str]) -> str:
+def wait(us: int) -> str:
     """The time that passes before the brokers with a fault lose their roles."""
-    sentence = f"The cluster takes {duration(us)} to react."
-    return paragraph(sentence, f"Meanwhile, {_writes(written)}." if written else "")
+    return f"The cluster takes {duration(us)} to react."

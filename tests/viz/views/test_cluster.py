@@ -1,0 +1,309 @@
+"""`Cluster` draws a whole run truthfully, and its built-in story can be played in any order."""
+
+from contextlib import suppress
+from itertools import pairwise
+from random import Random
+
+import pytest
+
+pytest.importorskip("anywidget", reason="needs the lab extra")
+
+import minikafka as mk
+from minikafka import tiny
+from minikafka.viz import Cluster
+from tests.simulator.account.test_assignments import disturb, names, repair
+from tests.viz.views.frames import frames_of, seconds_of, texts_in
+from tests.viz.views.helpers import click, says, steps_of
+from tests.viz.views.helpers import show as show
+from tests.viz.views.test_cluster_live import QUICK, member, write
+
+ACTS = ("send", "kill", "broker", "consumer")
+
+
+def last_of(view):
+    """The snapshot of the still picture."""
+    return [view.film["opening"], *view.film["scenes"]][-1]["snapshots"][-1]
+
+
+def sentences_of(view):
+    return [step["sentence"] for step in steps_of(view)]
+
+
+def labels_of(view, width=810):
+    return steps_of(view, width)[-1]["labels"]
+
+
+def shop(*replicas, brokers=3, **configs):
+    sim = mk.Simulator(seed=7)
+    hosts = sim.cluster(brokers, fast_failover_enable=False, **QUICK | configs)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=list(replicas))])
+    return sim, hosts
+
+
+def isolated_leader(records):
+    sim, (leader, _, _) = shop([1, 2, 3])
+    producer = sim.producer(client_id="shop", acks=1, linger_ms=0)
+    write(producer, records)
+    sim.run(100)
+    sim.isolate(leader)
+    write(producer, 3)
+    sim.run(15_000)
+    return sim
+
+
+# --- your own run ---
+def test_a_failover_is_told_from_the_fault_to_the_new_leader():
+    sim, (leader, *_) = shop([1, 2], [2, 3], controllers=1)
+    write(sim.producer(client_id="shop"), 2)
+    leader.kill()
+    sim.run(15_000)
+    view = Cluster(sim)
+    opening, flow, fault, wait, decision, summary = sentences_of(view)
+    assert opening == "The topic orders has 2 partitions, each on 2 brokers."
+    assert flow == "shop writes 2 records, and followers copy."
+    assert (fault, wait[:18]) == ("Broker 1 is killed.", "The cluster takes ")
+    assert decision == "Broker 2 now leads orders-0. Broker 1 falls out of sync."
+    assert summary == "Broker 1 is down, but every partition has a leader."
+    assert {"killed", "orders-0: out of sync", "leads 2, follows 0"} <= set(labels_of(view))
+
+
+@pytest.mark.parametrize(
+    ("fault", "word"),
+    [("kill", "killed"), ("crash", "power failed"), ("close", "stopped"), ("pause", "paused")],
+)
+def test_each_fault_has_its_word(fault, word):
+    sim, (_, _, broker) = shop([1, 2])
+    getattr(broker, fault)()
+    sim.run(100)
+    assert word in labels_of(Cluster(sim))
+
+
+def test_only_the_isolated_end_of_a_cut_has_the_fault():
+    sim, brokers = shop([1, 2, 3])
+    sim.isolate(brokers[2])
+    faults = [it["fault"] for it in last_of(Cluster(sim))["brokers"].values()]
+    assert faults == ["", "", "cut off"]
+
+
+@pytest.mark.parametrize("records", [2, 2_000])
+def test_an_isolated_leader_shows_its_own_records_until_it_deletes_them(records):
+    sim = isolated_leader(records)
+    view = Cluster(sim)
+    assert view.text() == (
+        "3 acknowledged records are lost. Broker 1 still acts as the leader of orders-0, "
+        "with 3 records that broker 2 lacks."
+    )
+    tail = [it for it in frames_of(view)[-1]["shapes"] if it.get("fill") == "lost-soft"]
+    assert sum(it["width"] for it in tail) > 25
+
+    sim.heal()
+    sim.run(15_000)
+    view = Cluster(sim)
+    assert "Broker 1 deletes 3 records of orders-0 that the leader lacks." in sentences_of(view)
+    assert "orders-0: 3 deleted" in labels_of(view)
+    assert not [it for it in frames_of(view)[-1]["shapes"] if it.get("fill") == "lost-soft"]
+
+
+def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
+    sim, _ = shop([1, 2])
+    write(sim.producer(), 3)
+    sim.add_broker()
+    assert "Kafka moves none by itself" in Cluster(sim).text()
+    since_ms = sim.now / 1_000
+    sim.admin().reassign_partitions({("orders", 0): [4, 2]})
+    sim.run(1_000)
+    view = Cluster(sim, since_ms=since_ms)
+    assert sentences_of(view)[1:4] == [
+        "A reassignment copies orders-0 to broker 4.",
+        "Broker 4 copies from the leader.",
+        "The reassignment removes orders-0 from broker 1. Broker 4 now leads orders-0.",
+    ]
+    frames = frames_of(view)
+    assert "lost" not in str([frame["shapes"] for frame in frames])
+    assert any(texts_in(frame, "orders-0: copying") for frame in frames)
+
+
+def test_a_record_reaches_the_leader_before_the_follower_and_the_reader():
+    sim, _ = shop([1, 2])
+    member(sim, "billing")
+    sim.run(2_000)
+    since_ms = sim.now / 1_000
+    write(sim.producer(client_id="shop"), 1)
+    sim.run(100)
+    frames = frames_of(Cluster(sim, since_ms=since_ms), every_ms=100)
+    ends = [tuple(it["text"] for it in texts_in(frame, "[01]")) for frame in frames]
+    assert list(dict.fromkeys(ends)) == [("0", "0"), ("1", "0"), ("1", "1")]
+    lags = [texts_in(frame, "lag .*")[0]["text"] for frame in frames]
+    assert ends[lags.index("lag 1")] == ("1", "1") and lags[-1] == "lag 0"
+
+
+def test_six_brokers_and_six_partitions_are_drawn_in_full_and_more_are_named():
+    sim, _ = shop(*([1 + i % 6, 1 + (i + 1) % 6] for i in range(6)), brokers=6)
+    view = Cluster(sim)
+    labels = labels_of(view)
+    boxes = [label.split()[0] for label in labels]
+    assert all(boxes.count(f"orders-{i}") == 2 and f"broker {i + 1}" in labels for i in range(6))
+    assert not view.note and steps_of(view, 264)
+
+    for _ in range(2):
+        last = sim.add_broker()
+    sim.admin().create_topics([mk.NewTopic("zebras", replicas=[[1], [last.node_id]])])
+    last.kill()
+    sim.run(15_000)
+    view = Cluster(sim)
+    assert view.note == "Left out: 2 other partitions, 2 other brokers."
+    assert {"broker 8", "killed"} <= set(labels_of(view))
+    assert view.text().startswith("zebras-1 has no leader. Broker 8 is down.")
+
+
+def test_the_note_names_other_groups_and_hidden_topics():
+    sim, _ = shop([1])
+    member(sim, "a")
+    member(sim, "b", group="audit")
+    sim.run(5_000)
+    assert Cluster(sim, group="audit").note == (
+        "Kafka’s internal topics are hidden. Other groups: billing."
+    )
+    assert "b" in labels_of(Cluster(sim, group="audit"))
+    with pytest.raises(ValueError, match="no group 'shop'; it has audit, billing"):
+        Cluster(sim, group="shop")
+
+
+def test_a_read_from_a_follower_is_admitted():
+    selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+    sim, _ = shop([1, 2], racks=["a", "b", "c"], replica_selector_class=selector)
+    member(sim, "a", client_rack="b")
+    sim.run(3_000)
+    write(sim.producer(), 1)
+    sim.run(3_000)
+    assert "read from a follower" in Cluster(sim).note
+
+
+@pytest.mark.parametrize("kind", ["one broker", "one tiny broker", "tiny cluster"])
+def test_other_brokers(kind):
+    sim = mk.Simulator(seed=7)
+    count = 3 if kind == "tiny cluster" else 1
+    sim.broker() if kind == "one broker" else tiny.cluster(sim, count)
+    write(sim.producer(client_id="shop"), 2)
+    reader = sim.consumer(client_id="audit", auto_offset_reset="earliest", max_poll_records=1)
+    reader.assign([("orders", 0)])
+    reader.poll(1_000)
+    view = Cluster(sim)
+    assert view.text() == "The topic orders has 1 partition on 1 broker."
+    assert {"shop", "orders-0 leader", "2", "audit", "lag 1"} <= set(labels_of(view))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.soak) for n in range(6, 80))]
+)
+def test_the_last_frame_of_a_random_run_agrees_with_the_admin(seed):
+    random = Random(seed)
+    sim, _ = shop([1, 2], [2, 3], [3, 1], controllers=random.choice([0, 1]))
+    admin = sim.admin(default_api_timeout_ms=5_000, request_timeout_ms=2_000)
+    producer = sim.producer(acks=random.choice([1, "all"]), max_block_ms=2_000)
+
+    def order():
+        with suppress(mk.KafkaError):
+            producer.send("orders", b"tea", partition=random.randrange(3))
+
+    sim.arrivals(0.001, order)
+    protocol = random.choice(["classic", "consumer"])
+    members = [
+        member(sim, name, group_protocol=protocol) for name in "abcd"[: random.randint(1, 4)]
+    ]
+    for _ in range(random.randint(1, 10)):
+        disturb(sim, admin, random)
+    if members[1:] and random.random() < 0.5:
+        members[0].kill()
+    repair(sim, sim.cluster_hosts())
+    sim.run(20_000)
+    random.choice(sim.broker_hosts()).kill()
+    sim.run(90_000)
+
+    with sim.admin() as witness:
+        described = witness.describe_topics(["orders"])["orders"].partitions
+        group = witness.describe_consumer_groups(["billing"])["billing"]
+    view = Cluster(sim)
+    last = last_of(view)
+    owners = {
+        f"orders-{tp.partition}": it.client_id for it in group.members for tp in it.assignment
+    }
+    for row, state in zip(last["rows"], described, strict=True):
+        in_sync = {name for name, replica in row["replicas"].items() if replica["is_in_sync"]}
+        assert row["leader"] == (f"broker-{state.leader}" if state.leader >= 0 else "")
+        assert list(row["replicas"]) == names(state.replicas)
+        assert in_sync == set(names(state.in_sync_replicas))
+        assert row["reader"]["name"] == owners[row["name"]][0]
+    idle = {it.client_id[0] for it in group.members if not it.assignment}
+    assert {it["name"] for it in last["idle"]} == idle
+
+    assert seconds_of(frames_of(view), "") <= 30.5
+    assert steps_of(view) and steps_of(view, 264)
+
+
+# --- the built-in story ---
+def test_the_story_kills_grows_and_shares():
+    view = Cluster()
+    view.act("kill")
+    assert view.text() == "Broker 2 is dead. Broker 3 had a copy of orders-1, and leads it."
+    assert view.buttons["kill"] == "restart broker 2"
+    view.act("kill")
+    view.act("broker")
+    assert last_of(view)["brokers"]["broker-4"]["replicas"] == 0
+    assert view.buttons["broker"] == "move partitions"
+    view.act("broker")
+    assert sorted(it["replicas"] for it in last_of(view)["brokers"].values()) == [1, 1, 2, 2]
+    for _ in range(3):
+        view.act("consumer")
+    assert "billing-4: idle" in labels_of(view)
+    assert view.buttons["consumer"] == "start again"
+    view.act("consumer")
+    assert view.text() == Cluster().text() and len(last_of(view)["brokers"]) == 3
+
+
+def test_an_act_needs_the_built_in_story_and_a_known_name():
+    with pytest.raises(ValueError, match="choose send, kill, broker or consumer"):
+        Cluster().act("dance")
+    with pytest.raises(ValueError, match="never changes your run"):
+        Cluster(shop([1])[0]).act("send")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_any_order_of_clicks_ends_at_rest_and_never_makes_the_picture_jump(seed):
+    random = Random(seed)
+    view = Cluster()
+    heights = set()
+    for _ in range(45):
+        before = last_of(view)
+        act = random.choice([it for it in ACTS if view.buttons[it] != "start again"] or ACTS)
+        is_new = view.buttons[act] == "start again"
+        view.act(act)
+        opening, last = view.film["opening"]["snapshots"][0], last_of(view)
+        assert is_new or opening["rows"] == before["rows"]
+        for row in last["rows"]:
+            assert len(row["replicas"]) == 2 and not last["brokers"][row["leader"]]["fault"]
+            assert row["reader"]["offset"] == row["high_watermark"]
+        if random.random() < 0.2:
+            heights.add(frames_of(view, every_ms=1_000)[0]["height"])
+            assert steps_of(view) and steps_of(view, 264)
+    assert len(heights) == 1
+
+
+def test_the_buttons_change_their_words_but_not_their_places(show):
+    page = show(Cluster())
+    page.emulate_media(reduced_motion="reduce")
+    buttons = page.locator(".mk-controls button").all()
+    places = [[each.bounding_box() for each in buttons]]
+    for words, outcome in (
+        ("kill a broker", "is dead"),
+        ("add a broker", "stays empty"),
+        ("move partitions", "now has"),
+        ("restart broker 2", "is back"),
+        ("add a consumer", "has joined"),
+    ):
+        click(page, words)
+        says(page, outcome)
+        places.append([each.bounding_box() for each in buttons])
+    assert all(one == other for one, other in pairwise(places))
