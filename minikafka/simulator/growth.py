@@ -53,6 +53,7 @@ def add_broker(
         for address in [address for address, each in sim._hosts.items() if each is host]:
             del sim._hosts[address]
         raise _failure(f"{host.name} could not register with a controller, and was killed")
+    host.node.add_report("broker_added")
     sim.run_until(lambda: all(map(lists_it, filter(_runs, members))), MAX_SPREAD_MS)
     return host
 

@@ -172,6 +172,13 @@ def test_a_fork_adds_the_broker_again_and_repeats_the_calls_to_it():
     assert [event.node for event in fork.trace.of("paused")] == ["broker-4"]
 
 
+@pytest.mark.slow
+def test_the_theatre_keeps_a_place_for_a_broker_that_is_not_added_yet():
+    before, after = (Theatre(scaling_out, at_ms=ms).svg() for ms in (1_000, 4_000))
+    assert "broker 4, not added yet" in before and "down" not in before
+    assert "not added" not in after
+
+
 @pytest.mark.real_time
 def test_real_clients_reach_a_broker_that_was_added_beside_the_listener():
     sim = mk.Simulator(seed=7)

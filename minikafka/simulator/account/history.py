@@ -129,10 +129,16 @@ class Partition:
 
         A leader that has restarted may lack records that its followers still have. Until the next
         election, the log with the highest last epoch and end offset takes its place, because even
-        a replica outside the ISR may win.
+        a replica outside the ISR may win. A leader that a reassignment has removed may delete its
+        log before its successor serves, so the successor's log takes its place.
         """
-        log = self.logs[self.leader.at(moment)]
-        if log.end.at(moment) == ABSENT or not self.has_restarted.at(moment):
+        leader = self.leader.at(moment)
+        log = self.logs[leader]
+        if leader and log.end.at(moment) == ABSENT:
+            successor = self.logs[self.elected.at(moment)]
+            if successor.end.at(moment) != ABSENT:
+                return successor
+        elif not (leader and self.has_restarted.at(moment)):
             return log
 
         def progress(log: Log) -> tuple[int, int]:
@@ -164,6 +170,7 @@ class History:
         self.appended: dict[int, Batch] = {}  # by the moment of each append, on any replica
         self.topics: dict[str, str] = {}  # the name of each topic id
         self.implied: dict[int, list[Event]] = {}  # the events that reports stand for, by moment
+        self.added: dict[str, int] = {}  # the moment of each broker that `add_broker` has added
         self.calendar = Timeline(SAME_AS_CLOCK)  # how far the date is ahead of the clock
 
         # Topics and logs
@@ -286,6 +293,9 @@ class History:
         calendar = Calendar()
         calendar.ahead_ms = round(what["ahead_us"] / MS)
         self.calendar.set(moment, calendar)
+
+    def _on_broker_added(self, moment: int, node: str, what: object) -> None:
+        self.added[node] = moment
 
     def _on_topic_created(self, moment: int, node: str, what: dict[str, Any]) -> None:
         self.topics[str(what.get("topic_id"))] = what["topic"]

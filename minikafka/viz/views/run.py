@@ -158,6 +158,11 @@ def paragraph(*sentences: str) -> str:
     return " ".join(filter(None, sentences))
 
 
+def sentence_of(words: str) -> str:
+    """Words that begin with one of ours, with a capital letter and a full stop."""
+    return f"{words[0].upper()}{words[1:]}."
+
+
 def left_out(**counts: int) -> str:
     """The note on what a view omits: `left_out(producer=2)` is "Left out: 2 other producers." """
     parts = [counted(count, f"other {noun}") for noun, count in counts.items() if count > 0]

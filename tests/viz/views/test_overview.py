@@ -15,6 +15,8 @@ from minikafka.viz.views.overview import output
 from tests.viz.views.helpers import show as show
 from tests.viz.views.helpers import steps_of
 
+NONE_LOST = "No acknowledged record is lost."
+
 
 def start(partitions=3, brokers=1, topic="clicks"):
     sim = mk.Simulator(seed=1)
@@ -132,10 +134,10 @@ def test_it_fits_a_phone_and_each_call_draws_the_run(play):
     sim = play()
     overview = viz.Overview(sim)
     assert steps_of(overview) and steps_of(overview, 300)
-    assert 1 <= len(overview.findings) <= 3
+    assert 1 <= len([each for each in overview.findings if each[0] != NONE_LOST]) <= 3
     names = {"sim": sim}
     exec(overview.settings, names)
-    for _, call in overview.findings:
+    for call in [call for sentence, call in overview.findings if sentence != NONE_LOST]:
         assert not eval(call, names).missing
 
 
@@ -515,7 +517,8 @@ def test_a_write_during_its_deletion_does_not_revive_a_topic(linger_ms):
     leader.kill()
     sim.run(20_000)
     overview = viz.Overview(sim)
-    assert not overview.scene["topics"] and not re.search("leader|lost|sync", overview.text())
+    assert not overview.scene["topics"] and not re.search("leader|sync", overview.text())
+    assert [sentence for sentence, _ in overview.findings if "lost" in sentence] == [NONE_LOST]
     assert viz.Segments(sim).missing
 
 

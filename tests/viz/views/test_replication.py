@@ -146,9 +146,9 @@ def test_a_wait_for_a_follower_has_its_time_and_its_settings():
 def test_a_replica_that_moves_is_not_out_of_sync():
     sim, old, new = replicated.moved()
     first, *_, last = steps_of(Replication(sim))
-    assert f"Broker {new} joined" in last["sentence"]
-    for labels, absent in (first["labels"], new), (last["labels"], old):
-        assert labels[labels.index(f"broker {absent}") + 1] == "no replica here"
+    assert f"a replica of the partition from broker {old} to broker {new}" in last["sentence"]
+    for step, absent, role in (first, new, "no replica yet"), (last, old, "gave up its replica"):
+        assert step["labels"][step["labels"].index(f"broker {absent}") + 1] == role
 
 
 @pytest.mark.slow

@@ -103,6 +103,7 @@ class Scene:
 
     brokers: list[str] = field(default_factory=list)
     controllers: list[str] = field(default_factory=list)  # without the broker role
+    added: list[str] = field(default_factory=list)  # the brokers that have come later
     producers: list[str] = field(default_factory=list)
     libraries: list[str] = field(default_factory=list)  # producers known only by their requests
     consumers: list[str] = field(default_factory=list)
@@ -203,6 +204,9 @@ class _SceneBuilder:
         scene.leaderless = outages.intervals
         for name in sorted(outages.servers, key=lambda name: (len(name), name)):
             (scene.controllers if name.startswith("controller-") else scene.brokers).append(name)
+        scene.added = list(self._history.added)
+        for name, moment in self._history.added.items():
+            self._beat(self._history.time_of(moment), "rule", f"{name} is added")
         self._read_logs(tell(trace, index=self._index))
         self._add_link_beats(trace)
         for ident, event in enumerate(trace):

@@ -13,8 +13,9 @@ export const fieldList = rows =>
   );
 
 export function nodeFields(state, name, shown) {
-  const { life, harm, lifeSince, role, term, leader } = state.nodes.find(each => each.name === name),
+  const { life, harm, lifeSince, isAbsent, role, term, leader } = state.nodes.find(each => each.name === name),
     raft = state.raft.replicas[name];
+  if (isAbsent) return [["process", harm]];
   const rows = [["process", life === UP ? "running" : `${harm} at ${clockText(lifeSince)}`]];
   const was = life === DOWN ? "was " : ""; // a dead node has no role
   if (state.scene.racks[name]) rows.push(["rack", state.scene.racks[name]]);

@@ -8,7 +8,7 @@
 import { clockText, fitting, Picture, shortened, textWidth, thousands } from "../../widgets/drawing.js";
 import { badge, crack, crown, ribbon } from "../../widgets/glyphs.js";
 import { ringWay } from "./theatre.layout.js";
-import { drawLink } from "./theatre.picture.js";
+import { drawAbsent, drawLink } from "./theatre.picture.js";
 import { DOWN, idOf, lookAt, namer, partitionNames, PAUSED, valueAt } from "./theatre.state.js";
 
 const FRAME_GAP = 12;
@@ -110,6 +110,7 @@ function drawSmallRing(p, state, node, { x, y, r }) {
 }
 
 function drawSmallBox(p, state, broker, names, { x, y, w, h }) {
+  if (broker.isAbsent) return drawAbsent(p, broker, { x, y, w, h });
   const isDead = broker.life === DOWN;
   p.rect(x, y, w, h, {
     rx: 5,

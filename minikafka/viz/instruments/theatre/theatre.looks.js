@@ -330,10 +330,12 @@ export function describeTheatre(state, view = "") {
     Candidate: "asks for votes",
     Resigned: "has resigned as quorum leader",
   };
-  const nodes = state.nodes.map(
-    each =>
-      `${inWordsOf(each.name)} ${{ [DOWN]: "is down", [PAUSED]: "is paused" }[each.life] ?? roles[isPlain ? "" : each.role] ?? "is up"}`,
-  );
+  const nodes = state.nodes
+    .filter(each => !each.isAbsent)
+    .map(
+      each =>
+        `${inWordsOf(each.name)} ${{ [DOWN]: "is down", [PAUSED]: "is paused" }[each.life] ?? roles[isPlain ? "" : each.role] ?? "is up"}`,
+    );
   const partitions = state.partitions.map(each =>
     each.isLed
       ? `broker ${idOf(each.leader)} leads ${each.name} ${isPlain ? "up to offset" : "with LEO"} ${each.replicas[each.leader].end}`

@@ -11,6 +11,7 @@ import {
   cut,
   DEAD,
   freeSlot,
+  GROUNDS,
   heartbeat,
   hexagon,
   inFlight,
@@ -163,7 +164,9 @@ function drawSessions(p, state, layout) {
     active ? "ink-2" : "lost-text",
     11,
   );
-  for (const { name, id, life } of state.brokers.filter(each => active && !layout.boxes[each.name].row)) {
+  for (const { name, id, life } of state.brokers.filter(
+    each => active && !each.isAbsent && !layout.boxes[each.name].row,
+  )) {
     const { x, w } = layout.boxes[name],
       silence = silenceOf(state, name),
       copies = state.partitions.map(each => each.replicas[name]).filter(Boolean);
@@ -336,7 +339,10 @@ function drawLinks(p, state, layout, selected) {
         if (isCut) cut(p, ...middleOf(way));
       }
     }
-  for (const link of layout.links.filter(each => boxes[each.from])) {
+  const absent = state.brokers.filter(each => each.isAbsent).map(each => each.name);
+  for (const link of layout.links.filter(
+    ({ from, to }) => boxes[from] && !absent.includes(from) && !absent.includes(to),
+  )) {
     const a = boxes[link.from],
       b = boxes[link.to];
     const isAlwaysShown = b
@@ -351,7 +357,14 @@ function drawLinks(p, state, layout, selected) {
   }
 }
 
+// The place of a broker that will be added later.
+export function drawAbsent(p, { id, harm }, { x, y, w, h }) {
+  p.rect(x, y, w, h, { rx: 6, ...GROUNDS.gone });
+  p.text(x + 7, y + 16, fitting([`broker ${id}, ${harm}`, `${id}, ${harm}`, id], w - 14, 12), "ink-2", 12);
+}
+
 export function drawBroker(p, state, layout, broker, isSelected) {
+  if (broker.isAbsent) return drawAbsent(p, broker, layout.boxes[broker.name]);
   const { x, y, w, h } = layout.boxes[broker.name],
     isDead = broker.life === DOWN,
     isPaused = broker.life === PAUSED;

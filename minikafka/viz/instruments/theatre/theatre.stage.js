@@ -97,9 +97,9 @@ function actsFor({ node, program, from, to, message, isResponse, replicas }, sta
       ["slow down", "w", `s${a}-${b}`],
     ].filter(Boolean);
   }
-  const { id, life, role } = state.nodes.find(each => each.name === node),
+  const { id, life, role, isAbsent } = state.nodes.find(each => each.name === node),
     rack = state.scene.racks[node];
-  if (life === DOWN) return [["restart", "r", `m${id}`]];
+  if (life === DOWN) return isAbsent ? [] : [["restart", "r", `m${id}`]];
   const repair = life === PAUSED ? "resume" : state.nodes.some(other => isFaulty(node, other.name)) && "reconnect";
   return [
     repair && [repair, "r", `m${id}`],

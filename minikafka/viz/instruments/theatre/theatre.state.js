@@ -17,6 +17,7 @@ export const HARMS = {
   paused: ["paused", "is paused", "was paused"],
 };
 const NOT_STARTED = ["down", "is down", "is down"];
+const NOT_ADDED = ["not added yet", "is not added yet", "is not added yet"];
 const BY_CLIENT = ["life", "programs", "waiting", "targets", "positions", "commits", "groups"];
 
 // The number of rows in a column up to a given time. Each row begins with its start time.
@@ -69,12 +70,14 @@ export function lookAt(scene, time) {
   const nodes = nodeNames(scene).map(name => {
     const [since = 0, role = "", term = 0, leader = -1] = rowAt(scene.quorum[name], time) ?? [];
     const [lifeSince, life] = rowAt(scene.life[name], time) ?? [0, DOWN];
-    const [harm, , harmed] = HARMS[valueAt(scene.harms[name], time)] ?? NOT_STARTED;
+    const isAbsent = scene.added?.includes(name) && !rowAt(scene.life[name], time);
+    const [harm, , harmed] = HARMS[valueAt(scene.harms[name], time)] ?? (isAbsent ? NOT_ADDED : NOT_STARTED);
     return {
       name,
       id: idOf(name),
       life,
       ...(life !== UP && { harm, harmed }),
+      ...(isAbsent && { isAbsent }),
       lifeSince,
       since,
       role,
@@ -85,6 +88,7 @@ export function lookAt(scene, time) {
   });
   const brokers = nodes.slice(0, scene.brokers.length),
     voters = nodes.filter(each => scene.quorum[each.name]);
+  const present = nodes.filter(each => !each.isAbsent);
   const majority = Math.floor(voters.length / 2) + 1;
   const reachesMajority = node =>
     node.life === UP &&
@@ -111,14 +115,15 @@ export function lookAt(scene, time) {
     raft: logAt("metadata log", scene.raft, time, nodes),
     isRackCut: rack =>
       Boolean(rack) &&
-      nodes.some(one => scene.racks[one.name] !== rack) &&
-      nodes.every(
+      present.some(one => scene.racks[one.name] !== rack) &&
+      present.some(one => scene.racks[one.name] === rack) &&
+      present.every(
         one =>
           scene.racks[one.name] !== rack ||
-          nodes.every(other => scene.racks[other.name] === rack || isBroken(one.name, other.name)),
+          present.every(other => scene.racks[other.name] === rack || isBroken(one.name, other.name)),
       ),
     active: voters.filter(each => each.role === "Leader" && reachesMajority(each)).sort((a, b) => b.term - a.term)[0],
-    isIsolated: name => nodes.length > 1 && nodes.every(other => other.name === name || isBroken(name, other.name)),
+    isIsolated: name => present.length > 1 && present.every(other => other.name === name || isBroken(name, other.name)),
     shown: (_name, value) => value, // a live picture replaces this to animate its numbers
   };
 }

@@ -3,6 +3,7 @@
 import { fitting, textWidth } from "../../widgets/drawing.js";
 import { controllerRing, timerRing } from "../../widgets/glyphs.js";
 import { duration } from "../view.shapes.js";
+import { handoverAt } from "../replica_logs/three_logs.moves.js";
 import { hasHeir, isHeld, isUnheard, LONG_US, missingMajority, timeOf } from "../replica_logs/three_logs.state.js";
 import { shortageOf, who, whoOf } from "../replica_logs/three_logs.words.js";
 
@@ -13,6 +14,7 @@ const BADGE = { fromLog: 4, radius: 9 };
 // Each list of wordings has the longest first.
 function decisionWords(run, { old, successor, tookOver }, isSilent) {
   const chose = `chose ${who(successor)}`;
+  if (handoverAt(run, tookOver)) return [`${chose}, because a reassignment removed ${who(old)}`, chose];
   if (run.unclean.includes(tookOver))
     return [`${chose}, which was out of sync: an unclean election`, `${chose}: unclean`, chose];
   return [isSilent ? `gave up on ${who(old)}, and ${chose}` : `${chose} in place of ${who(old)}`, chose];

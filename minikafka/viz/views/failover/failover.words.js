@@ -2,6 +2,7 @@
 
 import { aroundHub } from "../view.links.js";
 import { rowsUpTo, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { handoverAt, lastMoveOf } from "../replica_logs/three_logs.moves.js";
 import {
   cellsAt,
   grouped,
@@ -62,8 +63,9 @@ export function failuresOf(run) {
     const [tookOver = Infinity, successor] = run.leaders[i + 1] ?? [];
     const all = byNode.get(old) ?? [];
     const own = all.slice(rowsUpTo(all, since), rowsUpTo(all, tookOver) + 1).map(([, fault]) => fault);
-    const stops = hasHandedOver(run, old, own, tookOver);
-    const fault = !stops && causeOf(run, old, own, tookOver);
+    const isMoved = handoverAt(run, tookOver);
+    const stops = !isMoved && hasHandedOver(run, old, own, tookOver);
+    const fault = !isMoved && !stops && causeOf(run, old, own, tookOver);
     const failed = fault ? fault.moment : tookOver;
     return failed < Infinity && tookOver > run.before ? [{ old, successor, fault, failed, tookOver, stops }] : [];
   });
@@ -211,5 +213,7 @@ export function summaryOf(run, failures) {
     ...(run.is_long ? [] : detailsOf(run, failures)),
   ];
   const failure = failures.length ? failureWords(run, failures) : [otherFaultsOf(run)];
-  return sentences(...failure, ...outcomes.filter(Boolean).slice(0, MOST_OUTCOMES));
+  const [moved, move] = lastMoveOf(run) ?? [];
+  const changes = moved <= failures.at(-1)?.failed ? [move, ...failure] : [...failure, move];
+  return sentences(...changes, ...outcomes.filter(Boolean).slice(0, MOST_OUTCOMES));
 }

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.clients import short_names
 from minikafka.viz.shared.link_changes import together
+from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.run import Run
 
 SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
@@ -55,7 +56,8 @@ def _disconnections(run: Run) -> Iterator[Fault]:
 def _outages(run: Run) -> Iterator[Fault]:
     """The times in which a node or a program was down or paused.
 
-    A program's clients are not listed separately, and a client that is closed is no fault.
+    A program's clients are not listed separately. A client that is closed is no fault, and neither
+    is a broker that stops after it has given up all its replicas.
     """
     current: dict[str, Fault] = {}
     in_programs = set()
@@ -67,9 +69,18 @@ def _outages(run: Run) -> Iterator[Fault]:
             continue
         if node in current:
             yield current.pop(node)._replace(until=time)
-        if kind in WORDS and (kind != "stopped" or SERVER.search(node)):
+        if kind in WORDS and (kind != "stopped" or _is_missed(run, node, moment)):
             current[node] = Fault(time, run.until, f"{spoken(node)} {WORDS[kind]}")
     yield from current.values()
+
+
+def _is_missed(run: Run, node: str, moment: int) -> bool:
+    """Whether a node that stops is a server, and is not a broker that has been emptied first."""
+    partitions = run.history.all_partitions()
+    timelines = [each.assigned for each in partitions if each.topic != METADATA_TOPIC]
+    has_held = any(node in names for each in timelines for at, names in each if at <= moment)
+    is_retired = has_held and not any(node in each.at(moment) for each in timelines)
+    return bool(SERVER.search(node) and not is_retired)
 
 
 def _cuts(run: Run) -> Iterator[Fault]:

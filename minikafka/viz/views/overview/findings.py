@@ -16,21 +16,27 @@ from typing import NamedTuple
 from minikafka.node import MS
 from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.fates import fate_of, offsets_of
-from minikafka.simulator.account.history import Partition
+from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
+from minikafka.viz.shared.reassignments import Reassignment, brokers_text, reassignments_of
 from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.overview.faults import spoken
 from minikafka.viz.views.overview.readers import Reader
-from minikafka.viz.views.run import counted, duration, moment_of
+from minikafka.viz.views.run import counted, duration, moment_of, sentence_of
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
 """How many records a skewed partition, a lag or the part above a high watermark needs to count."""
 SLOW_US = 1_000_000
+SEVERAL_REASSIGNMENTS = {
+    "running": "Reassignments of {:,} partitions are still running.",
+    "complete": "Reassignments changed the replicas of {:,} partitions.",
+    "cancelled": "The reassignments of {:,} partitions were cancelled.",
+}
 
 
 class Finding(NamedTuple):
@@ -85,7 +91,9 @@ class Findings:
             self._repeats(),
             self._skews(),
             self._lags(),
+            self._reassignments(),
             self._failovers(),
+            self._added_brokers(),
             self._rebalances(),
             self._slow_sends(),
             self._replicas(),
@@ -111,6 +119,21 @@ class Findings:
             voters = {event.node for event in self.run.trace.of("quorum_role")}
             call = call_of("Election") if len(voters) > 1 else ""
             yield Finding("No record has been written yet.", call)
+
+    def verdict(self) -> Iterator[Finding]:
+        """Whether records were lost, if a broker has died. A reader asks that even if none was."""
+        brokers = {host.name for host in self.run.sim.servers.values() if host.address}
+        if not any(event.node in brokers for event in self.run.trace.of("killed", "crashed")):
+            return
+        yield from self._losses()
+        writes = [send.write for send in self.sends if send.write]
+        has_promised = any(each.outcome == "acknowledged" and each.acks != 0 for each in writes)
+        if not has_promised or any(each.lost for each in writes):
+            return
+        if any(map(self._is_vacant, self.run.partitions)):  # the next leader's log decides
+            yield Finding("No acknowledged record is known to be lost so far.", "")
+        else:
+            yield Finding("No acknowledged record is lost.", "")
 
     # --- records ---
     def _losses(self) -> Iterator[Finding]:
@@ -338,6 +361,34 @@ class Findings:
             sentence += f", in one of {len(outages)} outages"
         yield self._about_leader(partition, sentence)
 
+    def _reassignments(self) -> Iterator[Finding]:
+        """A finding for each state, such as "running", that a partition's last reassignment has."""
+        by_state: dict[str, dict[Partition, Reassignment]] = defaultdict(dict)
+        for partition in self.run.partitions:
+            for last in reassignments_of(partition, self.run.last)[-1:]:
+                by_state[last.state][partition] = last
+        for state, words in SEVERAL_REASSIGNMENTS.items():
+            if len(alike := by_state[state]) > 1:
+                yield Finding(words.format(len(alike)), call_of("Cluster"))
+            elif alike:
+                ((partition, last),) = alike.items()
+                is_written = partition in self.run.account.writes.by_partition
+                call = self._in("Replication", partition) if is_written else call_of("Cluster")
+                yield Finding(sentence_of(last.words(partition.name)), call)
+
+    def _added_brokers(self) -> Iterator[Finding]:
+        if added := list(self.run.history.added):
+            was, has = ("was", "has") if len(added) == 1 else ("were", "have")
+            count = sum(
+                name in each.assigned.last for each in self.run.partitions for name in added
+            )
+            words = f"{brokers_text(added)} {was} added"
+            if count:
+                words += f", and {has} {counted(count, 'replica')} of these partitions"
+            elif self.topics:
+                words += f", but {has} no replica of these partitions"
+            yield Finding(sentence_of(words), call_of("Cluster"))
+
     def _replicas(self) -> Iterator[Finding]:
         for partition in self.run.partitions:
             log = partition.log_at(self.run.last)
@@ -409,12 +460,21 @@ def partitions_of(sends: list[Send]) -> Counter[Partition]:
 
 
 def has_moved(partition: Partition) -> bool:
-    """Whether a partition has changed from one leader to another. A deletion is no such change."""
-    return any(old and new for (_, old), (_, new) in pairwise(partition.leader))
+    """Whether a partition has got another leader, but not by a deletion or a reassignment."""
+    changes = pairwise(partition.leader)
+    return any(new and old in partition.assigned.at(moment) for (_, old), (moment, new) in changes)
 
 
 def out_of_sync(partition: Partition) -> list[str]:
-    """The brokers that have a log of this partition in the end, but are not in its ISR."""
+    """The brokers that have a replica in the end, but are not in the ISR. New ones do not count."""
     isr = partition.isr.last if partition.leader.last else []  # it may have been deleted
-    holders = [broker for broker in partition.replicas if partition.logs[broker].end.last >= 0]
-    return [broker for broker in holders if isr and broker not in isr]
+    fine = {*isr}
+    for last in reassignments_of(partition, NOT_YET)[-1:]:
+        if last.state == "running":
+            fine.update(last.added)
+        elif last.state == "complete" and last.ended > partition.isr.since(NOT_YET):
+            fine.update(partition.decided_isr.last)  # the leader has yet to hear of it
+    holders = [
+        name for name in sorted(partition.assigned.last) if partition.logs[name].end.last >= 0
+    ]
+    return [broker for broker in holders if isr and broker not in fine]

@@ -30,6 +30,7 @@ class Overview(View, files="overview"):
         Overview(sim)
 
     A notebook cell that ends with `sim` shows the same. Each finding names the view that draws it.
+    After a broker's death, a further line may say whether an acknowledged record was lost.
     The lag counts the offsets from a reader's position to the high watermark.
     """
 
@@ -61,6 +62,7 @@ class Overview(View, files="overview"):
         findings = Findings(logs, readers_of(logs), self._sends)
         scene, note = scene_of(findings)
         chosen = [*islice(findings, MOST_FINDINGS)] or [*islice(findings.plain(), MOST_FINDINGS)]
+        chosen += [each for each in findings.verdict() if each not in chosen]
         views = sorted({call.partition("(")[0] for _, call in chosen if call})
         return {
             "scene": scene,

@@ -9,10 +9,11 @@ from minikafka.node import MS
 from minikafka.record.batch import read_header
 from minikafka.simulator.account.sends import Write
 from minikafka.viz.shared.labels import NEW_TIMESTAMP, records_text
+from minikafka.viz.shared.reassignments import brokers_text
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, Replicas
 from minikafka.viz.views.replica_logs.scene import Scene
-from minikafka.viz.views.run import left_out, settings_text
+from minikafka.viz.views.run import left_out, sentence_of, settings_text
 
 USUAL = {"min.insync.replicas": "1", "unclean.leader.election.enable": "false"}
 
@@ -53,11 +54,12 @@ class SmallPrint:
         yield from sorted(self.replicas.notes)
         yield left_out(
             partition=len(self.run.partitions) - 1,
-            replica=len(self.partition.logs) - len(scene["logs"]),
+            replica=len(self.partition.logs.keys() - scene["logs"].keys()),
             producer=0 if scene["is_long"] else scene["producers"] - 1,
         )
         if len(self.run.partitions) > 1:
             yield "Choose with topic= and partition=."
+        yield from self._added_brokers()
         if self.focus.transaction:
             yield "A read_committed consumer also waits for the end of the transaction."
         if scene.get("has_outside") and any(each.outcome is None for each in self.replicas.writes):
@@ -67,6 +69,16 @@ class SmallPrint:
             yield f"{records_text(unsent)} never left the producer."
         if self.is_fast and len(self.partition.logs) > 1:
             yield FAST_FAILOVER
+
+    def _added_brokers(self) -> Iterator[str]:
+        names = {host.name for host in self.replicas.hosts}
+        moments = self.run.history.added
+        if added := [name for name in moments if name in names and moments[name] in self.run.span]:
+            is_one = len(added) == 1
+            words = f"{brokers_text(added)} {'was' if is_one else 'were'} added to the cluster"
+            if self.partition.logs.keys().isdisjoint(added) and not self.replicas.moves:
+                words += f", but {'has' if is_one else 'have'} no replica of this partition"
+            yield sentence_of(words)
 
     def timeouts_us(self) -> dict[str, int]:
         """How long a broker may be silent ("session"), and a follower may be behind ("lag")."""

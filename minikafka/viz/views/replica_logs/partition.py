@@ -12,6 +12,8 @@ from typing import Any
 
 from minikafka.simulator.account.history import NOT_YET, Partition, Timeline, cluster_of
 from minikafka.simulator.account.sends import Write
+from minikafka.viz.shared.reassignments import reassignments_of
+from minikafka.viz.views.replica_logs.moves import move_of
 from minikafka.viz.views.replica_logs.scene import Milestone, Milestones
 from minikafka.viz.views.run import Run, first_moment
 
@@ -36,6 +38,11 @@ class Replicas:
         self.writes.sort(key=departure_of)
         self._keep_one_topic()
         self.life = range(self.created, self.run.last + 1)  # of the topic
+        self.moves = [
+            move_of(partition, each)
+            for each in reassignments_of(partition, self.run.last)
+            if each.began in self.life
+        ]
         self.milestones = {write: self.milestones_of(write) for write in self.writes}
 
     def _keep_one_topic(self) -> None:
@@ -112,8 +119,9 @@ class Replicas:
         return history.moment_at(history.time_of(moment))
 
     def has_moved_on(self, write: Write) -> bool:
-        """Whether a fault, another write or another leader has come after this write."""
+        """Whether a fault, a reassignment, another write or leader has come after this write."""
         moments = [*map(departure_of, self.writes), *self.changes(self.partition.leader)]
+        moments += [move["ended"] or self.run.last for move in self.moves]
         for moment, fault in self.run.events(*HARMS):
             if moment > _last_seen(write) and fault.node in self.partition.logs:
                 return True

@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import groupby, permutations
+from operator import itemgetter
 from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
 
 from minikafka.record.batch import batches, read_header
@@ -20,6 +21,7 @@ from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import LIFE
 from minikafka.viz.views.replica_logs import amounts as amounts
+from minikafka.viz.views.replica_logs.moves import Move, decided_isrs, leaders_with
 from minikafka.viz.views.run import Texts, first_few, texts_of
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.types import uuid_text
@@ -152,6 +154,9 @@ class Scene(TypedDict):
     vacant: int | None  # since when the last leader has not led; None if it still leads
     unclean: list[int]  # when a leader has taken over without all committed records
     isr: Rows[list[str]]
+    moves: NotRequired[list[Move]]  # its reassignments; without one, the next two are missing too
+    assigned: NotRequired[Rows[list[str]]]  # the brokers that should have a replica
+    added: NotRequired[Rows[str]]  # when each drawn broker was added to the running cluster
     minimum: NotRequired[int]  # min.insync.replicas in the end
     faults: list[Fault]
     voters: list[str]  # the nodes of the controller quorum
@@ -193,8 +198,10 @@ class Excerpt:
 
     def scene(self) -> Scene:
         """Build the scene. Each part adds the moments that it mentions to `times`."""
-        leaders = self._rows(self.partition.leader, since=self.life.start)
+        moves = self.replicas.moves
+        leaders = self._rows(leaders_with(self.partition, moves), since=self.life.start)
         brokers = [name for _, name in leaders]
+        brokers += self.partition.assigned.at(self.run.last) if moves else []
         brokers = first_few([*brokers, *self.partition.logs], MOST_REPLICAS)
         logs = {name: self.partition.logs[name] for name in sorted(brokers)}
         nodes = {host.name for host in self.replicas.hosts}
@@ -208,6 +215,11 @@ class Excerpt:
         network = self.run.sim.network
         place = network.place(self.focus.producer)
         links = permutations([place, *logs], 2)
+        assigned = self._rows(self.partition.assigned if moves else [])
+        added = self._rows((at, name) for name, at in self.history.added.items() if name in logs)
+        for move in moves:
+            self._timed(move["began"])
+            self._timed(move["ended"] or move["began"])
 
         scene = Scene(
             name=self.partition.name,
@@ -234,9 +246,11 @@ class Excerpt:
             stretches={name: list(amounts.stretches_of(self.replicas, name)) for name in logs},
             deletions=deletions,
             leaders=leaders,
-            vacant=self.partition.vacant_since(self.run.last),
+            vacant=self._vacant_since(leaders[-1][1]),
             unclean=[moment for moment, _ in leaders if self._is_unclean(moment)],
-            isr=self._rows(self._isr()),
+            isr=self._rows(
+                sorted([*self._isr(), *decided_isrs(self.partition, moves)], key=itemgetter(0))
+            ),
             faults=list(self._faults(nodes)),
             voters=sorted(nodes.intersection(self._voters())),
             latencies_us={">".join(link): network.latency_us(*link) for link in links},
@@ -253,6 +267,8 @@ class Excerpt:
         )
         if any(write.producer in self.run.account.outside for write in self.replicas.writes):
             scene["has_outside"] = True
+        if moves:
+            scene.update({"moves": moves, "assigned": assigned, "added": added})
         return scene
 
     def _first_shown(self, place: int, count: int) -> int:
@@ -398,10 +414,15 @@ class Excerpt:
         A log is unknown from a power failure until the broker has read it again.
         """
         state = Timeline("")
-        for moment, event in self.run.events_so_far(*CUTTING, "crashed", "replica_removed"):
+        end = self.partition.logs[broker].end
+        kinds = *CUTTING, "crashed", "replica_removed", "stray"
+        for moment, event in self.run.events_so_far(*kinds):
             if event.node != broker:
                 continue
-            if event.kind == "crashed":
+            if event.kind == "stray":  # its replica has moved away while it was down
+                if end.since(moment) == moment:
+                    state.set(moment, "removed")
+            elif event.kind == "crashed":
                 if state.last == "there":
                     state.set(moment, "unknown")
             elif self.history.partition_of(event.what) is self.partition:
@@ -439,12 +460,19 @@ class Excerpt:
             )
 
     # --- the cluster ---
+    def _vacant_since(self, drawn_leader: str) -> int | None:
+        """As in the history, but a successor that is drawn before it serves leaves no vacancy."""
+        partition, last = self.partition, self.run.last
+        if partition.leader.at(last) != drawn_leader == partition.elected.at(last):
+            return None
+        return partition.vacant_since(last)
+
     def _is_unclean(self, moment: int) -> bool:
         """Whether the new leader at a moment was out of sync, and lacks committed records."""
         partition = self.partition
         old = partition.leader.at(moment - 1)
         new = partition.leader.at(moment)
-        if new in partition.isr.at(moment - 1):
+        if new == old or new in partition.isr.at(moment - 1):
             return False
         committed = partition.logs[old].high_watermark.at(moment)
         return partition.logs[new].end.at(moment) < committed
@@ -461,6 +489,8 @@ class Excerpt:
             is_prompt = self.history.time_of(max(0, event.cause)) == event.time
             if is_prompt and moment not in takeovers:
                 moment = event.cause
+            if self.replicas.moves:  # a leader may hear late that a replica is gone
+                isr = [name for name in isr if name in self.partition.assigned.at(moment)]
             yield moment, isr
 
     def _faults(self, nodes: set[str]) -> Iterator[Fault]:

@@ -9,7 +9,17 @@ import { Picture } from "../../widgets/drawing.js";
 import { View } from "../view.js";
 import { between, straightArrow } from "../view.shapes.js";
 import { tallestProducer } from "./three_logs.producer.js";
-import { harmOf, hasReplica, isCut, isVacant, JUST, leaderAt, momentBefore, timeOf } from "./three_logs.state.js";
+import {
+  harmOf,
+  hasReplica,
+  isAssigned,
+  isCut,
+  isVacant,
+  JUST,
+  leaderAt,
+  momentBefore,
+  timeOf,
+} from "./three_logs.state.js";
 
 const WIDE_FROM = 640; // from this width on, the producer stands beside the logs
 const ROOMY_FROM = 760;
@@ -27,13 +37,17 @@ const DETOUR = 20;
 export const REQUESTS = -10; // the shifts that keep the two directions of the producer's link apart
 export const ANSWERS = 10;
 
-// The brokers by rack and id. If there is a `middle` one, the others stand around it.
-function rowsOf({ logs, racks }, middle) {
+// The brokers by rack and id. If there is a `middle` one, those that have a replica in the end stand around it.
+function rowsOf(run, middle) {
+  const { logs, racks } = run;
   const placeOf = name => `${middle ? "" : (racks[name] ?? "")} ${name.padStart(64)}`;
   const brokers = Object.keys(logs).filter(name => name !== middle);
   brokers.sort((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
-  if (logs[middle]) brokers.splice(brokers.length >> 1, 0, middle);
-  return brokers;
+  if (!logs[middle]) return brokers;
+  const holders = brokers.filter(name => isAssigned(run, name, run.end));
+  const others = brokers.filter(name => !holders.includes(name));
+  holders.splice(holders.length >> 1, 0, middle);
+  return [...others, ...holders];
 }
 
 function wayShareOf(run, middle) {

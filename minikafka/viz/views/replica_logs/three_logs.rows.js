@@ -5,10 +5,13 @@ import { crack, cross, crown, DEAD, GROUNDS, timerRing } from "../../widgets/gly
 import { valueAt } from "../../instruments/theatre/theatre.state.js";
 import { between, CENTRED, clipped, duration, recordAt, shortNames, smooth } from "../view.shapes.js";
 import { drawBar } from "./three_logs.bars.js";
+import { isCatchingUp, outsiderRoles } from "./three_logs.moves.js";
 import {
   cellsAt,
   harmOf,
   hasReplica,
+  isAssigned,
+  isCut,
   isCutOff,
   isInSync,
   isUnknown,
@@ -40,6 +43,21 @@ function leaderRoles({ run, moment, leader }) {
   if (isVacant(run, moment)) return ["no longer leads", "last leader"];
   if (recovery) return [`leads, ${recovery}`, "leader"];
   return run.leaders[1]?.[0] <= moment ? ["new leader", "leader"] : ["leader"];
+}
+
+// Whether a follower is not in sync because of a reassignment, and not of a fault.
+function isExcused({ run, moment, leader }, name) {
+  const harm = harmOf(run, name, moment);
+  if (name === leader) return false;
+  if (!isAssigned(run, name, moment)) return !harm || harm === "stopped";
+  return !harm && !isCut(run, name, leader, moment) && isCatchingUp(run, name, moment);
+}
+
+function rolesOf(p, name, usual) {
+  if (name === p.leader) return leaderRoles(p);
+  if (!isAssigned(p.run, name, p.moment)) return outsiderRoles(p.run, name, p.moment);
+  if (!isExcused(p, name)) return followerRoles(p, name, usual);
+  return p.follows(name) ? ["new, catching up", "catching up", "new"] : ["new replica", "new"];
 }
 
 function followerRoles({ run, moment }, name, usual) {
@@ -138,7 +156,7 @@ function drawNames(p, name, leads, colour, usual) {
   const [left, y] = [p.left, p.yOf(name)];
   const indent = leads ? LABEL.afterCrown : LABEL.inset;
   const room = p.logLeft - left - 2;
-  const roles = name === p.leader ? leaderRoles(p) : followerRoles(p, name, usual);
+  const roles = rolesOf(p, name, usual);
   if (leads && !p.progressOf("takeover")) crown(p, left + CROWN.inset, y + CROWN.drop);
   p.text(left + LABEL.inset, y - LABEL.nameRise, clipped(who(name), room - LABEL.inset, 14, true), "ink", 14, {
     bold: 1,
@@ -151,8 +169,9 @@ export function drawBroker(p, name, isNew, usual = ["follower"]) {
   const { run, moment } = p;
   const harm = harmOf(run, name, moment);
   const leads = name === p.leader && !harm && !isVacant(run, moment);
-  const isOut = harm || !isInSync(run, name, moment);
-  const outline = leads ? LEADING : FOLLOWING;
+  const isOut = (harm || !isInSync(run, name, moment)) && !isExcused(p, name);
+  const following = isAssigned(run, name, moment) ? FOLLOWING : GROUNDS.gone;
+  const outline = leads ? LEADING : following;
   const colour = isOut ? "lost-text" : "ink-2";
   drawBox(p, p.yOf(name), harm, isOut ? DEAD : outline);
   drawNames(p, name, leads, leads ? "rule-text" : colour, usual);

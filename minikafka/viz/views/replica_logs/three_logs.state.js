@@ -16,9 +16,14 @@ export const peersOf = (run, broker) => Object.keys(run.logs).filter(name => nam
 export const isServer = (run, name) => [...Object.keys(run.logs), ...run.voters].includes(name);
 export const isInSync = (run, broker, moment) => valueAt(run.isr, moment, [broker]).includes(broker);
 export const isUnknown = (run, broker, moment) => valueAt(run.states[broker], moment) === "unknown";
-export const hasReplica = (run, broker, moment) =>
-  isInSync(run, broker, moment) ||
-  valueAt(run.states[broker], moment, isInSync(run, broker, run.leaders[0][0]) || "removed") !== "removed";
+// Only a reassignment can make this false.
+export const isAssigned = (run, broker, moment) => valueAt(run.assigned ?? [], moment, [broker]).includes(broker);
+
+export function hasReplica(run, broker, moment) {
+  if (run.assigned) return isAssigned(run, broker, moment);
+  const state = valueAt(run.states[broker], moment, isInSync(run, broker, run.leaders[0][0]) || "removed");
+  return isInSync(run, broker, moment) || state !== "removed";
+}
 
 export function grouped(rows, keyOf) {
   const groups = new Map(rows.map(row => [keyOf(row), []]));
@@ -38,7 +43,7 @@ export const isHeld = (run, from, to, moment) => lastFault(run, moment, from, to
 export const isCut = (run, one, other, moment) => isHeld(run, one, other, moment) || isHeld(run, other, one, moment);
 
 export function isCutOff(run, broker, moment) {
-  const others = peersOf(run, broker);
+  const others = peersOf(run, broker).filter(name => isAssigned(run, name, moment));
   return others.length > 0 && others.every(other => isCut(run, broker, other, moment));
 }
 

@@ -2,6 +2,7 @@
 
 import { plural } from "../../widgets/drawing.js";
 import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { isPlanned, lastMoveOf } from "../replica_logs/three_logs.moves.js";
 import {
   harmOf,
   hasReplica,
@@ -101,25 +102,32 @@ function outcomeOf(facts, name) {
   return [[committed ?? run.end, `the high watermark ${moving}`], answer];
 }
 
-// The outcome and the changes of the ISR, in the order in which they have happened.
+const troublesOf = run => isrMoves(run).filter(each => !isPlanned(run, each));
+
+// The outcome, the last reassignment and the other changes of the ISR, in the order in which they have happened.
 export function summaryOf(facts) {
   const { run, write, original, isHeldUp, after } = facts;
   const moved = new Set();
-  const moves = isrMoves(run).map(({ moment, name, joins }, _, all) => {
+  const moves = troublesOf(run).map(({ moment, name, joins }, _, all) => {
     const hasLeft = moved.has(name);
     moved.add(name);
     const harm = !joins && all.some(each => each.joins) && harmOf(run, name, moment); // the picture no longer shows it
     const verb = joins && hasLeft ? "rejoined" : `${joins ? "joined" : "left"} the in-sync replicas`;
     return { moment, names: [harm ? `${who(name)} (${harm})` : name], verb: [verb] };
   });
-  const isPlain = original && !moves.length && !write.lost && !write.refused;
-  const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(([moment, words]) => ({ moment, words }));
+  const partOf = ([moment, words]) => ({ moment, words });
+  const reassigned = [lastMoveOf(run)].filter(Boolean).map(partOf);
+  const isPlain = original && !moves.length && !reassigned.length && !write.lost && !write.refused;
+  const outcome = outcomeOf(facts, isPlain ? itOf(write) : named(write)).map(partOf);
   const arrival = isHeldUp && `${named(write)} reached the leader’s log only ${after(original.since)}`;
   if (isPlain) return sentences(arrival, copyingOf(facts), ...outcome.map(each => each.words));
-  const parts = inOrder([...moves, ...outcome]);
+  const parts = inOrder([...moves, ...reassigned, ...outcome]);
   if (parts.length > 4)
-    return sentences(...outcome.map(each => each.words), "the in-sync replicas changed several times");
-  const later = parts.findLastIndex(each => !each.verb) + 1;
+    return sentences(
+      ...[...outcome, ...reassigned].map(each => each.words),
+      "the in-sync replicas changed several times",
+    );
+  const later = parts.findLastIndex(each => outcome.includes(each)) + 1;
   return sentences(...parts.map(({ words }, i) => (i === later ? `later, ${words}` : words)));
 }
 
@@ -128,7 +136,7 @@ export function stateOf(run) {
   const { lost, refused, waiting } = run.totals;
   const replicas = Object.keys(run.logs).filter(name => hasReplica(run, name, run.end));
   const inSync = replicas.filter(name => isInSync(run, name, run.end));
-  const leavings = isrMoves(run).filter(each => !each.joins);
+  const leavings = troublesOf(run).filter(each => !each.joins);
   const names = [...new Set(leavings.map(each => each.name))].sort();
   const often = leavings.length > names.length ? `, ${leavings.length} times in all` : "";
   const leader = leaderAt(run, run.end);
@@ -144,5 +152,5 @@ export function stateOf(run) {
   const state = isLeaderless
     ? `${who(leader)} has failed, and nobody has taken over`
     : `the high watermark is now ${high}, with ${inSync.length} of ${plural(replicas.length, "replica")} in sync`;
-  return sentences(state, findings.find(Boolean));
+  return sentences(state, lastMoveOf(run)?.[1], findings.find(Boolean));
 }

@@ -7,6 +7,7 @@ from typing import Any
 
 import traitlets
 
+from minikafka.simulator.account.history import NOT_YET
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.three_logs import Choice, Plan, ThreeLogs, shop
@@ -23,8 +24,9 @@ class Replication(ThreeLogs, files="replication"):
         Replication(delay_ms=200)
 
     `Replication(sim)` follows one batch of your own run: the first that was refused or lost, or the
-    one at which the ISR changed, or else the last. `topic`, `partition`, `since_ms` and `until_ms`
-    overrule that. If the run has gone on after that batch, the picture shows its last state.
+    one at which the ISR changed or a reassignment began, or else the last. `topic`, `partition`,
+    `since_ms` and `until_ms` overrule that. If the run has gone on after that batch, the picture
+    shows its last state.
 
     In the built-in story, `delay_ms` is how long a message to or from the second follower takes:
     20, 50, 100 or 200. `offset` is that of the order in the picture, from 1 to 4. `kafka` is a
@@ -69,7 +71,7 @@ class Replication(ThreeLogs, files="replication"):
         return f"Replication(offset {self.offset}, delay_ms={self.delay_ms})"
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
-        """The write to draw: a lost or refused one, one at a change of the ISR, or the last.
+        """The write to draw: a lost or refused one, one at a change of the replicas, or the last.
 
         Raises `Missing` if nothing was sent in the span.
         """
@@ -81,6 +83,10 @@ class Replication(ThreeLogs, files="replication"):
         for replicas in ranked:
             for moment in replicas.changes(replicas.partition.isr):
                 return replicas, replicas.unanswered_at(moment)
+        for replicas in ranked:
+            for move in replicas.moves:
+                if (move["ended"] or NOT_YET) > replicas.run.before:
+                    return replicas, replicas.unanswered_at(move["began"])
         for replicas in ranked:
             write = replicas.writes[-1]
             if write.attempts[-1].left > replicas.run.before:
