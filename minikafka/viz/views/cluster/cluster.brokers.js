@@ -15,6 +15,12 @@ const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["
 export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
 export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
 
+// An outline that closes in on something whose state has just changed.
+function closeIn(p, { x, y, wide }, tall, part, stroke) {
+  const by = 7 * (1 - part);
+  if (part) p.rect(x - by, y - by, wide + 2 * by, tall + 2 * by, { rx: 6 + by, fill: "none", stroke, stroke_width: 2 });
+}
+
 function stateWords({ fault, replicas, leaders }) {
   if (fault) return FAULT_WORDS[fault] ?? [fault, fault.slice(0, 3)];
   if (!replicas) return ["empty"];
@@ -32,6 +38,8 @@ export function drawBroker(p, layout, name, { broker, was, waited }) {
   const pad = Math.min(10, wide / 16);
   const look = broker.fault ? DEAD : { stroke: "edge", stroke_width: 1.2 };
   p.rect(x, 1, wide, layout.bottom, { rx: 8, fill: isDead(broker) ? "surface" : "raised", ...look });
+  if (broker.fault !== was.fault)
+    closeIn(p, { x, y: 1, wide }, layout.bottom, layout.part, broker.fault ? "lost" : "commit");
   const harm = layout.glide(Number(isDead(was)), Number(isDead(broker)));
   const isRoomy = wide > 85;
   if (harm && isRoomy) crack(p, x + wide, 8, 8 + 30 * harm);
@@ -44,7 +52,7 @@ export function drawBroker(p, layout, name, { broker, was, waited }) {
   const wordings = stateWords(broker);
   if (waited) wordings.unshift(`${wordings.at(0)}, ${duration(waited.us)}`);
   p.text(x + pad, 34, fitting(wordings, room, 11), broker.fault ? "lost-text" : "ink-2", 11);
-  if (waited && isRoomy) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.999, waited.us / waited.ofUs), "");
+  if (waited && isRoomy) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.98, waited.us / waited.ofUs), "");
 }
 
 // The x of each offset in a box of this row. Where logs have diverged, their ends are enlarged, so that they show.
@@ -132,6 +140,8 @@ export function drawReplicas(p, layout, row, reach) {
       fill: "surface",
     });
     if (replica.size < 0.9) continue;
+    if (row.before.replicas[broker]?.is_in_sync === !replica.is_in_sync)
+      closeIn(p, box, layout.tall, layout.part, replica.is_in_sync ? "commit" : "lost");
     drawLog(p, row, replica, box, scaleOf(row, reach, box));
     drawLabel(p, row, broker, box, layout.isNarrow);
   }

@@ -58,20 +58,19 @@ function wayIn({ layout }, row, y, x) {
 function drawWriting(p, frame, row, y) {
   const { layout, snapshot } = frame;
   const x = glidingX(frame, row, targetOf);
-  const hasCut = row.after.producers.some(name => isCut(snapshot, name, targetOf(row)));
+  const hasCut = row.producers.some(name => isCut(snapshot, name, targetOf(row)));
   if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isDead(snapshot.brokers[targetOf(row)]));
   if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
 }
 
 export function drawProducers(p, frame) {
   const { layout, rows } = frame;
-  const producersOf = row => (layout.part ? row.after : row).producers;
-  const spans = spansOf(rows, row => [...producersOf(row)].sort().join("\n"));
+  const spans = spansOf(rows, row => [...row.producers].sort().join("\n"));
   const wide = layout.left - PRODUCER.gap;
   const names = shortNames(frame.film.producers, layout.isNarrow ? p.width / 3 : wide - 10, 11);
   for (const { row: first, from, to } of spans) {
     const y = (layout.topOf(from) + layout.topOf(to) + layout.tall) / 2;
-    const [own, ...others] = producersOf(first);
+    const [own, ...others] = first.producers;
     const name = names[frame.film.producers.indexOf(own)];
     const more = others.length ? `+${others.length} more` : "";
     for (const row of rows.filter(({ index }) => from <= index && index <= to)) {
@@ -136,7 +135,7 @@ function drawMember(p, layout, from, to, label) {
   const [old, now] = [edgesOf(from, to), edgesOf(to, from)];
   const [first, last] = [0, 1].map(edge => layout.topOf(layout.glide(old[edge], now[edge])));
   const tall = last - first - (layout.pitch - layout.tall) + 4;
-  const { reader } = layout.part && to ? to.row.after : (from ?? to).row.before;
+  const { reader } = to && layout.part ? to.row : (from ?? to).row.before;
   const left = readersLeft(layout);
   if (tall <= 0) return;
   p.rect(left, first - 2, p.width - left - 1, tall, {
@@ -144,7 +143,7 @@ function drawMember(p, layout, from, to, label) {
     ...whoLook(reader.colour),
     ...(!reader.is_active && DEAD),
   });
-  if (tall > layout.tall / 2) p.text(left + READER.pad, first + 15, label, "ink", 12, { bold: 1 });
+  if (tall > layout.tall) p.text(left + READER.pad, first + 15, label, "ink", 12, { bold: 1 });
 }
 
 export function drawReaders(p, frame) {

@@ -64,7 +64,7 @@ function replicaAt(before, after, part) {
     return { ...before, end, trips: [], size: 1, deleting: after.truncated - before.truncated, was: before.end };
   }
   const { value: end, trips } = growth(before.end, after.end, part);
-  const state = part < 0.5 ? before : after;
+  const state = part ? after : before;
   return { ...state, end, trips, size: 1, shared: state.shared < state.end ? Math.min(end, state.shared) : end };
 }
 
@@ -73,7 +73,7 @@ export function rowAt(before, after, part) {
   const brokers = Object.keys({ ...before.replicas, ...after.replicas });
   const entries = brokers.map(name => [name, replicaAt(before.replicas[name], after.replicas[name], part)]);
   const replicas = Object.fromEntries(entries.filter(([, replica]) => replica.size));
-  const state = part < 0.5 ? before : after;
+  const state = part ? after : before;
   const copied = Math.min(...entries.filter(([, it]) => it.is_in_sync).map(([, it]) => it.end));
   const high = part ? Math.min(after.high_watermark, Math.max(before.high_watermark, copied)) : before.high_watermark;
   const offset = before.reader?.offset ?? state.reader?.offset;

@@ -55,13 +55,18 @@ function drawHeadings(p, { layout, rows }) {
 }
 
 // The members without a partition stand below the others.
-function drawIdle(p, { layout, snapshot: { idle } }, y) {
+function drawIdle(p, { layout, snapshot: { idle } }, { step }, y) {
   if (!idle.length) return;
   const left = layout.isNarrow ? p.width / 2 : readersLeft(layout);
   const room = p.width - left - 10;
   const wordings = idle.length > 1 ? [`${idle.length} idle`] : [`${idle[0].name}: idle`, "1 idle"];
-  p.rect(left, y, p.width - left - 1, 18, { rx: 6, ...whoLook(idle.length > 1 ? 0 : idle[0].colour), fill: "surface" });
-  p.text(left + 6, y + 13, fitting(wordings, room, 11), "ink", 11);
+  const size = layout.glide(Number(step.snapshot.idle.length === idle.length), 1);
+  p.rect(left, y, (p.width - left - 1) * size, 18, {
+    rx: 6,
+    ...whoLook(idle.length > 1 ? 0 : idle[0].colour),
+    fill: "surface",
+  });
+  p.text(left + 6, y + 13, fitting(wordings, room * size, 11), "ink", 11);
 }
 
 // Each entry has its words, its symbol, and whether the frame shows that.
@@ -121,7 +126,7 @@ export function pictureOf(_, width, moment, film) {
   drawHeadings(p, frame);
   const legendEnd = drawLegend(p, frame);
   const idleTop = layout.isNarrow && film.readers.length ? legendEnd + 2 : layout.bottom + 3;
-  drawIdle(p, frame, idleTop);
+  drawIdle(p, frame, moment, idleTop);
   for (const row of frame.rows) drawRecords(p, frame, row);
   p.height = Math.max(legendEnd, idleTop + FOOT - 4);
   return p;

@@ -114,7 +114,7 @@ class Toy:
                 key=lambda it: (self._is_dead(it[1]), load[it[1]], states[it[0]].leader == it[1]),
             )
             replicas = states.pop(index).replicas
-            moves["orders", index] = [target if it == source else it for it in replicas]
+            moves["orders", index] = [target, *(it for it in replicas if it != source)]
             load[source] -= 1
         self._admin.reassign_partitions(moves)
         self._settle(lambda: all(set(self._states()[i].isr) >= {target} for _, i in moves))
