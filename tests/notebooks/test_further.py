@@ -84,7 +84,7 @@ def words_of(drawing):
         ("21", "PLAIN inside TLS", r"read: user \?; password \?; topic \?; record \?"),
         ("21", "eavesdropper.example", "certificate is not valid for '127.0.0.1'"),
         ("21", "TOPICS =", "alice: (.* written; ){2}salaries refused\n.*\nroot: (.* written){3}\n"),
-        ("22", "A new broker joins", "Broker 5 has joined, but is empty"),
+        ("22", "A new broker joins", "Broker 5 has joined, .*Kafka moves no.* by itself"),
     ],
 )
 def test_a_stored_cell_shows_what_its_text_says(chapter, code, words):
