@@ -122,6 +122,15 @@ def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
     assert "lost" not in str([frame["shapes"] for frame in frames])
     assert any(texts_in(frame, "orders-0: copying") for frame in frames)
 
+    sim.broker_hosts()[0].close()
+    sim.run(1_000)
+    view = Cluster(sim, since_ms=since_ms)
+    assert view.text() == (
+        "After the reassignment, all replicas are in sync. "
+        "Broker 1 is out of service, and without a replica here."
+    )
+    assert "lost" not in str([frame["shapes"] for frame in frames_of(view)])
+
 
 def test_a_record_reaches_the_leader_before_the_follower_and_the_reader():
     sim, _ = shop([1, 2])

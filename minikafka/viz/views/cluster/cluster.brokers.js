@@ -9,10 +9,13 @@ const LEAST_CELLS = 8; // a short log does not fill its box
 const LEAST_BAR = 20; // a narrower box has no room for its end offset
 const TAIL = 0.4; // the least share of a bar for the part in which two logs differ
 const PAD = 6;
+const ROOMY = 85; // the least width of a column with room for symbols beside its name
 const LOST = { fill: "lost-soft", stroke: "lost", stroke_width: 1.2 };
 const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["partly cut off", "a cut link", "cut"] };
 
 export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
+// To stop a broker that has given up its replicas is the way to retire it.
+const hasFailed = ({ fault, replicas }) => Boolean(fault) && (fault !== "stopped" || replicas > 0);
 export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
 
 // An outline that closes in on something whose state has just changed.
@@ -24,35 +27,32 @@ function closeIn(p, { x, y, wide }, tall, part, stroke) {
 function stateWords({ fault, replicas, leaders }) {
   if (fault) return FAULT_WORDS[fault] ?? [fault, fault.slice(0, 3)];
   if (!replicas) return ["empty"];
-  return [
-    `leads ${leaders}, follows ${replicas - leaders}`,
-    `leads ${leaders} of ${replicas}`,
-    `leads ${leaders}`,
-    `${leaders} of ${replicas}`,
-  ];
+  return [`leads ${leaders}, follows ${replicas - leaders}`, `leads ${leaders}`];
+}
+
+function drawColumn(p, layout, { x, wide }, broker, was) {
+  const look = hasFailed(broker) ? DEAD : { stroke: "edge", stroke_width: 1.2, ...(broker.fault && GROUNDS.gone) };
+  p.rect(x, 1, wide, layout.bottom, { rx: 8, ...look, fill: isDead(broker) ? "surface" : "raised" });
+  if (broker.fault !== was.fault)
+    closeIn(p, { x, y: 1, wide }, layout.bottom, layout.part, hasFailed(broker) ? "lost" : "edge");
+  if (wide < ROOMY || !hasFailed(broker)) return;
+  if (isDead(broker)) crack(p, x + wide, 8, 8 + 30 * layout.glide(Number(isDead(was)), 1));
+  else if (broker.fault.includes("cut")) cut(p, x + wide - 1, 14);
 }
 
 // `waited` is how long a broker has been silent, and how long it will be until the cluster reacts.
 export function drawBroker(p, layout, name, { broker, was, waited }) {
   const { x, wide } = layout.columns[name];
-  const pad = Math.min(10, wide / 16);
-  const look = broker.fault ? DEAD : { stroke: "edge", stroke_width: 1.2 };
-  p.rect(x, 1, wide, layout.bottom, { rx: 8, fill: isDead(broker) ? "surface" : "raised", ...look });
-  if (broker.fault !== was.fault)
-    closeIn(p, { x, y: 1, wide }, layout.bottom, layout.part, broker.fault ? "lost" : "commit");
-  const harm = layout.glide(Number(isDead(was)), Number(isDead(broker)));
-  const isRoomy = wide > 85;
-  if (harm && isRoomy) crack(p, x + wide, 8, 8 + 30 * harm);
-  else if (broker.fault.includes("cut") && isRoomy) cut(p, x + wide - 1, 14);
-
+  drawColumn(p, layout, { x, wide }, broker, was);
   const id = name.split("-").at(-1);
+  const pad = Math.min(10, wide / 16);
   const room = wide - 2 * pad;
   const size = wide > 120 ? 14 : 12;
   p.text(x + pad, 18, fitting([`broker ${id}`, id], room, size, true), "ink", size, { bold: 1 });
   const wordings = stateWords(broker);
-  if (waited) wordings.unshift(`${wordings.at(0)}, ${duration(waited.us)}`);
-  p.text(x + pad, 34, fitting(wordings, room, 11), broker.fault ? "lost-text" : "ink-2", 11);
-  if (waited && isRoomy) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.98, waited.us / waited.ofUs), "");
+  if (waited) wordings.unshift(`${wordings[0]}, ${duration(waited.us)}`);
+  p.text(x + pad, 34, fitting(wordings, room, 11), hasFailed(broker) ? "lost-text" : "ink-2", 11);
+  if (waited && wide >= ROOMY) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.98, waited.us / waited.ofUs), "");
 }
 
 // The x of each offset in a box of this row. Where logs have diverged, their ends are enlarged, so that they show.
@@ -114,11 +114,12 @@ function drawLabel(p, row, broker, box, isNarrow) {
   const indent = isLeader || replica.is_deposed ? 17 : 0;
   const room = box.wide - PAD - 2 - indent;
   const role = isLeader ? "leader" : "follower";
-  const plain = isNarrow ? [role] : [`${row.name} ${role}`, row.label(room, isLeader)];
+  const plain = isNarrow ? [role] : [`${row.name} ${role}`, row.label(room)];
   const wordings = special ? [`${row.name}: ${special[0]}`, ...special] : plain;
   const colour = isLeader ? "rule-text" : "ink-2";
-  const words = fitting(wordings, room, 11, isLeader);
-  p.text(box.x + PAD + indent, box.y + 15, words, trouble ? "lost-text" : colour, 11, { bold: isLeader });
+  const words = fitting(wordings, room, 11);
+  const bold = isLeader && textWidth(words, 11, true) <= room - 2;
+  p.text(box.x + PAD + indent, box.y + 15, words, trouble ? "lost-text" : colour, 11, { bold });
   if (replica.is_deposed) crown(p, box.x + PAD + 6, box.y + 11, "edge");
 }
 

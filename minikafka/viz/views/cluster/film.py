@@ -16,6 +16,7 @@ from typing import Any, NotRequired, TypedDict
 
 from minikafka.node import MS
 from minikafka.simulator.account.history import Partition
+from minikafka.viz.shared.reassignments import reassignments_of
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
@@ -85,11 +86,17 @@ class Replay:
         self.film = Film(
             opening=scene("flow", words.layout(self.first), self.first),
             scenes=[*self._scenes(sorted(told, key=lambda it: it.first))],
-            summary=words.summary(self.last, self.last.brokers.keys() - self._brokers_at_first()),
+            summary=self._summary(),
         )
 
-    def _brokers_at_first(self) -> set[str]:
-        return {node for node, it in self._past.faults.items() if it.at(self._begin) is not None}
+    def _summary(self) -> str:
+        added = [it for it in self.last.brokers if self._past.faults[it].at(self._begin) is None]
+        has_moved = any(
+            move.state == "complete" and move.ended > self._begin
+            for partition in self._past.partitions
+            for move in reassignments_of(partition, self._run.last)
+        )
+        return words.summary(self.last, added, has_moved)
 
     def _has_changed(self, partition: Partition) -> bool:
         """Whether the controller has changed a partition in the span, other than by creating it."""

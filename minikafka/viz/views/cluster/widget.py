@@ -37,7 +37,7 @@ class Cluster(StoryView, files="cluster"):
     `partition`, `since_ms` and `until_ms` choose a part of the run, and `group` the readers.
 
     While the simulator listens to real clients, the picture updates itself, until you `close` it.
-    With `since_ms` or `until_ms`, it replays that span instead.
+    With `since_ms`, `until_ms` or `partition`, it replays the run instead.
 
     `Cluster()` has a built-in story. `act` does what one of its four buttons does: "send", "kill",
     "broker" or "consumer".
@@ -165,6 +165,8 @@ class Cluster(StoryView, files="cluster"):
         with self.hold_sync():
             self.film = dict(film)
             self.note = selection.note
+            if not self.more:
+                self._forget_instrument()
         return True
 
     def open(self) -> None:

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 
+from minikafka.viz.shared.reassignments import brokers_text
 from minikafka.viz.views.cluster.snapshot import DEAD, Row, Snapshot
 from minikafka.viz.views.run import counted, duration, listed, paragraph
 
@@ -26,9 +27,7 @@ HAPPENS = {
 
 
 def brokers(names: Iterable[str]) -> str:
-    """The names of brokers as text, such as "broker 2" or "brokers 1 and 3"."""
-    ids = sorted({int(name.rpartition("-")[2]) for name in names})
-    return f"broker{'s' * (len(ids) > 1)} {listed(map(str, ids))}"
+    return brokers_text([*set(names)])
 
 
 def partitions(names: Iterable[str]) -> str:
@@ -63,18 +62,27 @@ def layout(snapshot: Snapshot) -> str:
     return f"{subject} {counted(len(rows), 'partition')}{spread * (len(sizes) == 1)}."
 
 
-def summary(snapshot: Snapshot, added: Collection[str] = ()) -> str:
-    """What matters most in a snapshot that has all rows. `added` names the new brokers."""
-    found = [*_harms(snapshot), *_remarks(snapshot, added)]
-    has_copies = any(len(row.replicas) > 1 for row in snapshot.rows)
-    if found:
+def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = False) -> str:
+    """What matters most in a snapshot that has all rows.
+
+    `added` names the new brokers, and `has_moved` says that a reassignment has changed a row.
+    """
+    if found := [*_harms(snapshot), *_remarks(snapshot, added)]:
         return _first(found)
-    return paragraph(layout(snapshot), "All replicas are in sync." * has_copies)
+    sentences = [layout(snapshot)]
+    if has_moved:
+        sentences = ["After the reassignment, all replicas are in sync."]
+    elif any(len(row.replicas) > 1 for row in snapshot.rows):
+        sentences.append("All replicas are in sync.")
+    if spare := [name for name, broker in snapshot.brokers.items() if broker.fault]:
+        what = "out of service, and without a replica here"
+        sentences.append(_about(spare, f"is {what}", f"are {what}"))
+    return paragraph(*sentences[-MOST_SENTENCES:])
 
 
 def _harms(snapshot: Snapshot) -> Iterator[str]:
     rows = snapshot.rows
-    faults = {name: broker.fault for name, broker in snapshot.brokers.items() if broker.fault}
+    faults = {name: it.fault for name, it in snapshot.brokers.items() if it.fault and it.replicas}
     if snapshot.lost:
         yield f"{counted(snapshot.lost, 'acknowledged record')} {_is(snapshot.lost)} lost."
     ahead = [(row, name) for row in rows for name, it in row.replicas.items() if it.shared < it.end]
@@ -90,7 +98,7 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         if led := [row.name for row in rows if row.leader in names]:
             rest = f", but no other broker has taken over {partitions(led)}"
         else:
-            rest = ", but every partition has a leader" * (bool(rows) and not orphans)
+            rest = ", but every partition has a leader" * (not orphans)
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
 
 
@@ -123,14 +131,28 @@ def _is(count: int) -> str:
     return "is" if count == 1 else "are"
 
 
-def _for_rows(pairs: Collection[tuple[str, str]], one: str, several: str) -> Iterator[str]:
-    """A sentence for each set of rows in these pairs of a broker and a row."""
+def _grouped(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+    """The words for some rows, with the brokers that these pairs join with exactly those rows."""
     rows_of = defaultdict(list)
     for broker, row in pairs:
         rows_of[broker].append(row)
-    for rows in dict.fromkeys(map(tuple, rows_of.values())):
-        names = [name for name in rows_of if tuple(rows_of[name]) == rows]
-        yield _about(names, f"{one} {partitions(rows)}", f"{several} {partitions(rows)}")
+    groups = defaultdict(list)
+    for broker, rows in sorted(rows_of.items()):
+        groups[partitions(rows)].append(broker)
+    return groups
+
+
+def _for_rows(pairs: Iterable[tuple[str, str]], one: str, several: str) -> Iterator[str]:
+    for rows, names in _grouped(pairs).items():
+        yield _about(names, f"{one} {rows}", f"{several} {rows}")
+
+
+def _replicas(pairs: Collection[tuple[str, str]], preposition: str) -> str:
+    """Replicas on their brokers, such as "orders-0 to broker 4, and orders-1 to broker 5"."""
+    groups = _grouped(pairs)
+    if len(groups) > MOST_SENTENCES:
+        groups = {counted(len(pairs), "replica"): [name for name, _ in pairs]}
+    return ", and ".join(f"{rows} {preposition} {brokers(it)}" for rows, it in groups.items())
 
 
 # --- two snapshots ---
@@ -199,11 +221,9 @@ def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
             elif replica.is_in_sync != old.replicas[name].is_in_sync:
                 found["in" if replica.is_in_sync else "out"].append((name, new.name))
     if found["gets"]:
-        names, rows = zip(*found["gets"], strict=True)
-        yield f"A reassignment copies {partitions(rows)} to {brokers(names)}."
+        yield f"A reassignment copies {_replicas(found['gets'], 'to')}."
     if found["gives up"]:
-        names, rows = zip(*found["gives up"], strict=True)
-        yield f"The reassignment removes {partitions(rows)} from {brokers(names)}."
+        yield f"The reassignment removes {_replicas(found['gives up'], 'from')}."
     if orphans := [row for _, row in found["orphan"]]:
         yield f"{partitions(orphans)} {_verb(orphans, 'loses its', 'lose their')} leader."
     yield from _for_rows(found["leads"], "now leads", "now lead")
