@@ -153,7 +153,8 @@ def test_the_playground_without_a_program(new_terminal):
     with sim.listen() as listener:
         address = "127.0.0.1:19094", listener.bootstrap_servers
         new_terminal().run(produce.replace(*address).replace("9999", "3"))
-        assert new_terminal().run(f"{consume.replace(*address)} --count 3").count("tea") == 3
+        printed = new_terminal().run(f"{consume.replace(*address)} --count 3")
+    assert re.findall(r"tea-\d", printed) == ["tea-1", "tea-2", "tea-3"]
     assert [row["key"] for row in sim.records()] == [b"1", b"2", b"3"]
 
 

@@ -161,6 +161,17 @@ def test_a_row_shows_the_chosen_group_or_the_first_with_members_or_a_consumer_wi
     assert shown(live) == ("", "billing", 1)
 
 
+def test_a_producer_that_has_stopped_makes_room_for_one_that_writes():
+    sim, _, live = cluster([1])
+    demo, shop = sim.producer(client_id="demo"), sim.producer(client_id="shop")
+    for producer in demo, shop:
+        write(producer, 1)
+    assert live.snapshot().rows[0].producers == ["demo", "shop"]
+    sim.run(6_000)
+    write(shop, 1)
+    assert live.snapshot().rows[0].producers == ["shop", "demo"]
+
+
 def test_topics_and_brokers_come_and_go():
     sim, brokers, live = cluster([1, 2, 3], auto_create_topics_enable=False)
     admin = sim.admin()

@@ -21,7 +21,7 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
-from minikafka.node import Request, Response
+from minikafka.node import MS, Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.leaders import _by_metadata_log, newest_metadata
@@ -29,6 +29,9 @@ from minikafka.trace import Call, Event, trace_of
 from minikafka.viz.views.cluster.live_readers import Readers
 from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Replica, Row, Snapshot, brokers_of
 from minikafka.wire.types import uuid_text
+
+QUIET_US = 5_000 * MS
+"""A producer that has been quiet for so long is listed after the others, since few are named."""
 
 
 @dataclass
@@ -71,20 +74,22 @@ class Partition:
     def __init__(self) -> None:
         self.logs: dict[str, Log] = defaultdict(Log)
         self.latest_leader = -1, ""  # the highest epoch in which a broker has led, and that broker
-        self.producers: dict[str, None] = {}
+        self.producers: dict[str, int] = {}  # the time of each one's latest append
         self.target = ""  # the broker that has taken the latest batch
         self.acknowledged: dict[int, array[int]] = defaultdict(partial(array, "q"))
         """The sorted offsets that producers were told, by leader epoch."""
         self.overwritten = 0  # acknowledged records whose offsets were used again in their epoch
 
-    def on_event(self, broker: str, kind: str, what: dict[str, Any]) -> None:
+    def on_event(self, time: int, broker: str, kind: str, what: dict[str, Any]) -> None:
         log = self.logs[broker]
         match kind:
             case "append":
                 epoch, base = what.get("leader_epoch", 0), what["base_offset"]
                 log.append(epoch, base, what["last_offset"] + 1)
                 if log.writer and (log.is_leading or not self.latest_leader[1]):
-                    self._on_write(broker, log.writer, self.acknowledged[epoch], base)
+                    self.producers[log.writer] = time
+                    self.target = broker
+                    self._overwrite(self.acknowledged[epoch], base)
             case "high_watermark":
                 log.high_watermark = what["offset"]
             case "log_start_offset":
@@ -103,9 +108,7 @@ class Partition:
             case "replica_removed":
                 del self.logs[broker]
 
-    def _on_write(self, broker: str, producer: str, offsets: array[int], base: int) -> None:
-        self.producers[producer] = None
-        self.target = broker
+    def _overwrite(self, offsets: array[int], base: int) -> None:
         kept = bisect_left(offsets, base)
         self.overwritten += len(offsets) - kept
         del offsets[kept:]
@@ -207,7 +210,9 @@ class Live:
                 row.target = broker
             if getattr(state, "is_reassigning", False) and node_id not in state.removing_replicas:
                 row.moving_to.append(broker)
-        row.producers = list(partition.producers)
+        recently = self._sim.now - QUIET_US
+        times = {producer: min(time, recently) for producer, time in partition.producers.items()}
+        row.producers = sorted(times, key=times.__getitem__, reverse=True)
         row.reader = self._readers.of(name)
         return row
 
@@ -250,9 +255,9 @@ class Live:
         elif isinstance(what, dict):
             self._readers.on_event(node, kind, what)
             if node in self._servers:
-                self._on_broker_event(node, kind, what)
+                self._on_broker_event(entry.time, node, kind, what)
 
-    def _on_broker_event(self, broker: str, kind: str, what: dict[str, Any]) -> None:
+    def _on_broker_event(self, time: int, broker: str, kind: str, what: dict[str, Any]) -> None:
         if kind == "topic_deleted":
             self._on_topic_deleted(broker, what["topic"], what["topic_id"])
         elif "topic_id" in what:
@@ -260,7 +265,8 @@ class Live:
         elif kind == "stray":
             self._partitions[what["directory"]].logs.pop(broker, None)
         elif "topic" in what and "partition" in what and "group" not in what:
-            self._partitions[f"{what['topic']}-{what['partition']}"].on_event(broker, kind, what)
+            partition = self._partitions[f"{what['topic']}-{what['partition']}"]
+            partition.on_event(time, broker, kind, what)
 
     def _on_topic_deleted(self, broker: str, topic: str, topic_id: str) -> None:
         """Each broker reports a deletion, and a new topic may take the name before the last one."""
