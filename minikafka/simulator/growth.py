@@ -114,7 +114,7 @@ def _free_id(sim: Simulator, cluster: str) -> int:
     """The first id after those of the cluster whose name no other node has."""
     prefix = sim._blueprints[cluster].prefix
     taken = {address.rpartition(":")[0] for address in sim.servers} | sim.processes.keys()
-    first = max(host.node.static.node_id for host in _members(sim, cluster)) + 1
+    first: int = max(host.node.static.node_id for host in _members(sim, cluster)) + 1
     return next(n for n in count(first) if prefix + NodeLayout(n).name not in taken)
 
 

@@ -52,8 +52,8 @@ CONFIGS = {
     "producer": ["Producer", "Simulator.producer"],
     "consumer": ["Consumer", "Simulator.consumer"],
     "admin": ["Admin", "Simulator.admin"],
-    "broker": ["Simulator.broker", "Simulator.cluster", "local_broker"],
-    "quorum": ["Simulator.cluster"],
+    "broker": ["Simulator.broker", "Simulator.cluster", "Simulator.add_broker", "local_broker"],
+    "quorum": ["Simulator.cluster", "Simulator.add_broker"],
     "streams": ["StreamsBuilder.program"],
     "worker": ["Worker"],
 }
