@@ -9,16 +9,14 @@ the network, and arrive after the call has failed.
 from __future__ import annotations
 
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any, TypeAlias
 
 from minikafka.node import MS
 from minikafka.simulator.clusters import NodeLayout
-from minikafka.simulator.leaders import NoLeader, active_controller
+from minikafka.simulator.leaders import Machine, NoLeader, active_controller
 from minikafka.wire.errors import ErrorCode
 
-if TYPE_CHECKING:
-    from minikafka.simulator.machine import SimulatedBroker
-    from minikafka.simulator.simulator import Simulator
+Simulator: TypeAlias = Any  # its file imports this one
 
 MAX_REGISTRATION_MS = 60_000
 """The default of Kafka's `initial.broker.registration.timeout.ms`, after which a broker exits."""
@@ -28,7 +26,7 @@ MAX_SPREAD_MS = 1_000
 
 def add_broker(
     sim: Simulator, cluster: str | None, rack: str | None, configs: dict[str, Any]
-) -> SimulatedBroker:
+) -> Machine:
     name = _growing_cluster(sim, cluster)
     blueprint = sim._blueprints[name]
     blueprint.member(NodeLayout(1, rack), **configs)  # a wrong config fails before time passes
@@ -44,7 +42,7 @@ def add_broker(
     host.cluster = name
     members = _members(sim, name)
 
-    def lists_it(member: SimulatedBroker) -> bool:
+    def lists_it(member: Machine) -> bool:
         image = getattr(member.node, "image", None)  # it has none if it has died while starting
         return bool(image and host.node_id in [each.broker_id for each in image.live_brokers()])
 
@@ -62,7 +60,7 @@ def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
     """The name of the cluster that the user means. Raises ValueError if it cannot grow."""
     hosts = sim._servers(cluster)
     if hosts and hosts[0].cluster in sim._blueprints:
-        return hosts[0].cluster
+        return str(hosts[0].cluster)
     if not hosts and cluster is not None:
         problem = f"there is no cluster named {cluster!r}"
     elif not hosts:
@@ -76,12 +74,12 @@ def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
     raise ValueError(f"cannot add a broker: {problem}; {fix}")
 
 
-def _members(sim: Simulator, cluster: str) -> list[Any]:
+def _members(sim: Simulator, cluster: str) -> list[Machine]:
     """The cluster's machines, without the stand-alone brokers that are listed beside them."""
     return [host for host in sim.cluster_hosts(cluster) if hasattr(host.node, "membership")]
 
 
-def _runs(host: SimulatedBroker) -> bool:
+def _runs(host: Machine) -> bool:
     return host.alive and not host.is_paused
 
 

@@ -366,7 +366,8 @@ class Simulator(Transport, HidesInternals):
         """
         if TYPE_CHECKING:
             config_keywords.cluster(**configs)
-        return growth.add_broker(self, cluster, rack, configs)
+        host: SimulatedBroker = growth.add_broker(self, cluster, rack, configs)
+        return host
 
     def cluster_like(
         self, source: Snapshot | Admin | FilePath | str, topics: Iterable[str] = (), name: str = ""
