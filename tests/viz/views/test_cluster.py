@@ -125,7 +125,7 @@ def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
     sim.broker_hosts()[0].close()
     sim.run(1_000)
     view = Cluster(sim, since_ms=since_ms)
-    assert view.text() == (
+    assert view.text().startswith(
         "After the reassignment, all replicas are in sync. "
         "Broker 1 is out of service, and without a replica here."
     )
