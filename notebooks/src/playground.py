@@ -68,20 +68,8 @@
 # **Run All** again starts over with an empty cluster.
 
 # %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-# The port, the demo and the buttons. To add a button, call `self.button`, and Run All
-import itertools
-import random
+# The port
 import warnings
-from contextlib import suppress
-from functools import partial
-
-from IPython.display import Javascript
-from ipywidgets import Button, HBox, Label, Output, VBox
-
-import minikafka as mk
-from minikafka.viz import Cluster, Overview
-
-SCROLL_HERE = 'setTimeout(() => element.scrollIntoView({block: "nearest"}), 1000)'
 
 
 def listen(sim, port):
@@ -94,119 +82,131 @@ def listen(sim, port):
             return sim.listen()
 
 
-class Demo:
-    """A producer and a consumer that run inside the simulator, while `is_on` is true."""
-
-    def __init__(self, sim):
-        self.sim = sim
-        self.is_on = False
-
-    def switch(self):
-        self.is_on = not self.is_on
-        for name, program in ("writer", self.write), ("reader", self.read):
-            if name not in self.sim.processes:
-                self.sim.process(program, name=name)
-
-    async def write(self, app):
-        producer = app.producer(acks=1)
-        numbers = itertools.count(1)
-        while True:
-            if self.is_on:
-                number = next(numbers)
-                with suppress(mk.KafkaError):
-                    await producer.send("orders", b"tea-%d" % number, key=b"%d" % number)
-            await app.sleep(500)
-
-    async def read(self, app):
-        consumer = app.consumer(group_id="demo", auto_offset_reset="earliest")
-        while True:
-            if self.is_on:
-                consumer.subscribe("orders")
-                while self.is_on:
-                    with suppress(mk.KafkaError):
-                        await consumer.poll(500)
-                with suppress(mk.KafkaError):
-                    await consumer.unsubscribe()
-            await app.sleep(500)
+# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+# The demo: two programs that run inside the simulator
+import itertools
+from contextlib import suppress
 
 
-class Buttons(VBox):
-    def __init__(self):
-        self.address = Label()
-        self.status = Label()
-        self.overview = VBox()
-        self.demo_button = self.button("start the demo", self.switch_demo)
-        self.demo_button.button_style = "primary"
-        rows = [
-            [self.demo_button],
-            [self.button("show the overview", self.show_overview)],
-            [self.button("heal all links", lambda: sim.heal())],
-        ]
-        for number in 1, 2, 3:
-            for row, fault in zip(rows, ["kill", "restart", "isolate"], strict=True):
-                act = partial(self.cause, fault, number)
-                row.append(self.button(f"{fault} broker {number}", act))
-        rows.append([self.button("close the port", self.close_port), self.address, self.status])
-        end = Output()  # Run All scrolls before the picture is there, which then pushes this down
-        end.append_display_data(Javascript(SCROLL_HERE))
-        super().__init__([*map(HBox, rows), end, self.overview])
-
-    def __repr__(self):
-        return "Run this notebook to get the buttons."
-
-    def reset(self):
-        """Forget what has happened to an earlier cluster."""
-        self.address.value = f"bootstrap.servers = {kafka.bootstrap_servers}"
-        self.status.value = ""
-        self.demo_button.description = "start the demo"
-        self.overview.children = []
-
-    def button(self, text, act):
-        def on_click(button):
-            done = f"{sim.now / 1e6:.0f} s: {button.description}"
-            try:
-                act()
-                self.status.value = f"· {done}"
-            except Exception as error:  # JupyterLab would show it only in its log console
-                self.status.value = f"· {error}"
-
-        new = Button(description=text)
-        new.on_click(on_click)
-        return new
-
-    def cause(self, fault, number):
-        broker = brokers[number - 1]
-        if fault == "isolate":
-            sim.isolate(broker)
-        else:
-            getattr(broker, fault)()
-
-    def switch_demo(self):
-        demo.switch()
-        self.demo_button.description = "stop the demo" if demo.is_on else "start the demo"
-
-    def show_overview(self):
-        for earlier in self.overview.children:
-            earlier.close()
-        self.overview.children = [Overview(sim)]
-
-    def close_port(self):
-        kafka.close()
-        self.address.value = "The port is closed"
+async def writer(app):
+    producer = app.producer(acks=1)
+    for number in itertools.count(1):
+        await app.sleep(500)
+        await app.until(demo_is_on)
+        with suppress(mk.KafkaError):
+            await producer.send("orders", b"tea-%d" % number, key=b"%d" % number)
 
 
-buttons = Buttons()
+async def reader(app):
+    consumer = app.consumer(group_id="demo", auto_offset_reset="earliest")
+    while await app.until(demo_is_on):
+        consumer.subscribe("orders")
+        with suppress(mk.KafkaError):
+            while demo_is_on():
+                await consumer.poll(500)
+            await consumer.unsubscribe()
+
+
+# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+# A button, and the line that says what it has done
+from ipywidgets import Button, HBox, Label, VBox
+
+address, status, overview = Label(), Label(), VBox()
+
+
+def button(text, act, **looks):
+    def on_click(_):
+        done = f"· {sim.now / 1e6:.0f} s: {new.description}"
+        try:
+            act()
+            status.value = done
+        except Exception as error:  # JupyterLab would show it only in its log console
+            status.value = f"· {error}"
+
+    new = Button(description=text, **looks)
+    new.on_click(on_click)
+    return new
+
+
+# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+# What the buttons do
+from minikafka.viz import Overview
+
+
+def demo_is_on():
+    return demo.description == "stop the demo"
+
+
+def switch_demo():
+    demo.description = "start the demo" if demo_is_on() else "stop the demo"
+    for program in writer, reader:
+        if program.__name__ not in sim.processes:
+            sim.process(program, name=program.__name__)
+
+
+def show_overview():
+    for earlier in overview.children:
+        earlier.close()
+    overview.children = [Overview(sim)]
+
+
+def close_port():
+    kafka.close()
+    address.value = "The port is closed"
+
+
+# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+# The buttons. To add one, give `button` its text and a function, and Run All
+demo = button("start the demo", switch_demo, button_style="primary")
+kill = [button(f"kill broker {i + 1}", lambda i=i: brokers[i].kill()) for i in range(3)]
+restart = [button(f"restart broker {i + 1}", lambda i=i: brokers[i].restart()) for i in range(3)]
+isolate = [button(f"isolate broker {i + 1}", lambda i=i: sim.isolate(brokers[i])) for i in range(3)]
+rows = [
+    [demo, *kill],
+    [button("show the overview", show_overview), *restart],
+    [button("heal all links", lambda: sim.heal()), *isolate],
+    [button("close the port", close_port), address, status],
+]
+
+
+def reset_buttons():
+    address.value = f"bootstrap.servers = {kafka.bootstrap_servers}"
+    status.value = ""
+    demo.description = "start the demo"
+    overview.children = []
+
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+import random
+
+import minikafka as mk
+from minikafka.viz import Cluster
+
 seed = random.randrange(10**9)  # new ids tell a running client that this is another cluster
 sim = mk.Simulator(seed, network="one region")
 topics = {"num_partitions": 3, "default_replication_factor": 3, "min_insync_replicas": 2}
 brokers = sim.cluster(brokers=3, fast_failover_enable=False, **topics)  # as Apache Kafka
 sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
 kafka = listen(sim, port=19094)
-demo = Demo(sim)
-buttons.reset()
+reset_buttons()
 Cluster(sim, title="Your cluster")
 
-# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-buttons
+# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+# Show the buttons
+from IPython.display import display
+
+# Run All scrolls before the picture is there, which then pushes the buttons off the screen.
+SCROLL = """const waiting = setInterval(() => {
+  if (!element.closest(".jp-Cell")?.querySelector(".jupyter-button")) return;
+  clearInterval(waiting);
+  setTimeout(() => element.scrollIntoView({ block: "nearest" }), 1000);
+}, 500)"""
+
+
+class Buttons(VBox):
+    def __repr__(self):
+        return "Run this notebook to get the buttons."
+
+
+display(Buttons([*map(HBox, rows), overview]))
+display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)

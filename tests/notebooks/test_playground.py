@@ -32,7 +32,7 @@ class Page(dict):
         exec(re.sub(r"(?m)^Cluster\(", "picture = Cluster(", "\n".join(cells)), self)
 
     def press(self, text):
-        widgets = [each for row in self["buttons"].children[:4] for each in row.children]
+        widgets = [each for row in self["rows"] for each in row]
         (button,) = [each for each in widgets if getattr(each, "description", "") == text]
         button.click()
 
@@ -51,18 +51,20 @@ def page():
     page["kafka"].close()
 
 
-@pytest.mark.parametrize("first, last", [(0, 3), (1, 2)], ids=["all cells", "the cluster's cell"])
-def test_a_second_run_forgets_the_old_cluster_and_a_client_goes_on(page, first, last, recwarn):
+@pytest.mark.parametrize(
+    "cells", [slice(None), slice(-2, -1)], ids=["all cells", "the cluster's cell"]
+)
+def test_a_second_run_forgets_the_old_cluster_and_a_client_goes_on(page, cells, recwarn):
     """The client has seen a later leader epoch than the new cluster has."""
     with mk.Producer(page["kafka"].bootstrap_servers, client_id="shop") as shop:
         page["sim"].leader_of("orders").close()
         shop.send("orders", b"tea", partition=0).result()
         page.press("start the demo")
-        assert "start the demo" in page["buttons"].status.value
-        page.run(*page.code[first:last])
+        assert "start the demo" in page["status"].value
+        page.run(*page.code[cells])
         for offset in range(2):
             assert shop.send("orders", b"cake", partition=0).result().offset == offset
-    assert page["buttons"].status.value == ""
+    assert page["status"].value == ""
     assert not [each for each in recwarn if "listener" in str(each.message)]
     page.wait_for("shop")
     page.press("start the demo")
@@ -95,7 +97,7 @@ def test_an_isolated_broker_does_not_look_like_a_killed_one(page):
     page.press("kill broker 1")
     page.wait_for("^(?!.*cut off).*broker 1 killed")
     page.press("restart broker 2")
-    assert "broker-2 is running" in page["buttons"].status.value
+    assert "broker-2 is running" in page["status"].value
 
 
 def test_another_port_is_used_if_the_usual_one_is_taken(page, capsys):
@@ -103,7 +105,7 @@ def test_another_port_is_used_if_the_usual_one_is_taken(page, capsys):
     with socket.create_server(("127.0.0.1", page.port)):
         page.run_all()
     assert f"Port {page.port} is taken" in capsys.readouterr().out
-    assert page["buttons"].address.value.endswith(page["kafka"].bootstrap_servers)
+    assert page["address"].value.endswith(page["kafka"].bootstrap_servers)
 
 
 def test_no_cell_needs_globals_and_no_stored_output_is_the_repr_of_a_widget():
