@@ -1,7 +1,7 @@
 """`Cluster` draws a whole run truthfully, and its built-in story can be played in any order."""
 
 from contextlib import suppress
-from itertools import pairwise
+from itertools import groupby, pairwise
 from random import Random
 
 import pytest
@@ -58,13 +58,14 @@ def test_a_failover_is_told_from_the_fault_to_the_new_leader():
     leader.kill()
     sim.run(15_000)
     view = Cluster(sim)
-    opening, flow, fault, wait, decision, summary = sentences_of(view)
+    opening, written, copied, *_, fault, wait, decision, summary = sentences_of(view)
     assert opening == "The topic orders has 2 partitions, each on 2 brokers."
-    assert flow == "shop writes 2 records, and followers copy."
+    assert written == "shop writes 1 record to the leader."
+    assert copied == "Broker 2 copies from the leader."
     assert (fault, wait[:18]) == ("Broker 1 is killed.", "The cluster takes ")
     assert decision == "Broker 2 now leads orders-0. Broker 1 falls out of sync."
     assert summary == "Broker 1 is down, but every partition has a leader."
-    assert {"killed", "orders-0: out of sync", "leads 2, follows 0"} <= set(labels_of(view))
+    assert {"killed", "orders-0: offline", "2 replicas, 2 leading"} <= set(labels_of(view))
 
 
 @pytest.mark.parametrize(
@@ -132,18 +133,30 @@ def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
     assert "lost" not in str([frame["shapes"] for frame in frames_of(view)])
 
 
-def test_a_record_reaches_the_leader_before_the_follower_and_the_reader():
+@pytest.mark.parametrize("count", [1, 40])
+def test_a_record_reaches_the_leader_before_the_follower_and_the_reader(count):
     sim, _ = shop([1, 2])
     member(sim, "billing")
     sim.run(2_000)
     since_ms = sim.now / 1_000
-    write(sim.producer(client_id="shop"), 1)
+    write(sim.producer(client_id="shop"), count)
     sim.run(100)
-    frames = frames_of(Cluster(sim, since_ms=since_ms), every_ms=100)
-    ends = [tuple(it["text"] for it in texts_in(frame, "[01]")) for frame in frames]
-    assert list(dict.fromkeys(ends)) == [("0", "0"), ("1", "0"), ("1", "1")]
-    lags = [texts_in(frame, "lag .*")[0]["text"] for frame in frames]
-    assert ends[lags.index("lag 1")] == ("1", "1") and lags[-1] == "lag 0"
+    frames = frames_of(Cluster(sim, since_ms=since_ms), every_ms=40)
+    kinds = {"write-soft": "write", "read-soft": "read", "surface": "copy"}
+    travelling = [
+        {
+            kinds.get(it["fill"])
+            for it in frame["shapes"]
+            if it.get("width") == it.get("height") == 12
+        }
+        for frame in frames
+    ]
+    stages = [stage for stage, _ in groupby(filter(None, travelling))]
+    assert stages[:3] == [{"write"}, {"copy"}, {"read"}] and all(len(it) == 1 for it in stages)
+    for frame in frames:
+        leader, follower = (int(it["text"]) for it in texts_in(frame, r"\d+"))
+        assert follower <= leader
+    assert (leader, texts_in(frame, "lag .*")[0]["text"]) == (count, "lag 0")
 
 
 def test_six_brokers_and_six_partitions_are_drawn_in_full_and_more_are_named():
@@ -255,7 +268,7 @@ def test_the_last_frame_of_a_random_run_agrees_with_the_admin(seed):
 def test_the_story_kills_grows_and_shares():
     view = Cluster()
     view.act("kill")
-    assert view.text() == "Broker 2 is dead. Broker 3 had a copy of orders-1, and leads it."
+    assert view.text() == "Broker 2 is dead. A follower now leads orders-1, with all the orders."
     assert view.buttons["kill"] == "restart broker 2"
     view.act("kill")
     view.act("broker")
@@ -265,7 +278,7 @@ def test_the_story_kills_grows_and_shares():
     assert sorted(it["replicas"] for it in last_of(view)["brokers"].values()) == [1, 1, 2, 2]
     for _ in range(3):
         view.act("consumer")
-    assert "billing-4: idle" in labels_of(view)
+    assert "consumer-4: idle" in labels_of(view)
     assert view.buttons["consumer"] == "start again"
     view.act("consumer")
     assert view.text() == Cluster().text() and len(last_of(view)["brokers"]) == 3
@@ -310,9 +323,23 @@ def test_the_buttons_change_their_words_but_not_their_places(show):
         ("add a broker", "stays empty"),
         ("move partitions", "now has"),
         ("restart broker 2", "is back"),
-        ("add a consumer", "has joined"),
+        ("add a consumer", "shared out"),
     ):
         click(page, words)
         says(page, outcome)
         places.append([each.bounding_box() for each in buttons])
     assert all(one == other for one, other in pairwise(places))
+
+
+def test_a_double_click_acts_once_and_more_opens_at_the_end_of_the_run(show):
+    view = Cluster()
+    page = show(view)
+    page.emulate_media(reduced_motion="reduce")
+    page.get_by_role("button", name="add a broker").dblclick()
+    says(page, "stays empty")
+    click(page, "move partitions")
+    says(page, "now has")
+    click(page, "more")
+    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
+    assert "out of sync" not in page.locator(".mk-picture").inner_text()
+    assert len(view.sim.broker_hosts()) == 4

@@ -1,11 +1,11 @@
 // The middle of the picture: a column for each broker, and a box with a log for each of its replicas.
 
-import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
+import { fitting, plural, textWidth, thousands } from "../../widgets/drawing.js";
 import { arrowHead, batchBox, crack, cross, crown, cut, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
 import { duration } from "../view.shapes.js";
 
-const CELL = { widest: 13, thinnest: 5, tall: 12, drop: 21 };
-const LEAST_CELLS = 8; // a short log does not fill its box
+const CELL = { widest: 13, thinnest: 4, tall: 12, drop: 21 };
+const LEAST_CELLS = 5; // a short log does not fill its box
 const LEAST_BAR = 20; // a narrower box has no room for its end offset
 const TAIL = 0.4; // the least share of a bar for the part in which two logs differ
 const PAD = 6;
@@ -27,7 +27,7 @@ function closeIn(p, { x, y, wide }, tall, part, stroke) {
 function stateWords({ fault, replicas, leaders }) {
   if (fault) return FAULT_WORDS[fault] ?? [fault, fault.slice(0, 3)];
   if (!replicas) return ["empty"];
-  return [`leads ${leaders}, follows ${replicas - leaders}`, `leads ${leaders}`];
+  return [`${plural(replicas, "replica")}, ${leaders} leading`, plural(replicas, "replica")];
 }
 
 function drawColumn(p, layout, { x, wide }, broker, was) {
@@ -93,9 +93,10 @@ function drawLog(p, row, replica, box, { xOf, hasNumber, hasCells }) {
 }
 
 // What is wrong with a replica, in several lengths, or nothing.
-function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }) {
+function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }, isOffline) {
   if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
   if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
+  if (!is_in_sync && isOffline) return ["offline", "off"];
   if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "no sync", "out"];
   return truncated ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
 }
@@ -106,15 +107,16 @@ function roleOf(row, broker, replica) {
   return null;
 }
 
-function drawLabel(p, row, broker, box, isNarrow) {
+function drawLabel(p, layout, row, broker, isOffline) {
+  const box = layout.boxOf(broker, row.index);
   const replica = row.replicas[broker];
   const isLeader = broker === row.leader;
-  const trouble = troubleOf(row, broker, replica);
+  const trouble = troubleOf(row, broker, replica, isOffline);
   const special = trouble ?? roleOf(row, broker, replica);
   const indent = isLeader || replica.is_deposed ? 17 : 0;
   const room = box.wide - PAD - 2 - indent;
   const role = isLeader ? "leader" : "follower";
-  const plain = isNarrow ? [role] : [`${row.name} ${role}`, row.label(room)];
+  const plain = [`${row.name} ${role}`, layout.isNarrow || layout.topicWide ? role : row.label(room)];
   const wordings = special ? [`${row.name}: ${special[0]}`, ...special] : plain;
   const colour = isLeader ? "rule-text" : "ink-2";
   const words = fitting(wordings, room, 11);
@@ -130,7 +132,7 @@ function outlineOf(row, broker) {
   return row.moving_to.includes(broker) ? GROUNDS.gone : { ...DEAD, stroke_width: 1.2 };
 }
 
-export function drawReplicas(p, layout, row, reach) {
+export function drawReplicas(p, layout, row, reach, snapshot) {
   for (const [broker, replica] of Object.entries(row.replicas)) {
     const box = layout.boxOf(broker, row.index);
     if (!box) continue;
@@ -144,7 +146,7 @@ export function drawReplicas(p, layout, row, reach) {
     if (row.before.replicas[broker]?.is_in_sync === !replica.is_in_sync)
       closeIn(p, box, layout.tall, layout.part, replica.is_in_sync ? "commit" : "lost");
     drawLog(p, row, replica, box, scaleOf(row, reach, box));
-    drawLabel(p, row, broker, box, layout.isNarrow);
+    drawLabel(p, layout, row, broker, isDead(snapshot.brokers[broker]));
   }
   const [from, to] = [row.before, row.after].map(({ leader }) => layout.boxOf(leader, row.index)?.x);
   if (layout.columns[row.leader]) crown(p, layout.glide(from, to) + PAD + 6, layout.topOf(row.index) + 11);
@@ -158,7 +160,7 @@ export function drawArrow(p, points, stroke, isBroken, stroke_width = 1.6) {
 
 // An arrow from the leader to each follower, if both run.
 export function drawCopying(p, layout, row, snapshot) {
-  for (const [broker, replica] of Object.entries(layout.isNarrow ? {} : row.replicas)) {
+  for (const [broker, replica] of Object.entries(layout.hasCopyArrows ? row.replicas : {})) {
     const way = broker !== row.leader && replica.size === 1 && layout.copyWay(row, broker);
     if (!way || [broker, row.leader].some(name => isDead(snapshot.brokers[name]))) continue;
     const hasCut = isCut(snapshot, broker, row.leader);

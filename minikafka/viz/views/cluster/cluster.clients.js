@@ -1,26 +1,26 @@
 // The clients of each row: producers on the left, readers on the right, their arrows, and the records that travel.
 
-import { fitting, thousands } from "../../widgets/drawing.js";
+import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
 import { cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
 import { CENTRED, clipped, pointAlong, READ, shortNames, smooth } from "../view.shapes.js";
 import { drawArrow, isCut, isDead, scaleOf } from "./cluster.brokers.js";
 
 const PRODUCER = { gap: 14, tall: 36 };
-const READER = { gap: 20, pad: 7 };
+const READER = { gap: 20, pad: 6 };
 const LANE = { above: 7, below: 10 }; // how far from its row an arrow runs
 const RECORD = 12;
-const END = { text_anchor: "end", halo: "raised" };
 
 const targetOf = row => row.target || row.leader;
 const readerOf = ({ reader }) => reader?.name;
 
-// Neighbouring rows with the same client share its box. Each span has the indices of its first and its last row.
-function spansOf(rows, keyOf) {
+// Neighbouring rows with the same client share its box, which may also pass the rows without a client. Each span has
+// the indices of its first and its last row.
+function spansOf(rows, keyOf, passesEmptyRows = false) {
   const spans = [];
   for (const row of rows) {
     const key = keyOf(row);
     const last = spans.at(-1);
-    if (key && last?.key === key && last.to === row.index - 1) last.to = row.index;
+    if (key && last?.key === key && (passesEmptyRows || last.to === row.index - 1)) last.to = row.index;
     else if (key) spans.push({ key, row, from: row.index, to: row.index });
   }
   return spans;
@@ -36,6 +36,15 @@ function xIn({ layout, film }, row, broker, offset) {
 function glidingX(frame, row, brokerOf, offset) {
   const [from, to] = [row.before, row.after].map(each => xIn(frame, row, brokerOf(each), offset));
   return xIn(frame, row, brokerOf(row), offset) && frame.layout.glide(from, to);
+}
+
+// In a narrow picture, a client's name stands on its colour, beside its arrow. A negative x is that of its right edge.
+function drawName(p, x, y, wordings, fill) {
+  const words = fitting(wordings, p.width - 10, 11) || clipped(wordings.at(-1), p.width - 10, 11);
+  const wide = textWidth(words, 11) + 8;
+  const left = x < 0 ? p.width - wide : x;
+  p.rect(left, y - 11, wide, 14, { rx: 4, fill });
+  p.text(left + 4, y, words, "ink", 11);
 }
 
 // ---- producers ---------------------------------------------------------------------------------
@@ -63,25 +72,34 @@ function drawWriting(p, frame, row, y) {
   if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
 }
 
-export function drawProducers(p, frame) {
-  const { layout, rows } = frame;
-  const spans = spansOf(rows, row => [...row.producers].sort().join("\n"));
+function drawProducer(p, layout, y, name, more) {
   const wide = layout.left - PRODUCER.gap;
-  const names = shortNames(frame.film.producers, layout.isNarrow ? p.width / 3 : wide - 10, 11);
-  for (const { row: first, from, to } of spans) {
+  const bold = Boolean(fitting([name], wide - 10, 12, true));
+  tag(p, 0, y - PRODUCER.tall / 2, wide, { h: PRODUCER.tall });
+  p.text(2, y - PRODUCER.tall / 2 - 3, more ? "producers" : "producer", "ink-2", 11);
+  p.text(wide / 2 - 2, y + (more ? -2 : 4), name, "write-text", bold ? 12 : 11, { bold, ...CENTRED });
+  p.text(wide / 2 - 2, y + 11, more, "write-text", 11, CENTRED);
+}
+
+// Each row with a producer gets `producerY`, where its records begin. An only producer stays in the middle.
+export function drawProducers(p, frame) {
+  const { layout, rows, film } = frame;
+  const names = shortNames(film.producers, layout.isNarrow ? p.width / 3 : layout.left - PRODUCER.gap - 10, 11);
+  const nameOf = ({ producers }) => names[film.producers.indexOf(producers[0])];
+  const moreOf = ({ producers }) => (producers.length > 1 ? `+${producers.length - 1} more` : "");
+  for (const span of spansOf(rows, row => [...row.producers].sort().join("\n"), true)) {
+    const [from, to] = names.length > 1 ? [span.from, span.to] : [0, film.names.length - 1];
     const y = (layout.topOf(from) + layout.topOf(to) + layout.tall) / 2;
-    const [own, ...others] = first.producers;
-    const name = names[frame.film.producers.indexOf(own)];
-    const more = others.length ? `+${others.length} more` : "";
-    for (const row of rows.filter(({ index }) => from <= index && index <= to)) {
-      row.producer = { y, words: `${name} ${more}`.trim() };
+    for (const row of rows.filter(({ index, producers }) => from <= index && index <= to && producers.length)) {
+      row.producerY = y;
       drawWriting(p, frame, row, y);
     }
-    if (layout.isNarrow) continue;
-    const bold = Boolean(fitting([name], wide - 10, 12, true));
-    tag(p, 0, y - PRODUCER.tall / 2, wide, { h: PRODUCER.tall });
-    p.text(wide / 2 - 2, y + (more ? -2 : 4), name, "write-text", bold ? 12 : 11, { bold, ...CENTRED });
-    p.text(wide / 2 - 2, y + 11, more, "write-text", 11, CENTRED);
+    if (!layout.isNarrow) drawProducer(p, layout, y, nameOf(span.row), moreOf(span.row));
+  }
+  for (const row of layout.isNarrow ? rows : []) {
+    const words = `${nameOf(row)} ${moreOf(row)}`.trim() + ` → ${row.label(p.width / 2)}`;
+    const [wordings, fill] = row.producerY ? [[`producer ${words}`, words], "write-soft"] : [[row.name], "cell"];
+    drawName(p, 0, layout.topOf(row.index) - 12, wordings, fill);
   }
 }
 
@@ -122,11 +140,11 @@ function drawReading(p, frame, row) {
   const left = readersLeft(layout) + READER.pad;
   if (layout.isNarrow) {
     const words = [clipped(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
-    p.text(p.width - 2, bottom + LANE.below + 13, words, "ink", 11, END);
+    drawName(p, -1, bottom + LANE.below + 14, [words], whoLook(colour).fill);
     return;
   }
   if (!name) p.text(left, bottom - 24, "no reader", "ink-2", 12);
-  p.text(left, bottom - 6, fitting(lagWords(row), p.width - left - 2, 11), "ink-2", 11);
+  p.text(left, bottom - 6, fitting(lagWords(row), p.width - left - 6, 11), "ink-2", 11);
 }
 
 // A member's box covers the rows that it reads. It glides to its new rows, or unfolds there.
@@ -138,7 +156,7 @@ function drawMember(p, layout, from, to, label) {
   const { reader } = to && layout.part ? to.row : (from ?? to).row.before;
   const left = readersLeft(layout);
   if (tall <= 0) return;
-  p.rect(left, first - 2, p.width - left - 1, tall, {
+  p.rect(left, first - 2, p.width - left - 5, tall, {
     rx: 6,
     ...whoLook(reader.colour),
     ...(!reader.is_active && DEAD),
@@ -150,7 +168,7 @@ export function drawReaders(p, frame) {
   const { layout, rows } = frame;
   const [before, after] = ["before", "after"].map(when => spansOf(rows, row => readerOf(row[when])));
   const names = [...new Set([...before, ...after].map(span => span.key))];
-  const labels = shortNames(names, p.width - readersLeft(layout) - READER.pad - 3, 12, true);
+  const labels = shortNames(names, p.width - readersLeft(layout) - READER.pad - 6, 12, true);
   for (const [at, name] of layout.isNarrow ? [] : names.entries()) {
     const [old, now] = [before, after].map(spans => spans.filter(span => span.key === name));
     for (let i = 0; i < Math.max(old.length, now.length); i++) drawMember(p, layout, old[i], now[i], labels[at]);
@@ -172,8 +190,7 @@ function drawTravellers(p, points, trips, look) {
 export function drawRecords(p, frame, row) {
   const logY = frame.layout.topOf(row.index) + frame.layout.tall - RECORD;
   const inLog = broker => [xIn(frame, row, broker), logY];
-  for (const [broker, { trips, is_deposed }] of Object.entries(row.replicas)) {
-    const isWritten = is_deposed || broker === row.after.leader || (broker === row.before.leader && row.after.target);
+  for (const [broker, { trips, isWritten }] of Object.entries(row.replicas)) {
     if (!isWritten)
       drawTravellers(
         p,
@@ -181,13 +198,8 @@ export function drawRecords(p, frame, row) {
         trips,
         GROUNDS.written,
       );
-    else if (row.producer)
-      drawTravellers(
-        p,
-        [...wayIn(frame, row, row.producer.y, inLog(broker)[0]), inLog(broker)],
-        trips,
-        GROUNDS.landing,
-      );
+    else if (row.producerY)
+      drawTravellers(p, [...wayIn(frame, row, row.producerY, inLog(broker)[0]), inLog(broker)], trips, GROUNDS.landing);
   }
   const x = xIn(frame, row, row.leader, Math.min(row.read.value, row.high));
   if (row.reader?.name) drawTravellers(p, [[x, logY], ...wayOut(frame, row, x)], row.read.trips, READ);

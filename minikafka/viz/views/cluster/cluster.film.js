@@ -2,7 +2,7 @@
 // follows from their difference.
 
 import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
-import { between, partOf } from "../view.shapes.js";
+import { between, partOf, sum } from "../view.shapes.js";
 
 const MS = { told: 900, untold: 500 };
 const MOST_TRAVELLERS = 3; // on one arrow from one snapshot to the next; each may stand for many records
@@ -35,10 +35,13 @@ export function filmOfScenes(film) {
   return {
     steps,
     key: film.key,
+    doing: film.doing,
+    from: film.doing === "" ? steps.length - 1 : 0,
     isLive: film.is_live,
     names: [...new Set([...steps.at(-1).snapshot.rows, ...rows].map(row => row.name))],
     topics: [...new Set(rows.map(row => row.topic))],
     reach: Math.max(1, ...rows.flatMap(row => Object.values(row.replicas).map(replica => replica.end))),
+    hasFollowers: rows.some(row => Object.keys(row.replicas).length > 1),
     producers: [...new Set(rows.flatMap(row => row.producers))],
     readers: [...new Set(rows.flatMap(({ reader }) => (reader ? [reader.name] : [])))],
     brokers: Object.keys(steps.at(-1).snapshot.brokers).length,
@@ -57,27 +60,42 @@ function growth(from, to, part) {
 }
 
 // A replica that appears or goes has a `size` below 1. One that deletes records shrinks to what it shares.
-function replicaAt(before, after, part) {
+function replicaAt(before, after, part, partOfGrowth) {
   if (!before || !after) return { ...(before ?? after), trips: [], size: before ? 1 - part : part };
   if (part && after.truncated > before.truncated) {
     const end = Math.ceil(between(before.end, Math.min(before.shared, after.end), part));
     return { ...before, end, trips: [], size: 1, deleting: after.truncated - before.truncated, was: before.end };
   }
-  const { value: end, trips } = growth(before.end, after.end, part);
+  const { value: end, trips } = growth(before.end, after.end, partOfGrowth);
   const state = part ? after : before;
   return { ...state, end, trips, size: 1, shared: state.shared < state.end ? Math.min(end, state.shared) : end };
 }
 
+// Records are written, then copied, and then read. If several of these stages fall between two snapshots, they share
+// the time. Returns how far each stage is.
+function stagesOf(before, after, isWritten, part) {
+  const grown = Object.keys(after.replicas).filter(name => after.replicas[name].end > before.replicas[name]?.end);
+  const moves = [grown.some(isWritten), !grown.every(isWritten), after.reader?.offset > before.reader?.offset];
+  const share = 1 / Math.max(1, sum(moves));
+  return moves.map((_, stage) =>
+    partOf(part, share * sum(moves.slice(0, stage)), share * sum(moves.slice(0, stage + 1))),
+  );
+}
+
 // A row between two snapshots. `before` and `after` stay available for what glides.
 export function rowAt(before, after, part) {
-  const brokers = Object.keys({ ...before.replicas, ...after.replicas });
-  const entries = brokers.map(name => [name, replicaAt(before.replicas[name], after.replicas[name], part)]);
+  const isWritten = name => name === after.leader || Boolean(after.replicas[name]?.is_deposed);
+  const [written, copying, reading] = part ? stagesOf(before, after, isWritten, part) : [0, 0, 0];
+  const entries = Object.keys({ ...before.replicas, ...after.replicas }).map(name => {
+    const replica = replicaAt(before.replicas[name], after.replicas[name], part, isWritten(name) ? written : copying);
+    return [name, { ...replica, isWritten: isWritten(name) }];
+  });
   const replicas = Object.fromEntries(entries.filter(([, replica]) => replica.size));
   const state = part ? after : before;
   const copied = Math.min(...entries.filter(([, it]) => it.is_in_sync).map(([, it]) => it.end));
   const high = part ? Math.min(after.high_watermark, Math.max(before.high_watermark, copied)) : before.high_watermark;
   const offset = before.reader?.offset ?? state.reader?.offset;
-  const read = growth(offset, after.reader?.offset ?? offset, part);
+  const read = growth(offset, after.reader?.offset ?? offset, reading);
   const { moving_to } = part && after.moving_to.length ? after : before; // a replica that appears or goes belongs to it
   return { ...state, before, after, replicas, high, read, moving_to };
 }

@@ -4,21 +4,21 @@
 import { textWidth } from "../../widgets/drawing.js";
 import { between, smooth } from "../view.shapes.js";
 
-const NARROW = 560;
-const MARGIN = { producers: 92, readers: 118, more: 44 }; // with few brokers, long names get `more`
+const NARROW = { least: 560, margins: 210, column: 76 };
+const MOST_BROKERS = 6;
+const TOPIC = { wide: 72, gap: 6, column: 100 }; // it has a column if each broker keeps this width
+const MARGIN = { producers: 92, readers: 122, more: 44 }; // with few brokers, long names get `more`
 const FEW_BROKERS = 4;
 const NAME_ROOM = 72;
 const HEAD = 42; // a broker's name and state
 const BOX = { tall: 38, inset: 7, narrowInset: 2 };
 const PITCH = { roomy: 68, tight: 60, narrow: 88 };
 const ROOMY_ROWS = 4;
-const WIDEST_COLUMN = 230;
 
 function columnsOf(snapshot, left, right, gap) {
   const names = Object.keys(snapshot.brokers);
-  const pitch = Math.min(WIDEST_COLUMN, (right - left + gap) / names.length);
-  const start = (left + right + gap - pitch * names.length) / 2;
-  return Object.fromEntries(names.map((name, i) => [name, { x: start + i * pitch, wide: pitch - gap }]));
+  const pitch = (right - left + gap) / names.length;
+  return Object.fromEntries(names.map((name, i) => [name, { x: left + i * pitch, wide: pitch - gap }]));
 }
 
 function marginOf(names, least, brokers) {
@@ -35,18 +35,27 @@ function pitchOf(isNarrow, rows) {
 export class Layout {
   tall = BOX.tall;
 
-  constructor(film, width, { step, next, part }) {
-    this.isNarrow = width < NARROW;
-    this.left = this.isNarrow ? 1 : marginOf(film.producers, MARGIN.producers, film.brokers);
-    this.right = width - (this.isNarrow ? 1 : marginOf(film.readers, MARGIN.readers, film.brokers));
-    this.inset = this.isNarrow ? BOX.narrowInset : BOX.inset;
+  // The built-in story keeps its form while it grows, so that its buttons stay in their places.
+  constructor(film, width, { step, next, part }, isBuiltIn) {
+    const mostBrokers = isBuiltIn ? MOST_BROKERS : film.brokers;
+    this.width = width;
+    this.isNarrow = width < Math.max(NARROW.least, NARROW.margins + NARROW.column * mostBrokers);
+    const [producers, readers] = this.isNarrow ? [[], []] : [film.producers, film.readers];
+    this.left = marginOf(producers, MARGIN.producers, film.brokers);
+    this.right = width - marginOf(readers, MARGIN.readers, film.brokers);
+    const room = this.right - this.left;
+    const hasTopic = !this.isNarrow && room - TOPIC.wide >= TOPIC.column * film.brokers;
+    this.topicWide = hasTopic && film.names.length ? TOPIC.wide : 0;
+    this.hasCopyArrows = room >= NARROW.column * film.brokers;
+    this.inset = this.hasCopyArrows ? BOX.inset : BOX.narrowInset;
     this.pitch = pitchOf(this.isNarrow, film.names.length);
     this.bottom = HEAD + this.pitch * Math.max(1, film.names.length) + 4;
     this.part = part;
     this.eased = smooth(part);
 
-    const gap = this.isNarrow ? 3 : 9;
-    const [before, after] = [step, next].map(({ snapshot }) => columnsOf(snapshot, this.left, this.right, gap));
+    const gap = this.hasCopyArrows ? 9 : 3;
+    const first = this.left + (this.topicWide && this.topicWide + TOPIC.gap);
+    const [before, after] = [step, next].map(({ snapshot }) => columnsOf(snapshot, first, this.right, gap));
     this.columns = {};
     for (const [name, to] of Object.entries(part ? after : before)) {
       const from = before[name] ?? { x: this.right, wide: 0 }; // a new broker unfolds at the right edge

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from typing import Any, NotRequired, TypedDict
 
@@ -23,7 +23,8 @@ from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
 from minikafka.viz.views.run import paragraph
 
 MOST_CHANGES = 10
-MOST_HOPS = 9  # a flow with more of them is sampled at equal intervals
+MOST_STOPS = 12  # a flow with more hops is sampled at equal intervals
+FIRST_HOPS = 3  # these get their own sentences: a write, its copy and its read
 SAMPLES = 4
 TOGETHER_US = 50 * MS
 REBALANCE_US = 5_000 * MS  # the steps of a rebalance may be this far apart
@@ -44,6 +45,7 @@ class Film(TypedDict):
     scenes: list[Scene]
     summary: str
     key: NotRequired[int]  # the film plays when this changes
+    doing: NotRequired[str]  # the sentence while it plays after a click; with "", it does not
     is_live: NotRequired[bool]
 
 
@@ -71,6 +73,7 @@ class Replay:
         self._selection = Selection(self.last, changed)
         self._partitions = [it for it in past.partitions if it.name in self._selection.rows]
         self._snapshots: dict[int, Snapshot] = {}
+        self._has_followed_a_record = False
 
         created = [it.assigned.moments(0, run.last)[0] for it in self._partitions]
         topic_time = run.history.time_of(min(created, default=run.last))
@@ -154,24 +157,44 @@ class Replay:
         yield from self._flow(reached, self._run.last, self._at(self._run.last))
 
     def _flow(self, first: int, last: int, coming: Snapshot) -> Iterator[Scene]:
-        """The scene between two changes, if anything moves in it. `coming` ends the next change."""
+        """The scenes between two changes, if anything moves. `coming` ends the next change."""
         before, after = self._at(first), self._at(last)
-        snapshots = [self._at(moment) for moment in self._stops(first, last)]
+        stops = self._stops(first, last)
+        is_sampled = len(stops) > MOST_STOPS
+        if is_sampled:
+            stops = [stops[len(stops) * each // SAMPLES - 1] for each in range(1, SAMPLES + 1)]
+        silent = _noticed(before, after, coming)
+        if silent and after.time - before.time >= LONG_US:
+            sentence = words.wait(coming.time - before.time)
+            yield scene("wait", sentence, *map(self._at, stops)) | {"silent": silent}
+            return
+
+        stops = [at for previous, at in pairwise([first, *stops]) if self._moves(previous, at)]
+        parts = [stops]
+        if not (is_sampled or self._has_followed_a_record) and self._written(first, last):
+            self._has_followed_a_record = True
+            parts = [*([stop] for stop in stops[:FIRST_HOPS]), stops[FIRST_HOPS:]]
+        for part in filter(None, parts):
+            sentence = words.flow(
+                self._at(first), self._at(part[-1]), self._written(first, part[-1])
+            )
+            yield scene("flow", sentence, *map(self._at, part))
+            first = part[-1]
+
+    def _moves(self, first: int, last: int) -> bool:
+        return replace(self._at(first), time=0) != replace(self._at(last), time=0)
+
+    def _written(self, first: int, last: int) -> Counter[str]:
+        """How many records of each producer the leaders have appended between two moments."""
         written: Counter[str] = Counter()
         for partition in self._partitions:
             for moment, producer, count in self._past.written[partition.name]:
                 if first < moment <= last:
                     written[producer] += count
-        sentence = words.flow(before, after, written)
-        silent = _noticed(before, after, coming)
-        if silent and after.time - before.time >= LONG_US:
-            sentence = words.wait(coming.time - before.time)
-            yield scene("wait", sentence, *snapshots) | {"silent": silent}
-        elif (before.rows, before.brokers, before.idle) != (after.rows, after.brokers, after.idle):
-            yield scene("flow", sentence, *snapshots)
+        return written
 
     def _stops(self, first: int, last: int) -> list[int]:
-        """The moments in a flow at which to take a snapshot, up to `last`.
+        """The moments in a flow after each hop, and `last`.
 
         A *hop* brings records to a leader, a follower or a reader. Hops in different rows that
         follow each other at once share a stop.
@@ -191,8 +214,6 @@ class Replay:
             if is_apart and moment > previous:
                 stops.append(previous)
                 moving = set()
-        if len(stops) >= MOST_HOPS:
-            stops = [stops[len(stops) * each // SAMPLES] for each in range(1, SAMPLES)]
         return [*stops, last]
 
 

@@ -235,7 +235,9 @@ class Past:
         """The values in a partition's row that change while records travel."""
         yield from (log.end for log in partition.logs.values())
         yield from partition.positions.values()
-        yield from (partition.commits[group.name] for group in self._groups_of(partition))
+        for group in self._groups_of(partition):
+            if not group.states.keys() <= partition.positions.keys():
+                yield partition.commits[group.name]
 
     def _groups_of(self, partition: Partition) -> list[Group]:
         return [group for group in self.groups if partition.name in group.owners]

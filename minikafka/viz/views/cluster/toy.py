@@ -19,6 +19,7 @@ FIRST_ORDERS = (0, 2, 1, 0, 2, 2)  # the partition of each
 MOST_CONSUMERS = len(REPLICAS) + 1
 MOST_ACTS = 40  # the story must end, because each click reads the whole run
 POLL_MS = 100
+ENDING = "The story ends here, but you can start again."
 OPENING = (
     "The topic orders has three partitions, each on two brokers. Clients talk only to the leaders."
 )
@@ -27,6 +28,7 @@ OPENING = (
 class Button(NamedTuple):
     words: str
     act: Callable[[], str] | None
+    doing: str = ""  # the sentence until the outcome is there
 
 
 START_AGAIN = Button("start again", None)
@@ -53,16 +55,19 @@ class Toy:
 
     def buttons(self) -> dict[str, Button]:
         """What each of the four buttons says and does now."""
+        dying = "A broker is killed. The cluster needs about ten seconds to notice that."
         buttons = {
-            "send": Button("send orders", self._send),
-            "kill": Button("kill a broker", self._kill),
-            "broker": Button("add a broker", self._add_broker),
-            "consumer": Button("add a consumer", self._add_consumer),
+            "send": Button("send orders", self._send, "The shop sends an order to each partition."),
+            "kill": Button("kill a broker", self._kill, dying),
+            "broker": Button("add a broker", self._add_broker, "A new broker joins the cluster."),
+            "consumer": Button("add a consumer", self._add_consumer, "A consumer joins the group."),
         }
         if self._dead:
-            buttons["kill"] = Button(f"restart broker {self._dead.node_id}", self._restart)
+            words = f"restart broker {self._dead.node_id}"
+            buttons["kill"] = Button(words, self._restart, "The dead broker starts again.")
         if self._empty_brokers():
-            buttons["broker"] = Button("move partitions", self._move)
+            doing = "The empty broker gets replicas, and copies their records from the leaders."
+            buttons["broker"] = Button("move partitions", self._move, doing)
         elif len(self.sim.broker_hosts()) == MOST_BROKERS:
             buttons["broker"] = START_AGAIN
         if len(self._consumers) == MOST_CONSUMERS:
@@ -81,10 +86,11 @@ class Toy:
 
     def _kill(self) -> str:
         dead = self._dead = self.sim.leader_of("orders", 1)
+        led = [f"orders-{i}" for i, it in self._states().items() if it.leader == dead.node_id]
         dead.kill()
         self._settle()
-        heir = self._states()[1].leader
-        return f"Broker {dead.node_id} is dead. Broker {heir} had a copy of orders-1, and leads it."
+        heirs = "Followers now lead" if led[1:] else "A follower now leads"
+        return f"Broker {dead.node_id} is dead. {heirs} {partitions(led)}, with all the orders."
 
     def _restart(self) -> str:
         assert self._dead is not None
@@ -119,10 +125,11 @@ class Toy:
         self._admin.reassign_partitions(moves)
         self._settle(lambda: all(set(self._states()[i].isr) >= {target} for _, i in moves))
         moved = partitions(f"orders-{index}" for _, index in sorted(moves))
-        return f"Broker {target} now has {moved}. A move first copies a replica, then deletes it."
+        old = "the old replicas" if len(moves) > 1 else "the old replica"
+        return f"Broker {target} now has {moved}, in place of {old}."
 
     def _add_consumer(self) -> str:
-        name = f"billing-{len(self._consumers) + 1}"
+        name = f"consumer-{len(self._consumers) + 1}"
         consumers = self._consumers
         consumers.append(self.sim.consumer(client_id=name, group_id="billing"))
         consumers[-1].subscribe("orders")
@@ -130,7 +137,7 @@ class Toy:
         if len(consumers) > len(REPLICAS):
             return "A partition has only one reader in a group, so the fourth consumer stays idle."
         own = partitions(f"orders-{it.partition}" for it in consumers[-1].assignment())
-        return f"{name} has joined, and reads {own}. In a group, each partition has one reader."
+        return f"The group has shared out the partitions again, and {name} reads {own}."
 
     # --- the cluster's state ---
     def _states(self) -> Mapping[int, Any]:

@@ -17,7 +17,7 @@ from minikafka.viz.views.cluster.film import Film, Replay, scene
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
-from minikafka.viz.views.cluster.toy import OPENING, Toy
+from minikafka.viz.views.cluster.toy import ENDING, MOST_ACTS, OPENING, Toy
 from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.views.view import Part, StoryView
 
@@ -95,7 +95,7 @@ class Cluster(StoryView, files="cluster"):
     def _play_story(self) -> None:
         self._toy = Toy()
         self.sim = self._toy.sim
-        self._show_act(OPENING, since=0)
+        self._show_act("", OPENING, since=0)
 
     def act(self, what: str) -> None:
         """Do what the button "send", "kill", "broker" or "consumer" of the built-in story says.
@@ -106,24 +106,25 @@ class Cluster(StoryView, files="cluster"):
             raise ValueError("a view never changes your run; use its clients, and draw it again")
         if what not in self.buttons:
             raise ValueError(f"cannot do {what!r}; choose send, kill, broker or consumer")
-        act = self._toy.buttons()[what].act
+        _, act, doing = self._toy.buttons()[what]
         if act is None:
             self._play_story()
             return
         self._toy.acts += 1
         self.sim.run(1)  # so that a span of time has only this act
         since = self.sim.now
-        self._show_act(act(), since)
+        self._show_act(doing, paragraph(act(), ENDING * (self._toy.acts == MOST_ACTS)), since)
 
     @traitlets.observe("click")
     def _on_click(self, _: object = None) -> None:
         self.act(self.click["act"])
 
-    def _show_act(self, outcome: str, since: int) -> None:
+    def _show_act(self, doing: str, outcome: str, since: int) -> None:
         self._drawn = Run(self.sim, since_ms=since / MS)
         film = Replay(Past(self._drawn)).film
         with self.hold_sync():
-            self.film = {**film, "summary": outcome, "key": self.film.get("key", 0) + 1}
+            key = self.film.get("key", 0) + 1
+            self.film = {**film, "doing": doing, "summary": outcome, "key": key}
             self.buttons = {name: button.words for name, button in self._toy.buttons().items()}
             self._forget_instrument()
 

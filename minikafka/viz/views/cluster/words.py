@@ -265,20 +265,24 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
     """Who has written, copied and read between two snapshots. `written` counts by producer."""
     copying = []
     reading = []
+    filled = []
     for old, new in _pairs(before, after):
         for name in new.replicas.keys() & old.replicas:
             is_follower = name != new.leader and not new.replicas[name].is_deposed
-            if is_follower and new.replicas[name].end > old.replicas[name].end:
-                copying.append(name)
+            if new.replicas[name].end > old.replicas[name].end:
+                (copying if is_follower else filled).append(name)
         if old.reader and new.reader and (new.reader.offset or 0) > (old.reader.offset or 0):
             reading.append(new.reader.name or new.reader.group)
     clauses = [_writes(written)] if written else []
+    if written and not (copying or reading):
+        return f"{_writes(written)} to the leader{'s' * (len(filled) > 1)}."
     if copying and written:
-        clauses.append("followers copy")
+        clauses.append("followers copy" if copying[1:] else "a follower copies")
     elif copying:
         clauses.append(_about(copying, "copies from the leader", "copy from the leaders")[:-1])
     if reading:
         clauses.append(f"{listed(reading, 'consumers')} {_verb(reading, 'reads', 'read')}")
+        clauses[-1] += " from the leader" * (len(clauses) == len(reading) == 1)
     *others, last = clauses or [""]
     return last and f"{', '.join([*others, 'and ' * bool(others) + last])}."
 

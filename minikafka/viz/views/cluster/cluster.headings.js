@@ -1,0 +1,81 @@
+// The words around the picture of Cluster: the topic's column, the group's frame, and the legend.
+
+import { fitting, textWidth } from "../../widgets/drawing.js";
+import { batchBox, crown, GROUNDS } from "../../widgets/glyphs.js";
+import { clipped, straightArrow } from "../view.shapes.js";
+import { readersLeft } from "./cluster.clients.js";
+
+const LEGEND = { line: 17, gap: 12, symbol: 18, narrowLines: 3 };
+const IDLE = 18; // the height of the box of the members without a partition
+const FRAME = { rx: 8, fill: "none", stroke: "line", stroke_width: 1.5 };
+
+const groupsOf = rows => [...new Set(rows.map(row => row.reader?.group).filter(Boolean))];
+
+// A band joins the replicas of each partition. If there is room, it begins in a column for the topic.
+export function drawPartitions(p, { layout, rows, film: { topics } }) {
+  const { left, right, topicWide } = layout;
+  for (const row of rows) {
+    const y = layout.topOf(row.index);
+    p.rect(left + 3, y + 2, right - left - 6, layout.tall - 4, { rx: 6, fill: "cell", opacity: 0.55 });
+    if (!topicWide) continue;
+    if (topics.length > 1) p.text(left + 6, y + 15, clipped(row.topic, topicWide - 8, 11), "ink-2", 11);
+    const words = fitting([`partition ${row.number}`, row.number], topicWide - 6, 11);
+    p.text(left + 6, y + (topics.length > 1 ? 29 : 23), words, "ink", 11);
+  }
+  if (!topicWide || !rows.length) return;
+  p.rect(left, 1, topicWide, layout.bottom, FRAME);
+  p.text(left + 6, 18, topics.length > 1 ? "topics" : "topic", "ink-2", 11);
+  if (topics.length === 1) p.text(left + 6, 34, clipped(topics[0], topicWide - 9, 13, true), "ink", 13, { bold: 1 });
+}
+
+// A frame holds the readers. The members without a partition stand at its bottom, at the height `y`.
+export function drawGroup(p, { layout, rows, snapshot: { idle } }, before, y) {
+  const groups = groupsOf(rows);
+  const left = layout.isNarrow ? p.width / 2 : readersLeft(layout);
+  const room = p.width - left - 5;
+  if (!layout.isNarrow && rows.some(row => row.reader)) {
+    if (groups.length) p.rect(left - 4, 1, room + 8, y + IDLE + 3, FRAME);
+    p.text(left + 2, 18, ["consumer", "consumer group"][groups.length] ?? "groups", "ink-2", 11);
+    p.text(left + 2, 34, clipped(groups.join(", "), room, 13, true), "ink", 13, { bold: 1 });
+  }
+  if (!idle.length) return;
+  const wide = room * layout.glide(Number(before.idle.length === idle.length), 1);
+  const wordings = idle.length > 1 ? [`${idle.length} idle`] : [`${idle[0].name}: idle`, "1 idle"];
+  p.rect(left, y, wide, IDLE, { rx: 6, ...GROUNDS.gone });
+  p.text(left + 3, y + 13, fitting(wordings, wide - 2, 11), "ink", 11);
+}
+
+// Each entry has its words, its symbol, and whether the picture needs it.
+function legendOf({ rows, layout, film }) {
+  const cell = kind => (p, x, y) => batchBox(p, kind, x + 2, y - 10, 11, 12);
+  const arrow = colour => (p, x, y) => straightArrow(p, x, y - 4, x + 15, y - 4, colour);
+  const box = (p, x, y) => p.rect(x, y - 10, 15, 12, { rx: 3, fill: "surface", stroke: "edge" });
+  const group = clipped(groupsOf(rows).join(", "), layout.width / 3, 11);
+  return [
+    ["row: partition", null, !layout.topicWide],
+    [`group: ${group}`, null, layout.isNarrow && group],
+    ["replica", box, true],
+    ["leader", (p, x, y) => crown(p, x + 7, y - 4), layout.isNarrow || !layout.topicWide],
+    ["write", arrow("write"), film.producers.length],
+    ["copy", arrow("ink-2"), layout.hasCopyArrows && film.hasFollowers],
+    ["read", arrow("read"), film.readers.length],
+    ["record", cell("committed"), true],
+    ["not committed", cell("written"), film.hasFollowers && !layout.isNarrow],
+    ["number: next offset", null, true],
+  ].filter(([, , isNeeded]) => isNeeded);
+}
+
+// Returns its lower edge.
+export function drawLegend(p, frame) {
+  const { bottom, right, isNarrow } = frame.layout;
+  let [x, y] = [1, bottom + LEGEND.line];
+  for (const [words, symbol] of frame.film.names.length ? legendOf(frame) : []) {
+    const indent = symbol ? LEGEND.symbol : 0;
+    const wide = indent + textWidth(words, 11);
+    if (x > 1 && x + wide > right) [x, y] = [1, y + LEGEND.line];
+    symbol?.(p, x, y);
+    p.text(x + indent, y, words, "ink-2", 11);
+    x += wide + LEGEND.gap;
+  }
+  return Math.max(y, isNarrow ? bottom + LEGEND.narrowLines * LEGEND.line : 0) + 5;
+}
