@@ -311,6 +311,7 @@ class Simulator(Transport, HidesInternals):
         host = SimulatedBroker(self, make, address, files)
         self._hosts[address] = host
         self._separate.cluster_ids[host] = address
+        host.node.add_report("stands_alone")
         return host
 
     @recorded

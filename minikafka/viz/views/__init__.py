@@ -16,7 +16,7 @@ part. **more** opens the instrument in parentheses.
 - `Election` (`Theatre`): the last election, among at most 5 voters.
 - `Failover` (`Theatre`): the partition that has lost a record, or else one with a failed replica.
 - `Cluster` (`Theatre`): 6 brokers and 6 partitions of one cluster, those in trouble first, and one
-  group for each partition. It replays at most 10 changes.
+  group for each partition. It replays the last 8 faults and repairs, and at most 16 changes.
 
 A long key or value is shortened. A JSON object may lose its field names, as in `{kim, 2}`. Binary
 data looks like `0x00ff`.

@@ -1,5 +1,6 @@
 """`Cluster` draws a whole run truthfully, and its built-in story can be played in any order."""
 
+import re
 from contextlib import suppress
 from itertools import groupby, pairwise
 from random import Random
@@ -10,7 +11,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.viz import Cluster
+from minikafka.viz import Cluster, Overview
 from tests.simulator.account.test_assignments import disturb, names, repair
 from tests.viz.views.frames import frames_of, seconds_of, texts_in
 from tests.viz.views.helpers import click, says, steps_of
@@ -115,7 +116,7 @@ def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
     sim.run(1_000)
     view = Cluster(sim, since_ms=since_ms)
     assert sentences_of(view)[1:4] == [
-        "A reassignment copies orders-0 to broker 4.",
+        "A reassignment adds orders-0 to broker 4.",
         "Broker 4 copies from the leader.",
         "The reassignment removes orders-0 from broker 1. Broker 4 now leads orders-0.",
     ]
@@ -163,8 +164,8 @@ def test_six_brokers_and_six_partitions_are_drawn_in_full_and_more_are_named():
     sim, _ = shop(*([1 + i % 6, 1 + (i + 1) % 6] for i in range(6)), brokers=6)
     view = Cluster(sim)
     labels = labels_of(view)
-    boxes = [label.split()[0] for label in labels]
-    assert all(boxes.count(f"orders-{i}") == 2 and f"broker {i + 1}" in labels for i in range(6))
+    assert (labels.count("leader"), labels.count("follower")) == (6, 6)
+    assert all({f"partition {i}", f"broker {i + 1}"} <= set(labels) for i in range(6))
     assert not view.note and steps_of(view, 264)
 
     for _ in range(2):
@@ -184,11 +185,93 @@ def test_the_note_names_other_groups_and_hidden_topics():
     member(sim, "b", group="audit")
     sim.run(5_000)
     assert Cluster(sim, group="audit").note == (
-        "Kafka’s internal topics are hidden. Other groups: billing."
+        "Kafka’s internal topics are hidden. Some partitions are also read by billing."
     )
     assert "b" in labels_of(Cluster(sim, group="audit"))
     with pytest.raises(ValueError, match="no group 'shop'; it has audit, billing"):
         Cluster(sim, group="shop")
+
+
+def test_the_sentences_count_the_partitions_that_are_left_out():
+    sim, _ = shop(*[[1]] * 12)
+    producer = sim.producer(client_id="shop")
+    for index in [*range(12)] * 4:
+        producer.send("orders", b"tea", partition=index).result()
+    opening, *flows, _ = sentences_of(Cluster(sim))
+    assert opening == "The topic orders has 12 partitions, each on 1 broker."
+    assert sum(int(flow.split()[2]) for flow in flows) == 48
+
+
+@pytest.mark.parametrize("rounds", [1, 3])
+def test_a_rolling_restart_is_never_told_as_an_outage(rounds):
+    sim, brokers = shop([1, 2, 3])
+    for broker in brokers * rounds:
+        broker.kill()
+        sim.run(12_000)
+        broker.restart()
+        sim.run(5_000)
+    sentences = sentences_of(Cluster(sim))
+    told = [it.split(maxsplit=2)[2] for it in sentences if it.endswith(("killed.", "again."))]
+    assert told == ["is killed.", "starts again."] * min(4, 3 * rounds)
+    assert ("The replay skips 10 faults and repairs." in sentences) == (rounds == 3)
+
+
+def test_a_consumer_that_reads_and_closes_at_once_is_told():
+    sim, _ = shop([1])
+    write(sim.producer(), 1)
+    with sim.consumer(client_id="a", group_id="billing", auto_offset_reset="earliest") as consumer:
+        consumer.subscribe("orders")
+        consumer.poll(5_000)
+    assert sentences_of(Cluster(sim))[2:5] == [
+        "a now reads orders-0.",
+        "a reads from the leader.",
+        "a stops reading orders-0.",
+    ]
+
+
+def test_a_consumer_without_a_group_is_shown_while_it_has_the_partition():
+    sim, _ = shop([1])
+    write(sim.producer(), 2)
+    consumer = sim.consumer(client_id="audit", auto_offset_reset="earliest")
+    consumer.assign([("orders", 0)])
+    consumer.poll(1_000)
+    assert "audit" in labels_of(Cluster(sim))
+    consumer.assign([])
+    assert "audit" not in labels_of(Cluster(sim))
+
+
+def test_a_stand_alone_broker_beside_a_cluster_is_another_cluster():
+    sim, _ = shop([1, 2])
+    alone = sim.broker(4)
+    for address in "broker-1:9092", alone.address:
+        write(sim.producer(bootstrap_servers=address), 4)
+    view = Cluster(sim)
+    assert list(last_of(view)["brokers"]) == names([1, 2, 3])
+    assert "Only the cluster of broker-1 is shown." in view.note
+    for text in *sentences_of(view), Overview(sim).text():
+        assert not re.search("lost|reassignment", text)
+
+
+def test_a_dead_controller_and_a_deleted_topic_are_told():
+    sim, (*_, controller) = shop([1], controllers=1)
+    write(sim.producer(), 1)
+    sim.admin().delete_topics(["orders"])
+    controller.kill()
+    assert sentences_of(Cluster(sim))[-3:] == [
+        "orders-0 is deleted.",
+        "Controller 4 is killed.",
+        "Controller 4 is down.",
+    ]
+
+
+def test_a_move_that_is_cancelled_is_not_told_as_done():
+    sim, (_, _, target) = shop([1, 2])
+    target.kill()
+    admin = sim.admin()
+    for brokers in [1, 3], None:
+        admin.reassign_partitions({("orders", 0): brokers})
+        sim.run(1_000)
+    assert "The move of orders-0 to broker 3 is called off." in sentences_of(Cluster(sim))
 
 
 def test_a_read_from_a_follower_is_admitted():

@@ -98,7 +98,9 @@ export function drawProducers(p, frame) {
   }
   for (const row of layout.isNarrow ? rows : []) {
     const words = `${nameOf(row)} ${moreOf(row)}`.trim() + ` → ${row.label(p.width / 2)}`;
-    const [wordings, fill] = row.producerY ? [[`producer ${words}`, words], "write-soft"] : [[row.name], "cell"];
+    const [wordings, fill] = row.producerY
+      ? [[words.replace(/^(?!producer)/, "producer "), words], "write-soft"]
+      : [[row.name], "cell"];
     drawName(p, 0, layout.topOf(row.index) - 12, wordings, fill);
   }
 }

@@ -25,11 +25,11 @@ function stepsOf(film, told) {
   return steps.map(step => ({ ...step, time: step.snapshot.time }));
 }
 
-// The most important scenes keep their sentences, as far as the film's time allows.
+// The most important scenes keep their sentences, as far as the film's time allows. Faults and repairs always do.
 export function filmOfScenes(film) {
   const told = [];
   for (const scene of film.scenes.filter(each => each.sentence).sort((a, b) => a.rank - b.rank))
-    if (lengthOf(stepsOf(film, [...told, scene])) <= LONGEST_FILM_MS) told.push(scene);
+    if (!scene.rank || lengthOf(stepsOf(film, [...told, scene])) <= LONGEST_FILM_MS) told.push(scene);
   const steps = stepsOf(film, told);
   const rows = steps.flatMap(step => step.snapshot.rows);
   return {

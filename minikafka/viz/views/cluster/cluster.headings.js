@@ -7,6 +7,7 @@ import { readersLeft } from "./cluster.clients.js";
 
 const LEGEND = { line: 17, gap: 12, symbol: 18, narrowLines: 3 };
 const IDLE = 18; // the height of the box of the members without a partition
+const CONTROLLER_ROOM = 85;
 const FRAME = { rx: 8, fill: "none", stroke: "line", stroke_width: 1.5 };
 
 const groupsOf = rows => [...new Set(rows.map(row => row.reader?.group).filter(Boolean))];
@@ -30,7 +31,7 @@ export function drawPartitions(p, { layout, rows, film: { topics } }) {
 
 // A frame holds the readers. The members without a partition stand at its bottom, at the height `y`.
 export function drawGroup(p, { layout, rows, snapshot: { idle } }, before, y) {
-  const groups = groupsOf(rows);
+  const groups = rows.some(row => row.reader?.group === "") ? [] : groupsOf(rows);
   const left = layout.isNarrow ? p.width / 2 : readersLeft(layout);
   const room = p.width - left - 5;
   if (!layout.isNarrow && rows.some(row => row.reader)) {
@@ -43,6 +44,16 @@ export function drawGroup(p, { layout, rows, snapshot: { idle } }, before, y) {
   const wordings = idle.length > 1 ? [`${idle.length} idle`] : [`${idle[0].name}: idle`, "1 idle"];
   p.rect(left, y, wide, IDLE, { rx: 6, ...GROUNDS.gone });
   p.text(left + 3, y + 13, fitting(wordings, wide - 2, 11), "ink", 11);
+}
+
+// Dedicated controllers hold no partitions, so the picture only names those with a fault.
+export function drawControllers(p, { layout, snapshot: { controllers } }) {
+  const [name, ...others] = Object.keys(controllers);
+  if (!name || layout.left < CONTROLLER_ROOM) return;
+  const who = others.length ? `${others.length + 1} controllers` : `controller ${name.split("-").at(-1)}`;
+  const [fault, ...otherFaults] = new Set(Object.values(controllers));
+  p.text(0, 18, who, "lost-text", 11);
+  p.text(0, 32, otherFaults.length ? "with faults" : fault, "lost-text", 11);
 }
 
 // Each entry has its words, its symbol, and whether the picture needs it.

@@ -7,7 +7,7 @@ import theatre from "../../instruments/theatre/theatre.js";
 import { drawBroker, drawCopying, drawReplicas } from "./cluster.brokers.js";
 import { drawProducers, drawReaders, drawRecords } from "./cluster.clients.js";
 import { filmOfScenes, rowAt } from "./cluster.film.js";
-import { drawGroup, drawLegend, drawPartitions } from "./cluster.headings.js";
+import { drawControllers, drawGroup, drawLegend, drawPartitions } from "./cluster.headings.js";
 import { Layout } from "./cluster.layout.js";
 
 const FOOT = 24; // the room for the members without a partition
@@ -47,6 +47,7 @@ export function pictureOf({ is_built_in }, width, moment, film) {
   }
   p.group(() => drawProducers(p, frame));
   p.group(() => drawReaders(p, frame));
+  drawControllers(p, frame);
   const legendEnd = drawLegend(p, frame);
   const idleTop = layout.isNarrow && film.readers.length ? legendEnd + 2 : layout.bottom - 2;
   drawGroup(p, frame, moment.step.snapshot, idleTop);

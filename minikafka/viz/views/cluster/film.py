@@ -22,15 +22,21 @@ from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
 from minikafka.viz.views.run import paragraph
 
-MOST_CHANGES = 10
+MOST_FAULTS = 8  # with repairs; the replay tells the latest ones, and counts the others
+MOST_CHANGES = 16
 MOST_STOPS = 12  # a flow with more hops is sampled at equal intervals
 FIRST_HOPS = 3  # these get their own sentences: a write, its copy and its read
 SAMPLES = 4
 TOGETHER_US = 50 * MS
-REBALANCE_US = 5_000 * MS  # the steps of a rebalance may be this far apart
 LONG_US = 1_000 * MS  # a wait for the controller gets a timer from here on
-RANKS = ("fault", "truncation", "decision", "repair", "wait", "group", "in sync", "flow")
-"""The kinds of scene. If a replay would be too long, the last kinds lose their sentences first."""
+RANKS = {
+    **dict.fromkeys(["fault", "repair"], 0),
+    "truncation": 1,
+    **dict.fromkeys(["decision", "silence"], 2),
+    **dict.fromkeys(["wait", "assign", "flow"], 3),
+    **dict.fromkeys(["revoke", "in sync"], 4),
+}
+"""The kinds of scene. In a long replay, the higher ranks lose their sentences first."""
 
 
 class Scene(TypedDict):
@@ -59,7 +65,7 @@ class Change:
 
 
 def scene(kind: str, sentence: str, *snapshots: Snapshot) -> Scene:
-    return Scene(sentence=sentence, rank=RANKS.index(kind), snapshots=[*map(asdict, snapshots)])
+    return Scene(sentence=sentence, rank=RANKS[kind], snapshots=[*map(asdict, snapshots)])
 
 
 class Replay:
@@ -70,7 +76,7 @@ class Replay:
         self._run = run = past.run
         self.last = past.snapshot(run.last)
         changed = [it.name for it in past.partitions if self._has_changed(it)]
-        self._selection = Selection(self.last, changed)
+        self._selection = Selection(self._with_deleted_rows(self.last), changed)
         self._partitions = [it for it in past.partitions if it.name in self._selection.rows]
         self._snapshots: dict[int, Snapshot] = {}
         self._has_followed_a_record = False
@@ -79,18 +85,28 @@ class Replay:
         topic_time = run.history.time_of(min(created, default=run.last))
         together = [it for it in created if run.history.time_of(it) == topic_time]
         self._begin = max(run.before, max(together, default=run.last))
-        self.first = self._at(self._begin)
 
         changes = self._changes()
-        told = sorted(changes, key=lambda it: (RANKS.index(it.kind), -it.last))[:MOST_CHANGES]
+        self._skipped = [it for it in changes if not RANKS[it.kind]][:-MOST_FAULTS]
+        skipped_until = max((it.last for it in self._skipped), default=0)
+        later = [it for it in changes if it.last > skipped_until or it.kind == "truncation"]
+        told = sorted(later, key=lambda it: (RANKS[it.kind], -it.last))[:MOST_CHANGES]
         self.note = paragraph(self._selection.note, *past.notes(self._at(run.last)))
         if len(told) < len(changes):
-            self.note = paragraph(self.note, "The replay skips some lesser changes.")
+            self.note = paragraph(self.note, "The replay skips some changes.")
         self.film = Film(
-            opening=scene("flow", words.layout(self.first), self.first),
+            opening=scene("flow", words.layout(past.snapshot(self._begin)), self._at(self._begin)),
             scenes=[*self._scenes(sorted(told, key=lambda it: it.first))],
             summary=self._summary(),
         )
+
+    def _with_deleted_rows(self, snapshot: Snapshot) -> Snapshot:
+        """The last snapshot, with the last state of each partition that was deleted in the span."""
+        rows = {row.name: row for row in snapshot.rows}
+        deletions = {at for it in self._past.partitions for at in it.deletions[-1:]}
+        for moment in sorted(at for at in deletions if at in self._run.span):
+            rows = {row.name: row for row in self._past.snapshot(moment - 1).rows} | rows
+        return replace(snapshot, rows=[*rows.values()])
 
     def _summary(self) -> str:
         added = [it for it in self.last.brokers if self._past.faults[it].at(self._begin) is None]
@@ -115,42 +131,44 @@ class Replay:
 
     def _events(self) -> Iterator[tuple[int, str]]:
         """The moment and the kind of each event that changes the picture, other than a flow."""
-        for broker in self._selection.brokers:
-            for moment, fault in self._past.faults[broker]:
-                yield moment, "fault" if fault else "repair"
+        for node, faults in self._past.faults.items():
+            if node in self._selection.brokers or node not in self.last.brokers:
+                yield from ((moment, "fault" if fault else "repair") for moment, fault in faults)
         cuts = [(0, self._past.cuts.at(-1)), *self._past.cuts]
         for (_, old), (moment, new) in pairwise(cuts):
             yield moment, "fault" if new > old else "repair"
         for partition in self._partitions:
-            for (_, isr), (moment, new_isr) in pairwise(partition.decided_isr):
-                yield moment, "in sync" if set(new_isr) > set(isr) else "decision"
-            for kind, timeline in self._past.changing(partition):
-                yield from ((moment, kind) for moment, _ in timeline)
+            yield from self._past.changes_in(partition)
 
     def _changes(self) -> list[Change]:
         """The changes in the span. The start of a reassignment is apart from its end."""
         time_of = self._run.history.time_of
         starts = {at for it in self._partitions for at, target in it.moving_to if target}
         changes: list[Change] = []
-        for moment, kind in sorted(set(self._events()), key=lambda it: (it[0], RANKS.index(it[1]))):
+        for moment, kind in sorted(
+            set(self._events()), key=lambda it: (it[0], RANKS[it[1]], it[1])
+        ):
             if not self._begin < moment <= self._run.last:
                 continue
-            reach_us = REBALANCE_US if kind == "group" else TOGETHER_US
             last = changes[-1] if changes else None
             is_alike = last and last.kind == kind and (last.last in starts) == (moment in starts)
             if last and last.last == moment:
                 continue
-            if last and is_alike and time_of(moment) - time_of(last.last) <= reach_us:
+            if last and is_alike and time_of(moment) - time_of(last.last) <= TOGETHER_US:
                 last.last = moment
             else:
                 changes.append(Change(kind, moment, moment))
-        return changes
+        return [it for it in changes if RANKS[it.kind] or self._tell(it)]
+
+    def _tell(self, change: Change) -> str:
+        """A change's sentence, or "" if the picture does not show that change."""
+        return words.changes(self._at(change.first - 1), self._at(change.last))
 
     def _scenes(self, changes: list[Change]) -> Iterator[Scene]:
         reached = self._begin
         for change in changes:
-            before, after = self._at(change.first - 1), self._at(change.last)
-            if sentence := words.changes(before, after):
+            if sentence := self._tell(change):
+                after = self._at(change.last)
                 yield from self._flow(reached, change.first - 1, after)
                 yield scene(change.kind, sentence, after)
                 reached = change.last
@@ -163,6 +181,9 @@ class Replay:
         is_sampled = len(stops) > MOST_STOPS
         if is_sampled:
             stops = [stops[len(stops) * each // SAMPLES - 1] for each in range(1, SAMPLES + 1)]
+        if count := sum(first < it.last <= last for it in self._skipped):
+            yield scene("fault", words.skipped(count), *map(self._at, stops))
+            return
         silent = _noticed(before, after, coming)
         if silent and after.time - before.time >= LONG_US:
             sentence = words.wait(coming.time - before.time)
@@ -187,8 +208,8 @@ class Replay:
     def _written(self, first: int, last: int) -> Counter[str]:
         """How many records of each producer the leaders have appended between two moments."""
         written: Counter[str] = Counter()
-        for partition in self._partitions:
-            for moment, producer, count in self._past.written[partition.name]:
+        for appends in self._past.written.values():
+            for moment, producer, count in appends:
                 if first < moment <= last:
                     written[producer] += count
         return written

@@ -27,7 +27,7 @@ from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.leaders import _by_metadata_log, newest_metadata
 from minikafka.trace import Call, Event, trace_of
 from minikafka.viz.views.cluster.live_readers import Readers
-from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Replica, Row, Snapshot, brokers_of
+from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Replica, Row, Snapshot, nodes_of
 from minikafka.wire.types import uuid_text
 
 QUIET_US = 5_000 * MS
@@ -175,9 +175,10 @@ class Live:
                     lost += partition.lost_from(partition.leading_log(row.leader))
                     rows.append(row)
         faults = {name: self._faults[name] for name in self._servers}
-        brokers = brokers_of(faults, rows, self._cuts)
+        brokers, controllers = nodes_of(faults, rows, self._cuts)
         idle = self._readers.idle_beside(rows)
-        return self._with_short_names(Snapshot(self._sim.now, brokers, rows, idle, [], lost))
+        snapshot = Snapshot(self._sim.now, brokers, rows, idle, [], lost, controllers)
+        return self._with_short_names(snapshot)
 
     def _with_short_names(self, snapshot: Snapshot) -> Snapshot:
         """Call the clients as all pictures do. In a cut, a process stands for its clients."""

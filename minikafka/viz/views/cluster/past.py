@@ -6,13 +6,14 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 from minikafka.simulator.account.clients import short_names
-from minikafka.simulator.account.history import ABSENT, Log, Partition, Timeline, cluster_of
+from minikafka.simulator.account.history import ABSENT, Log, Partition, Timeline, in_order
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.reads import Read
-from minikafka.trace import Event
+from minikafka.trace import Call, Event
 from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.snapshot import (
     FAULTS,
@@ -20,17 +21,18 @@ from minikafka.viz.views.cluster.snapshot import (
     Replica,
     Row,
     Snapshot,
-    brokers_of,
+    nodes_of,
 )
 from minikafka.viz.views.run import Run, check_choice, listed
 
 Place = tuple[Partition, str]  # a partition on a broker
-Changing = tuple[str, Timeline[Any]]  # a value, and the kind of its changes
+HOLDS = {"read": "assign", "dead": "silence", "": "revoke"}
 REPAIRS = ("started", "resumed")
+LOG_EVENTS = ("leads", "leads_again", "follows", "replica_removed", "truncate")
 
 
 class Past:
-    """The past of one cluster: that of the run's first partition, or else the first cluster."""
+    """The past of one cluster: the first one that has a chosen partition, or else the first."""
 
     def __init__(self, run: Run, group: str | None = None) -> None:
         groups = run.account.groups.by_name
@@ -40,10 +42,14 @@ class Past:
         self._shows_loners = group is None
         self._names = short_names(run.account)
 
-        holders = [broker for partition in run.partitions for broker in partition.logs]
-        self.hosts = run.sim.cluster_hosts(cluster_of(holders[0]) if holders else None)
+        clusters = defaultdict(list)
+        for host in dict.fromkeys(run.sim._hosts.values()):
+            clusters[run.history.cluster_of(host.name)].append(host.name)
+        holders = {broker for partition in run.partitions for broker in partition.logs}
+        nodes = max(clusters.values(), key=lambda it: not holders.isdisjoint(it), default=[])
+        self._has_other_clusters = len(clusters) > 1
         self.faults: dict[str, Timeline[str | None]] = {  # None until the node has started
-            host.name: Timeline(None) for host in self.hosts
+            node: Timeline(None) for node in nodes
         }
         self.partitions = [it for it in run.partitions if self.faults.keys() & it.logs]
         chosen = set(self.partitions)
@@ -54,20 +60,24 @@ class Past:
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
         self._producers: dict[Partition, Timeline[list[str]]] = defaultdict(partial(Timeline, []))
         self._targets: dict[Partition, Timeline[str]] = defaultdict(partial(Timeline, ""))
+        self._assignments: dict[str, Timeline[Any]] = defaultdict(partial(Timeline, None))
+        """The names of each consumer's partitions, or None if it does not report them."""
         self.written: dict[str, list[tuple[int, str, int]]] = defaultdict(list)
         """The moment, the producer and the number of records of each append, by partition name."""
 
-        kinds = (*FAULTS, *REPAIRS, "cut", "healed", "leads", "follows", "truncate")
-        for moment, event in run.events_so_far(*kinds):
-            self._on_event(moment, event)
+        for moment, entry in in_order(run.account.events, run.account.reports):
+            if entry.kind in (*FAULTS, *REPAIRS, "cut", "healed", "reading", *LOG_EVENTS):
+                self._on_event(moment, entry)
         for partition in self.partitions:
             self._read_writes(partition)
 
-    def _on_event(self, moment: int, event: Event) -> None:
+    def _on_event(self, moment: int, event: Event | Call) -> None:
         _, node, kind, _, what = event
         if kind in ("cut", "healed"):
             link = {(node, what["to"])}
             self.cuts.set(moment, self.cuts.last | link if kind == "cut" else self.cuts.last - link)
+        elif kind == "reading":
+            self._assignments[node].set(moment, {*map(str, what["partitions"])})
         elif kind in (*FAULTS, *REPAIRS):
             self._is_down[node].set(moment, kind in FAULTS)
             if node in self.faults:
@@ -82,7 +92,7 @@ class Past:
                 total = self._truncated[partition, node]
                 total.set(moment, total.last + max(0, removed))
             else:
-                self._acts_as_leader[partition, node].set(moment, kind == "leads")
+                self._acts_as_leader[partition, node].set(moment, kind.startswith("leads"))
 
     def _read_writes(self, partition: Partition) -> None:
         writes = self.run.account.writes.by_partition.get(partition, [])
@@ -106,9 +116,11 @@ class Past:
         faults = {node: fault.at(moment) for node, fault in self.faults.items()}
         started = {node: fault for node, fault in faults.items() if fault is not None}
         cuts = self.cuts.at(moment)
+        brokers, controllers = nodes_of(started, rows, cuts)
         return Snapshot(
             time=self.run.history.time_of(moment),
-            brokers=brokers_of(started, rows, cuts),
+            brokers=brokers,
+            controllers=controllers,
             rows=rows,
             idle=[*self._idle_members(rows, moment)],
             cuts=sorted({(a, b) for ends in cuts for a, b in self._named_links(*ends)}),
@@ -165,13 +177,16 @@ class Past:
         for group, (who, hold) in sorted(owners, key=lambda pair: not pair[1].hold):
             if who:
                 offset = partition.positions[who].at(moment) if hold else ABSENT
-                if offset == ABSENT:
-                    offset = partition.commits[group.name].at(moment)
+                commit = partition.commits[group.name].at(moment)
+                if offset == ABSENT or (who in self.run.account.outside and commit != ABSENT):
+                    offset = commit
                 is_active = hold == "read" and not group.is_paused[who].at(moment)
                 return self._reader_named(who if hold else "", group.name, offset, is_active)
         for who, position in reversed(partition.positions.items() if self._shows_loners else ()):
             is_member = any(who in group.states for group in self.groups)
-            if not is_member and position.at(moment) != ABSENT:
+            own = self._assignments[who].at(moment)
+            is_assigned = own is None or partition.name in own
+            if is_assigned and not is_member and position.at(moment) != ABSENT:
                 is_active = not self._is_down[who].at(moment)
                 return self._reader_named(who, "", position.at(moment), is_active)
         return None
@@ -191,8 +206,7 @@ class Past:
 
     def notes(self, shown: Snapshot) -> Iterator[str]:
         """The sentences about what the picture of this snapshot leaves out or simplifies."""
-        names = {row.name for row in shown.rows}
-        readers = [row.reader for row in shown.rows if row.reader]
+        groups_shown = {row.name: row.reader and row.reader.group for row in shown.rows}
         others = [it for it in self.run.history.partitions.values() if it not in self.partitions]
         held = {it.topic for it in others if self.faults.keys() & it.assigned.at(self.run.last)}
         held.discard(METADATA_TOPIC)
@@ -200,16 +214,20 @@ class Past:
             yield "Only the chosen partitions are shown and counted."
         elif held:
             yield "Kafka’s internal topics are hidden."
-        if len(self.hosts) < len({*self.hosts, *self.run.sim._hosts.values()}):
-            yield "Only one cluster is shown."
-        groups = self.run.account.groups.by_name.values()
-        reading = {it.name for it in groups if names & it.readers_at(self.run.last).keys()}
-        if hidden := sorted(reading - {reader.group for reader in readers}):
-            yield f"Other groups: {listed(hidden, 'more')}."
+        if self._has_other_clusters:
+            yield f"Only the cluster of {next(iter(self.faults))} is shown."
+        hidden = [
+            group.name
+            for group in self.run.account.groups.by_name.values()
+            for name in group.readers_at(self.run.last)
+            if groups_shown.get(name, group.name) != group.name
+        ]
+        if hidden:
+            yield f"Some partitions are also read by {listed(hidden, 'other groups')}."
         polls = [reads[0] for reads in self.run.account.reads.polls]
-        polls = [read for read in polls if read.partition.name in names]
-        if readers and not all(read.is_polled for read in polls):
-            yield "For another library’s consumer, the lag counts from the committed offset."
+        polls = [read for read in polls if read.partition.name in groups_shown]
+        if any(read.group and read.consumer in self.run.account.outside for read in polls):
+            yield "A real consumer’s lag counts from its group’s committed offset."
         if any(map(self._is_from_follower, polls)):
             yield "Some records were read from a follower, which the arrows do not show."
 
@@ -221,22 +239,26 @@ class Past:
         return not self._acts_as_leader[read.partition, events[answered].node].at(answered)
 
     # --- what changes ---
-    def changing(self, partition: Partition) -> Iterator[Changing]:
-        """The values in a partition's row whose change is an event of its own."""
-        yield "decision", _leaders_of(partition)
-        yield "decision", partition.assigned
+    def changes_in(self, partition: Partition) -> Iterator[tuple[int, str]]:
+        """The moment and the kind of each change in a partition's row, other than a flow."""
+        for timeline in _leaders_of(partition), partition.assigned:
+            yield from ((moment, "decision") for moment, _ in timeline)
+        for (_, isr), (moment, new_isr) in pairwise(partition.decided_isr):
+            yield moment, "in sync" if set(new_isr) > set(isr) else "decision"
         for broker in partition.logs:
-            yield "truncation", self._truncated[partition, broker]
+            yield from ((moment, "truncation") for moment, _ in self._truncated[partition, broker])
         for group in self._groups_of(partition):
-            yield "group", group.holders(partition.name)
-            yield from (("group", state) for state in group.states.values())
+            for moment, owner in group.holders(partition.name):
+                yield moment, HOLDS[owner.hold]
+            for state in group.states.values():
+                yield from ((moment, "assign") for moment, it in state if it == "member")
 
     def flowing(self, partition: Partition) -> Iterator[Timeline[int]]:
         """The values in a partition's row that change while records travel."""
         yield from (log.end for log in partition.logs.values())
         yield from partition.positions.values()
         for group in self._groups_of(partition):
-            if not group.states.keys() <= partition.positions.keys():
+            if group.states.keys() - (partition.positions.keys() - self.run.account.outside):
                 yield partition.commits[group.name]
 
     def _groups_of(self, partition: Partition) -> list[Group]:
@@ -244,8 +266,8 @@ class Past:
 
 
 def _leaders_of(partition: Partition) -> Timeline[str]:
-    """A stand-alone broker holds no election."""
-    return partition.elected if partition.replicas else partition.leader
+    """The controller's choices, unless the brokers report none."""
+    return partition.elected if any(partition.elected) else partition.leader
 
 
 def _shared_end(log: Log, leader: Log, moment: int) -> int:

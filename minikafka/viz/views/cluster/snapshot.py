@@ -87,13 +87,14 @@ class Snapshot:
     rows: list[Row]
     idle: list[Reader]  # the members of the rows' groups that have no partition
     cuts: list[tuple[str, str]]  # the cut directions between brokers, controllers and clients
-    lost: int = 0  # how many acknowledged records are known to be lost
+    lost: int  # how many acknowledged records are known to be lost
+    controllers: dict[str, str]  # the fault of each dedicated controller that has one
 
 
-def brokers_of(
+def nodes_of(
     faults: Mapping[str, str], rows: list[Row], cuts: Collection[tuple[str, str]]
-) -> dict[str, Broker]:
-    """The brokers among a cluster's nodes. `faults` has one of FAULTS, or "", for each node.
+) -> tuple[dict[str, Broker], dict[str, str]]:
+    """A snapshot's `brokers` and `controllers`. `faults` has one of FAULTS, or "", for each node.
 
     A cut has two ends. If one end is cut off from all other nodes, the other end has no fault.
     """
@@ -105,6 +106,7 @@ def brokers_of(
     replicas = Counter(broker for row in rows for broker in row.replicas)
     leaders = Counter(row.leader for row in rows)
     brokers = {}
+    controllers = {}
     for node, fault in faults.items():
         if node in isolated:
             fault = fault or "cut off"
@@ -112,7 +114,9 @@ def brokers_of(
             fault = fault or "partly cut off"
         if "controller-" not in node:
             brokers[node] = Broker(fault, replicas[node], leaders[node])
-    return brokers
+        elif fault:
+            controllers[node] = fault
+    return brokers, controllers
 
 
 class Selection:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
 
 from minikafka.viz.shared.reassignments import brokers_text
@@ -93,13 +93,21 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         yield f"{brokers([name]).capitalize()} {has} {row.name}, with {extra}."
     if orphans := [row.name for row in rows if not row.leader]:
         yield f"{partitions(orphans)} {_verb(orphans, 'has', 'have')} no leader."
-    for state in dict.fromkeys("down" if it in DEAD else it for it in faults.values()):
-        names = [name for name, it in faults.items() if state == ("down" if it in DEAD else it)]
+    for state, names in _by_state(snapshot.controllers).items():
+        yield _about(names, f"is {state}", f"are {state}")
+    for state, names in _by_state(faults).items():
         if led := [row.name for row in rows if row.leader in names]:
             rest = f", but no other broker has taken over {partitions(led)}"
         else:
             rest = ", but every partition has a leader" * (not orphans)
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
+
+
+def _by_state(faults: Mapping[str, str]) -> dict[str, list[str]]:
+    nodes = defaultdict(list)
+    for node, fault in faults.items():
+        nodes["down" if fault in DEAD else fault].append(node)
+    return nodes
 
 
 def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
@@ -112,7 +120,8 @@ def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
         for name, it in row.replicas.items()
         if not (it.is_in_sync or name in row.moving_to or snapshot.brokers[name].fault)
     ]
-    yield from _for_rows(behind, "is out of sync for", "are out of sync for")
+    if behind:
+        yield f"Out of sync: {_replicas(behind, 'on')}."
     truncated = [(name, it.truncated) for row in rows for name, it in row.replicas.items()]
     if total := sum(count for _, count in truncated):
         what = f"deleted {counted(total, 'record')} that a new leader lacked"
@@ -176,14 +185,20 @@ def _pairs(before: Snapshot, after: Snapshot) -> list[tuple[Row, Row]]:
 
 def _broker_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
     happenings = defaultdict(list)
-    for name, broker in after.brokers.items():
-        if name not in before.brokers:
-            happenings["added"].append(name)
-        elif (old := before.brokers[name].fault) != broker.fault:
-            repair = "restarted" if old in DEAD else "resumed" if old == "paused" else "healed"
-            is_repair = not broker.fault or (repair != "healed" and "cut" in broker.fault)
-            happenings[repair if is_repair else broker.fault].append(name)
-    for kind, names in happenings.items():
+    old_faults, faults = (
+        dict.fromkeys([*before.controllers, *after.controllers], "")
+        | it.controllers
+        | {name: broker.fault for name, broker in it.brokers.items()}
+        for it in (before, after)
+    )
+    for name, fault in faults.items():
+        old = old_faults.get(name)
+        repair = "restarted" if old in DEAD else "resumed" if old == "paused" else "healed"
+        is_repair = not fault or (repair != "healed" and "cut" in fault)
+        if old != fault:
+            kind = "added" if old is None else repair if is_repair else fault
+            happenings[kind, name in after.brokers].append(name)
+    for (kind, _), names in happenings.items():
         yield _about(names, *HAPPENS[kind])
     if happenings:
         return
@@ -210,7 +225,8 @@ def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
         if new.leader != old.leader:
             found["leads" if new.leader else "orphan"].append((new.leader, new.name))
         for name in old.replicas.keys() - new.replicas:
-            found["gives up"].append((name, new.name))
+            was_copying = name in old.moving_to and not old.replicas[name].is_in_sync
+            found["abandons" if was_copying else "gives up"].append((name, new.name))
         for name, replica in new.replicas.items():
             if name not in old.replicas:
                 found["gets"].append((name, new.name))
@@ -221,7 +237,9 @@ def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
             elif replica.is_in_sync != old.replicas[name].is_in_sync:
                 found["in" if replica.is_in_sync else "out"].append((name, new.name))
     if found["gets"]:
-        yield f"A reassignment copies {_replicas(found['gets'], 'to')}."
+        yield f"A reassignment adds {_replicas(found['gets'], 'to')}."
+    if found["abandons"]:
+        yield f"The move of {_replicas(found['abandons'], 'to')} is called off."
     if found["gives up"]:
         yield f"The reassignment removes {_replicas(found['gives up'], 'from')}."
     if orphans := [row for _, row in found["orphan"]]:
@@ -236,7 +254,7 @@ def _reader_changes(
     before: Snapshot, after: Snapshot, pairs: list[tuple[Row, Row]]
 ) -> Iterator[str]:
     taken = defaultdict(list)
-    unread = []
+    given_up = defaultdict(list)
     for old, new in pairs:
         was, now = (
             it.reader.name if it.reader and it.reader.is_active else "" for it in (old, new)
@@ -244,14 +262,16 @@ def _reader_changes(
         if now and now != was:
             taken[now].append(new.name)
         elif was and not now:
-            unread.append(new.name)
-    if unread:
-        yield f"Nobody reads {partitions(unread)} now."
+            given_up[was].append(new.name)
+    if given_up:
+        unread = partitions(sorted(row for rows in given_up.values() for row in rows))
+        stops = _verb(given_up, "stops", "stop")
+        yield f"{listed(given_up, 'consumers')} {stops} reading {unread}."
     if len(taken) > MOST_SENTENCES:
         yield f"{listed(taken, 'consumers')} get partitions to read."
     else:
         yield from (f"{name} now reads {partitions(rows)}." for name, rows in taken.items())
-    known = {member.name for member in before.idle}
+    known = {*given_up, *(member.name for member in before.idle)}
     if idle := [member.name for member in after.idle if member.name not in known]:
         yield f"{listed(idle, 'consumers')} {_verb(idle, 'has', 'have')} no partition."
 
@@ -263,9 +283,9 @@ def _writes(written: Counter[str]) -> str:
 
 def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
     """Who has written, copied and read between two snapshots. `written` counts by producer."""
-    copying = []
+    copying: list[str] = []
     reading = []
-    filled = []
+    filled: list[str] = []
     for old, new in _pairs(before, after):
         for name in new.replicas.keys() & old.replicas:
             is_follower = name != new.leader and not new.replicas[name].is_deposed
@@ -285,6 +305,11 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
         clauses[-1] += " from the leader" * (len(clauses) == len(reading) == 1)
     *others, last = clauses or [""]
     return last and f"{', '.join([*others, 'and ' * bool(others) + last])}."
+
+
+def skipped(count: int) -> str:
+    what = "one fault or repair" if count == 1 else f"{count} faults and repairs"
+    return f"The replay skips {what}."
 
 
 def wait(us: int) -> str:
