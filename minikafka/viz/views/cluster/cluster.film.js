@@ -4,7 +4,7 @@
 import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
 import { between, partOf, sum } from "../view.shapes.js";
 
-const MS = { told: 900, untold: 500 };
+const MS = { told: 900, untold: 300 };
 const MOST_TRAVELLERS = 3; // on one arrow from one snapshot to the next; each may stand for many records
 const TRIP = 0.55; // the share of a movement that each of several travellers takes
 

@@ -2,7 +2,7 @@
 
 import { fitting, textWidth } from "../../widgets/drawing.js";
 import { batchBox, crown, GROUNDS } from "../../widgets/glyphs.js";
-import { clipped, straightArrow } from "../view.shapes.js";
+import { clipped, shortNames, straightArrow } from "../view.shapes.js";
 import { readersLeft } from "./cluster.clients.js";
 
 const LEGEND = { line: 17, gap: 12, symbol: 18, narrowLines: 3 };
@@ -15,11 +15,12 @@ const groupsOf = rows => [...new Set(rows.map(row => row.reader?.group).filter(B
 // A band joins the replicas of each partition. If there is room, it begins in a column for the topic.
 export function drawPartitions(p, { layout, rows, film: { topics } }) {
   const { left, right, topicWide } = layout;
+  const names = shortNames(topics, topicWide - 8, 11);
   for (const row of rows) {
     const y = layout.topOf(row.index);
     p.rect(left + 3, y + 2, right - left - 6, layout.tall - 4, { rx: 6, fill: "cell", opacity: 0.55 });
     if (!topicWide) continue;
-    if (topics.length > 1) p.text(left + 6, y + 15, clipped(row.topic, topicWide - 8, 11), "ink-2", 11);
+    if (topics.length > 1) p.text(left + 6, y + 15, names[topics.indexOf(row.topic)], "ink-2", 11);
     const words = fitting([`partition ${row.number}`, row.number], topicWide - 6, 11);
     p.text(left + 6, y + (topics.length > 1 ? 29 : 23), words, "ink", 11);
   }

@@ -25,7 +25,7 @@ from minikafka.viz.views.run import paragraph
 MOST_FAULTS = 8  # with repairs; the replay tells the latest ones, and counts the others
 MOST_CHANGES = 16
 MOST_STOPS = 12  # a flow with more hops is sampled at equal intervals
-FIRST_HOPS = 3  # these get their own sentences: a write, its copy and its read
+FIRST_HOPS = 3  # a write, its copy and its read
 SAMPLES = 4
 TOGETHER_US = 50 * MS
 LONG_US = 1_000 * MS  # a wait for the controller gets a timer from here on
@@ -191,16 +191,21 @@ class Replay:
             return
 
         stops = [at for previous, at in pairwise([first, *stops]) if self._moves(previous, at)]
-        parts = [stops]
-        if not (is_sampled or self._has_followed_a_record) and self._written(first, last):
-            self._has_followed_a_record = True
-            parts = [*([stop] for stop in stops[:FIRST_HOPS]), stops[FIRST_HOPS:]]
-        for part in filter(None, parts):
+        followed = [] if is_sampled else self._first_journey(first, stops)
+        for part in filter(None, [*([stop] for stop in followed), stops[len(followed) :]]):
             sentence = words.flow(
                 self._at(first), self._at(part[-1]), self._written(first, part[-1])
             )
             yield scene("flow", sentence, *map(self._at, part))
             first = part[-1]
+
+    def _first_journey(self, first: int, stops: list[int]) -> list[int]:
+        """The stops that get their own sentences: the replay's first write, and where it goes."""
+        if self._has_followed_a_record or not stops or not self._written(first, stops[0]):
+            return []
+        journey = [at for at in stops[:FIRST_HOPS] if not self._written(stops[0], at)]
+        self._has_followed_a_record = len(journey) > 1
+        return journey if self._has_followed_a_record else []
 
     def _moves(self, first: int, last: int) -> bool:
         return replace(self._at(first), time=0) != replace(self._at(last), time=0)
