@@ -250,6 +250,8 @@ def test_a_stand_alone_broker_beside_a_cluster_is_another_cluster():
     assert "Only the cluster of broker-1 is shown." in view.note
     for text in *sentences_of(view), Overview(sim).text():
         assert not re.search("lost|reassignment", text)
+    view.more = True
+    assert view.behind == {"files": "theatre"} and view._made.price.lost == 0
 
 
 def test_a_dead_controller_and_a_deleted_topic_are_told():

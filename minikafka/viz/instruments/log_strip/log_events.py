@@ -151,7 +151,7 @@ class _Builder:
         return self.logs
 
     def _log(self, lane: Lane) -> Log:
-        return self.history.partitions[lane.topic, lane.partition].logs[lane.broker]
+        return self.history.partition_at((lane.topic, lane.partition), lane.broker).logs[lane.broker]
 
     def _moment_of(self, ident: int) -> int:
         """The first moment that shows an event's effect."""
@@ -199,8 +199,10 @@ class _Builder:
 
     def _make_lanes(self) -> None:
         """Create all lanes first, sorted by name, so that none appears during playback."""
-        for (topic, number), partition in sorted(self.history.partitions.items()):
-            for broker in sorted(partition.logs) if _is_shown(topic, self.topics) else ():
+        partitions = self.history.all_partitions()
+        places = ((it.topic, it.index, broker) for it in partitions for broker in it.logs)
+        for topic, number, broker in sorted(places):
+            if _is_shown(topic, self.topics):
                 self.lanes[broker, topic, number] = len(self.logs.lanes)
                 self.logs.lanes.append(Lane(broker, topic, number))
 

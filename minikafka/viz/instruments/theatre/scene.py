@@ -179,12 +179,10 @@ class _SceneBuilder:
         self.scene = Scene(end=trace.now)
         self._account = account_of(trace)
         self._history = self._account.history
-        self._partitions = {
-            each.name: each for each in self._history.partitions.values() if each.name[:2] != "__"
-        }
+        self._partitions = [it for it in self._history.all_partitions() if it.name[:2] != "__"]
         self._replicas = {
-            (broker, name): Replica(broker, name)
-            for name, partition in self._partitions.items()
+            (broker, partition.name): Replica(broker, partition.name)
+            for partition in self._partitions
             for broker in partition.logs
         }
         self._trace = trace
@@ -271,7 +269,8 @@ class _SceneBuilder:
                 replica.transactions.append(
                     [times[born], gone if gone < 0 else times[gone], *batch]
                 )
-            for copy in self._partitions[lane.name].logs[lane.broker].copies:
+            partition = self._history.partition_at((lane.topic, lane.partition), lane.broker)
+            for copy in partition.logs[lane.broker].copies:
                 time = self._history.time_of(copy.appended)
                 replica.appends.append([time, copy.batch.base, copy.batch.end, copy.batch.epoch])
             self.scene.replicas.append(replica)
@@ -283,7 +282,8 @@ class _SceneBuilder:
         def rows(offsets: Timeline[int]) -> list[Row]:
             return [[self._history.time_of(at), offset] for at, offset in offsets if offset >= 0]
 
-        for name, partition in self._partitions.items():
+        for partition in self._partitions:
+            name = partition.name
             for reader, offsets in partition.positions.items():
                 node = self._node(reader)
                 places = self.scene.positions.setdefault(node, {})
