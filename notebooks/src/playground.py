@@ -152,6 +152,8 @@ def show_overview():
 
 def close_port():
     kafka.close()
+    for each in demo, heal, *kill, *restart, *isolate:
+        each.disabled = True
     address.value = "The port is closed"
 
 
@@ -161,19 +163,23 @@ demo = button("start the demo", switch_demo, button_style="primary")
 kill = [button(f"kill broker {i + 1}", lambda i=i: brokers[i].kill()) for i in range(3)]
 restart = [button(f"restart broker {i + 1}", lambda i=i: brokers[i].restart()) for i in range(3)]
 isolate = [button(f"isolate broker {i + 1}", lambda i=i: sim.isolate(brokers[i])) for i in range(3)]
+heal = button("heal all links", lambda: sim.heal())
 rows = [
     [demo, *kill],
     [button("show the overview", show_overview), *restart],
-    [button("heal all links", lambda: sim.heal()), *isolate],
+    [heal, *isolate],
     [button("close the port", close_port), address, status],
 ]
 
 
-def reset_buttons():
+def with_buttons(picture):
     address.value = f"bootstrap.servers = {kafka.bootstrap_servers}"
     status.value = ""
     demo.description = "start the demo"
     overview.children = []
+    for each in demo, heal, *kill, *restart, *isolate:
+        each.disabled = False
+    return VBox([picture, *map(HBox, rows), overview])
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
@@ -188,25 +194,16 @@ topics = {"num_partitions": 3, "default_replication_factor": 3, "min_insync_repl
 brokers = sim.cluster(brokers=3, fast_failover_enable=False, **topics)  # as Apache Kafka
 sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
 kafka = listen(sim, port=19094)
-reset_buttons()
-Cluster(sim, title="Your cluster")
+with_buttons(Cluster(sim, title="Your cluster"))
 
 # %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-# Show the buttons
+# Scroll to the buttons
 from IPython.display import display
 
 # Run All scrolls before the picture is there, which then pushes the buttons off the screen.
 SCROLL = """const waiting = setInterval(() => {
-  if (!element.closest(".jp-Cell")?.querySelector(".jupyter-button")) return;
+  if (!element.closest(".jp-Notebook")?.querySelector(".jupyter-button")) return;
   clearInterval(waiting);
   setTimeout(() => element.scrollIntoView({ block: "nearest" }), 1000);
 }, 500)"""
-
-
-class Buttons(VBox):
-    def __repr__(self):
-        return "Run this notebook to get the buttons."
-
-
-display(Buttons([*map(HBox, rows), overview]))
 display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)

@@ -89,17 +89,16 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
 
     playground.page.evaluate(EXECUTE, WRITE_TO_THE_NEW_LEADERS)  # so that both logs go on
     end = len(playground.errors) // 3  # the old leader has taken all records of its partition
-    diverged = rf"\|{end}\|(orders-\d): (\d+) only here.*\|\2 acknowledged records are lost"
-    partition, count = playground.until_it_shows(diverged, is_writing=False).groups()
+    diverged = rf"\|{end}\|(\d+) only here.*\|\1 acknowledged records are lost.* of (orders-\d)"
+    count, partition = playground.until_it_shows(diverged, is_writing=False).groups()
     fork = end - int(count)
     playground.until_it_shows(rf"\|{fork + 1}\|{partition} leader", is_writing=False)
 
     playground.picture.evaluate(NOTE_TEXTS)
     playground.press("heal all links")
-    playground.until_it_shows(rf"^(?!.*only here).*{partition}: \d+ deleted", is_writing=False)
-    deleted = playground.until_it_shows(r"has deleted (\d+) records", is_writing=False)[1]
+    deleted = playground.until_it_shows(r"^(?!.*only here).*\|(\d+) deleted", is_writing=False)[1]
     assert deleted == count
-    assert f"{partition}: deletes {deleted}" in playground.page.evaluate("[...window.seen]")
+    assert f"deletes {deleted}" in playground.page.evaluate("[...window.seen]")
 
     playground.press("show the overview")  # it counts the losses in another way
     playground.page.get_by_text(f"{deleted} lost", exact=True).first.wait_for(state="attached")

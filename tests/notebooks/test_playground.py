@@ -29,7 +29,7 @@ class Page(dict):
         self.run(*self.code)
 
     def run(self, *cells):
-        exec(re.sub(r"(?m)^Cluster\(", "picture = Cluster(", "\n".join(cells)), self)
+        exec("\n".join(cells).replace("(Cluster(sim", "(picture := Cluster(sim"), self)
 
     def press(self, text):
         widgets = [each for row in self["rows"] for each in row]
@@ -102,6 +102,7 @@ def test_an_isolated_broker_does_not_look_like_a_killed_one(page):
 
 def test_another_port_is_used_if_the_usual_one_is_taken(page, capsys):
     page.press("close the port")
+    assert page["demo"].disabled
     with socket.create_server(("127.0.0.1", page.port)):
         page.run_all()
     assert f"Port {page.port} is taken" in capsys.readouterr().out

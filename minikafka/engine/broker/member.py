@@ -321,6 +321,7 @@ class Member(Broker):
 
     def _on_unfenced(self, now: int) -> None:
         """Start replicating and serving clients, now that this broker is unfenced."""
+        self.add_report("in_service")
         self.replicas.join(_ClusterView(self), now)
         self.follower.follow_coordinators(now)
         self.directories.assign(now)

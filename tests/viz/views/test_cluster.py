@@ -66,7 +66,7 @@ def test_a_failover_is_told_from_the_fault_to_the_new_leader():
     assert (fault, wait[:18]) == ("Broker 1 is killed.", "The cluster takes ")
     assert decision == "Broker 2 now leads orders-0. Broker 1 falls out of sync."
     assert summary == "Broker 1 is down, but every partition has a leader."
-    assert {"killed", "orders-0: offline", "2 replicas, 2 leading"} <= set(labels_of(view))
+    assert {"killed", "offline replica", "2 replicas, 2 leading"} <= set(labels_of(view))
 
 
 @pytest.mark.parametrize(
@@ -78,6 +78,18 @@ def test_each_fault_has_its_word(fault, word):
     getattr(broker, fault)()
     sim.run(100)
     assert word in labels_of(Cluster(sim))
+
+
+def test_a_broker_that_has_restarted_within_its_session_does_not_look_healthy():
+    sim, (*_, broker) = shop([3, 1])
+    write(sim.producer(), 1)
+    broker.kill()
+    sim.run(1_000)
+    broker.restart()
+    sim.run(1_000)
+    assert Cluster(sim).text() == "Broker 3 is starting, and nobody has taken over orders-0."
+    sim.run(15_000)
+    assert Cluster(sim).text().endswith("All replicas are in sync.")
 
 
 def test_only_the_isolated_end_of_a_cut_has_the_fault():
@@ -102,7 +114,7 @@ def test_an_isolated_leader_shows_its_own_records_until_it_deletes_them(records)
     sim.run(15_000)
     view = Cluster(sim)
     assert "Broker 1 deletes 3 records of orders-0 that the leader lacks." in sentences_of(view)
-    assert "orders-0: 3 deleted" in labels_of(view)
+    assert "3 deleted" in labels_of(view)
     assert not [it for it in frames_of(view)[-1]["shapes"] if it.get("fill") == "lost-soft"]
 
 
@@ -122,7 +134,7 @@ def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
     ]
     frames = frames_of(view)
     assert "lost" not in str([frame["shapes"] for frame in frames])
-    assert any(texts_in(frame, "orders-0: copying") for frame in frames)
+    assert any(texts_in(frame, "copying") for frame in frames)
 
     sim.broker_hosts()[0].close()
     sim.run(1_000)
@@ -174,7 +186,7 @@ def test_six_brokers_and_six_partitions_are_drawn_in_full_and_more_are_named():
     last.kill()
     sim.run(15_000)
     view = Cluster(sim)
-    assert view.note == "Left out: 2 other partitions, 2 other brokers."
+    assert view.note == "Left out: 2 other partitions, 2 other brokers. Choose a topic with topic=."
     assert {"broker 8", "killed"} <= set(labels_of(view))
     assert view.text().startswith("zebras-1 has no leader. Broker 8 is down.")
 
@@ -185,7 +197,7 @@ def test_the_note_names_other_groups_and_hidden_topics():
     member(sim, "b", group="audit")
     sim.run(5_000)
     assert Cluster(sim, group="audit").note == (
-        "Kafka’s internal topics are hidden. Some partitions are also read by billing."
+        "Some partitions are also read by billing. Kafka’s internal topics are hidden."
     )
     assert "b" in labels_of(Cluster(sim, group="audit"))
     with pytest.raises(ValueError, match="no group 'shop'; it has audit, billing"):
@@ -369,6 +381,16 @@ def test_the_story_kills_grows_and_shares():
     assert view.text() == Cluster().text() and len(last_of(view)["brokers"]) == 3
 
 
+@pytest.mark.parametrize("width", [264, 564, 700, 810])
+def test_the_story_keeps_its_height_while_it_grows(width):
+    view = Cluster()
+    heights = set()
+    for _ in range(6):
+        heights.add(frames_of(view, width, every_ms=10_000)[0]["height"])
+        view.act("broker")
+    assert len(heights) == 1 and len(last_of(view)["brokers"]) == 6
+
+
 def test_an_act_needs_the_built_in_story_and_a_known_name():
     with pytest.raises(ValueError, match="choose send, kill, broker or consumer"):
         Cluster().act("dance")
@@ -389,6 +411,7 @@ def test_any_order_of_clicks_ends_at_rest_and_never_makes_the_picture_jump(seed)
         view.act(act)
         opening, last = view.film["opening"]["snapshots"][0], last_of(view)
         assert is_new or opening["rows"] == before["rows"]
+        assert {it["fault"] for it in last["brokers"].values()} <= {"", "killed"}
         for row in last["rows"]:
             assert len(row["replicas"]) == 2 and not last["brokers"][row["leader"]]["fault"]
             assert row["reader"]["offset"] == row["high_watermark"]

@@ -12,6 +12,7 @@ from minikafka import tiny
 from minikafka.viz import Cluster
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
+from minikafka.viz.views.cluster.snapshot import Selection
 from minikafka.viz.views.run import Run
 from tests.simulator.account import random_story
 from tests.simulator.account.test_assignments import disturb, repair
@@ -169,7 +170,23 @@ def test_a_producer_that_has_stopped_makes_room_for_one_that_writes():
     assert live.snapshot().rows[0].producers == ["demo", "shop"]
     sim.run(6_000)
     write(shop, 1)
-    assert live.snapshot().rows[0].producers == ["shop", "demo"]
+    assert live.snapshot().rows[0].producers == ["shop"]
+
+
+def test_a_busy_topic_and_its_groups_are_not_crowded_out_and_a_killed_producer_goes():
+    sim, _, live = cluster(*[[1]] * 6)
+    producer = sim.producer(client_id="shop")
+    for index in range(6):
+        producer.send("orders", b"tea", partition=index).result()
+    member(sim, "a")
+    member(sim, "b", group="audit")
+    sim.run(10_000)
+    producer.send("shipments", b"box").result()
+    selection = Selection(live.snapshot())
+    assert "shipments-0" in selection.rows and "also read by" in selection.note
+    producer.host.kill()
+    sim.run(10_000)
+    assert not any(row.producers for row in live.snapshot().rows)
 
 
 def test_topics_and_brokers_come_and_go():
@@ -221,7 +238,11 @@ def plain(snapshot):
 
 def assert_agrees(live, sim, **other):
     past = Past(Run(sim)).snapshot(len(sim.trace) - 1)
-    assert plain(live.snapshot()) == replace(plain(past), **other)
+    present = live.snapshot()
+    for row, whole in zip(present.rows, past.rows, strict=True):  # it omits quiet producers
+        assert set(row.producers) <= set(whole.producers)
+        row.producers, row.is_busy = whole.producers, False
+    assert plain(present) == replace(plain(past), **other)
 
 
 @pytest.mark.slow

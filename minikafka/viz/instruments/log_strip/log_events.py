@@ -151,7 +151,9 @@ class _Builder:
         return self.logs
 
     def _log(self, lane: Lane) -> Log:
-        return self.history.partition_at((lane.topic, lane.partition), lane.broker).logs[lane.broker]
+        return self.history.partition_at((lane.topic, lane.partition), lane.broker).logs[
+            lane.broker
+        ]
 
     def _moment_of(self, ident: int) -> int:
         """The first moment that shows an event's effect."""

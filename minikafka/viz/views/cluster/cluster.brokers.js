@@ -16,6 +16,7 @@ const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["
 export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
 // To stop a broker that has given up its replicas is the way to retire it.
 const hasFailed = ({ fault, replicas }) => Boolean(fault) && (fault !== "stopped" || replicas > 0);
+export const isAway = broker => isDead(broker) || ["paused", "starting"].includes(broker?.fault);
 export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
 
 // An outline that closes in on something whose state has just changed.
@@ -96,15 +97,22 @@ function drawLog(p, row, replica, box, { xOf, hasNumber, hasCells }) {
 function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }, isOffline) {
   if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
   if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
-  if (!is_in_sync && isOffline) return ["offline", "off"];
+  if (!is_in_sync && isOffline) return ["offline replica", "offline", "off"];
   if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "no sync", "out"];
-  return truncated ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
+  return truncated && broker !== row.leader ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
 }
 
 function roleOf(row, broker, replica) {
   if (row.moving_to.includes(broker) && !replica.is_in_sync) return ["copying", "new"];
   if (row.moving_to.length && !row.moving_to.includes(broker)) return ["leaving", "old"];
   return null;
+}
+
+// All boxes of a row have both its name and their role, or none has.
+function plainWords(layout, row, isLeader, wide, room) {
+  const role = isLeader ? "leader" : "follower";
+  const short = layout.isNarrow || layout.topicWide ? role : row.label(room);
+  return fitting([`${row.name} follower`], wide - PAD - 8, 11) ? [`${row.name} ${role}`, short] : [short];
 }
 
 function drawLabel(p, layout, row, broker, isOffline) {
@@ -115,9 +123,7 @@ function drawLabel(p, layout, row, broker, isOffline) {
   const special = trouble ?? roleOf(row, broker, replica);
   const indent = isLeader || replica.is_deposed ? 17 : 0;
   const room = box.wide - PAD - 2 - indent;
-  const role = isLeader ? "leader" : "follower";
-  const plain = [`${row.name} ${role}`, layout.isNarrow || layout.topicWide ? role : row.label(room)];
-  const wordings = special ? [`${row.name}: ${special[0]}`, ...special] : plain;
+  const wordings = special ?? plainWords(layout, row, isLeader, box.wide, room);
   const colour = isLeader ? "rule-text" : "ink-2";
   const words = fitting(wordings, room, 11);
   const bold = isLeader && textWidth(words, 11, true) <= room - 2;
@@ -162,7 +168,7 @@ export function drawArrow(p, points, stroke, isBroken, stroke_width = 1.6) {
 export function drawCopying(p, layout, row, snapshot) {
   for (const [broker, replica] of Object.entries(layout.hasCopyArrows ? row.replicas : {})) {
     const way = broker !== row.leader && replica.size === 1 && layout.copyWay(row, broker);
-    if (!way || [broker, row.leader].some(name => isDead(snapshot.brokers[name]))) continue;
+    if (!way || [broker, row.leader].some(name => isAway(snapshot.brokers[name]))) continue;
     const hasCut = isCut(snapshot, broker, row.leader);
     const [[x0], [x1, y]] = way.slice(-2);
     drawArrow(p, way, "ink-2", hasCut, 1.1);

@@ -3,7 +3,7 @@
 import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
 import { cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
 import { CENTRED, clipped, pointAlong, READ, shortNames, smooth } from "../view.shapes.js";
-import { drawArrow, isCut, isDead, scaleOf } from "./cluster.brokers.js";
+import { drawArrow, isAway, isCut, scaleOf } from "./cluster.brokers.js";
 
 const PRODUCER = { gap: 14, tall: 36 };
 const READER = { gap: 20, pad: 6 };
@@ -67,8 +67,8 @@ function wayIn({ layout }, row, y, x) {
 function drawWriting(p, frame, row, y) {
   const { layout, snapshot } = frame;
   const x = glidingX(frame, row, targetOf);
-  const hasCut = row.producers.some(name => isCut(snapshot, name, targetOf(row)));
-  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isDead(snapshot.brokers[targetOf(row)]));
+  const hasCut = isCut(snapshot, row.producers[0], targetOf(row));
+  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isAway(snapshot.brokers[targetOf(row)]));
   if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
 }
 
@@ -135,18 +135,30 @@ function drawReading(p, frame, row) {
   const bottom = layout.topOf(row.index) + layout.tall;
   const x = name && glidingX(frame, row, each => each.leader, Math.min(row.read.value ?? 0, row.high));
   const hasCut = isCut(snapshot, name, row.leader);
-  const isBroken = hasCut || !is_active || isDead(snapshot.brokers[row.leader]);
+  const isBroken = hasCut || !is_active || isAway(snapshot.brokers[row.leader]);
   if (x) drawArrow(p, wayOut(frame, row, x), colour ? `who-${colour}` : "read", isBroken);
   if (x && hasCut) cut(p, layout.right - 14, bottom + LANE.below);
 
+  drawLag(p, frame, row);
+}
+
+// A row's lag stands in its reader's box, with its group if the picture has several.
+function drawLag(p, frame, row) {
+  const { layout } = frame;
+  const { name, colour } = row.reader;
+  const bottom = layout.topOf(row.index) + layout.tall;
   const left = readersLeft(layout) + READER.pad;
   if (layout.isNarrow) {
     const words = [clipped(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
     drawName(p, -1, bottom + LANE.below + 14, [words], whoLook(colour).fill);
     return;
   }
+  const hasOtherGroups = frame.rows.some(({ reader }) => reader && reader.group !== row.reader.group);
+  const [lag] = lagWords(row);
+  const group = hasOtherGroups && clipped(row.reader.group, p.width - left - textWidth(`: ${lag}`, 11) - 6, 11);
+  const wordings = group ? [`${group}: ${lag}`] : lagWords(row);
   if (!name) p.text(left, bottom - 24, "no reader", "ink-2", 12);
-  p.text(left, bottom - 6, fitting(lagWords(row), p.width - left - 6, 11), "ink-2", 11);
+  p.text(left, bottom - 6, fitting(wordings, p.width - left - 6, 11), "ink-2", 11);
 }
 
 // A member's box covers the rows that it reads. It glides to its new rows, or unfolds there.

@@ -25,7 +25,8 @@ export function drawPartitions(p, { layout, rows, film: { topics } }) {
     p.text(left + 6, y + (topics.length > 1 ? 29 : 23), words, "ink", 11);
   }
   if (!topicWide || !rows.length) return;
-  p.rect(left, 1, topicWide, layout.bottom, FRAME);
+  const [top, end] = [layout.topOf(0) - 2, layout.bottom - 10]; // a bracket, because a box would look like a broker
+  p.path(["M", left + 7, top, "H", left, "V", end, "H", left + 7], { stroke: "ink-2", stroke_width: 1.5 });
   p.text(left + 6, 18, topics.length > 1 ? "topics" : "topic", "ink-2", 11);
   if (topics.length === 1) p.text(left + 6, 34, clipped(topics[0], topicWide - 9, 13, true), "ink", 13, { bold: 1 });
 }
@@ -64,16 +65,17 @@ function legendOf({ rows, layout, film }) {
   const box = (p, x, y) => p.rect(x, y - 10, 15, 12, { rx: 3, fill: "surface", stroke: "edge" });
   const group = clipped(groupsOf(rows).join(", "), layout.width / 3, 11);
   return [
-    ["row: partition", null, !layout.topicWide],
+    ["row: a partition", null, !layout.topicWide],
     [`group: ${group}`, null, layout.isNarrow && group],
     ["replica", box, true],
-    ["leader", (p, x, y) => crown(p, x + 7, y - 4), layout.isNarrow || !layout.topicWide],
+    ["leader", (p, x, y) => crown(p, x + 7, y - 4), layout.isNarrow],
     ["write", arrow("write"), film.producers.length],
     ["copy", arrow("ink-2"), layout.hasCopyArrows && film.hasFollowers],
     ["read", arrow("read"), film.readers.length],
     ["record", cell("committed"), true],
     ["not committed", cell("written"), film.hasFollowers && !layout.isNarrow],
     ["number: next offset", null, true],
+    ["lag: not yet read", null, film.readers.length && layout.topicWide],
   ].filter(([, , isNeeded]) => isNeeded);
 }
 

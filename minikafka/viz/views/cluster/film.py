@@ -19,7 +19,7 @@ from minikafka.simulator.account.history import Partition
 from minikafka.viz.shared.reassignments import reassignments_of
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.past import Past
-from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
+from minikafka.viz.views.cluster.snapshot import FAULTS, Selection, Snapshot
 from minikafka.viz.views.run import paragraph
 
 MOST_FAULTS = 8  # with repairs; the replay tells the latest ones, and counts the others
@@ -133,7 +133,7 @@ class Replay:
         """The moment and the kind of each event that changes the picture, other than a flow."""
         for node, faults in self._past.faults.items():
             if node in self._selection.brokers or node not in self.last.brokers:
-                yield from ((moment, "fault" if fault else "repair") for moment, fault in faults)
+                yield from ((at, "fault" if it in FAULTS else "repair") for at, it in faults)
         cuts = [(0, self._past.cuts.at(-1)), *self._past.cuts]
         for (_, old), (moment, new) in pairwise(cuts):
             yield moment, "fault" if new > old else "repair"

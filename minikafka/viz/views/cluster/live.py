@@ -152,6 +152,7 @@ class Live:
         self._partitions: dict[str, Partition] = defaultdict(Partition)  # by name
         self._topics: dict[str, str] = {}  # the name of each topic id, or "" once it is deleted
         self._faults: dict[str, str] = {}
+        self._have_served: set[str] = set()
         self._cuts: set[tuple[str, str]] = set()
         self._readers = Readers(group, self._faults, self._cuts)
         self._requests: dict[object, dict[int, Any]] = defaultdict(dict)
@@ -212,9 +213,11 @@ class Live:
             if getattr(state, "is_reassigning", False) and node_id not in state.removing_replicas:
                 row.moving_to.append(broker)
         recently = self._sim.now - QUIET_US
-        times = {producer: min(time, recently) for producer, time in partition.producers.items()}
-        row.producers = sorted(times, key=times.__getitem__, reverse=True)
+        busy = [producer for producer, time in partition.producers.items() if time > recently]
+        row.producers = busy or [*filter(self._readers.is_alive, partition.producers)]
+        row.is_busy = bool(busy)
         row.reader = self._readers.of(name)
+        row.groups = self._readers.groups_of(name)
         return row
 
     def _read_on(self) -> None:
@@ -244,11 +247,15 @@ class Live:
             self._requests.pop(what.channel, None)
             self._readers.on_closed(node, what)
         elif kind in (*FAULTS, "started", "resumed"):
-            self._faults[node] = kind if kind in FAULTS else ""
+            fault = "starting" if kind == "started" and node in self._have_served else ""
+            self._faults[node] = kind if kind in FAULTS else fault
             if kind == "started":
                 self._clients.programs[node] = what.get("process")
                 for partition in self._partitions.values():
                     partition.logs.get(node, Log()).is_leading = False
+        elif kind == "in_service":
+            self._have_served.add(node)
+            self._faults[node] = ""
         elif kind == "cut":
             self._cuts.add((node, what["to"]))
         elif kind == "healed":

@@ -61,7 +61,7 @@ class Readers:
         busy = [each for each in groups if self._present(each)]
         for client, offset in self._positions[partition].items():
             is_member = any(client in members for members in self._members.values())
-            if self._is_alive(client) and not (busy or is_member or self._group):
+            if self.is_alive(client) and not (busy or is_member or self._group):
                 return Reader(client, "", offset, self._is_active(client), self._colour(client))
         if not groups:
             return None
@@ -75,11 +75,16 @@ class Readers:
             owner, commit if counts_from_commit and commit is not None else position
         )
 
+    def groups_of(self, partition: str) -> list[str]:
+        """The groups in which a member has this partition now."""
+        owners = self._owners[partition].values()
+        return sorted(it.group for it in owners if it.is_present and partition in it.partitions)
+
     def idle_beside(self, rows: list[Row]) -> list[Reader]:
         groups = dict.fromkeys(row.reader.group for row in rows if row.reader)
         members = [member for group in groups for member in self._present(group)]
         idle = [member for member in members if not (member.partitions or member.is_new)]
-        return [self._reader(member, None) for member in idle if self._is_alive(member.name)]
+        return [self._reader(member, None) for member in idle if self.is_alive(member.name)]
 
     def _reader(self, member: Member, offset: int | None) -> Reader:
         return Reader(
@@ -89,7 +94,7 @@ class Readers:
     def _present(self, group: str) -> list[Member]:
         return [member for member in self._members[group].values() if member.is_present]
 
-    def _is_alive(self, client: str) -> bool:
+    def is_alive(self, client: str) -> bool:
         return client not in self._gone and self._faults.get(client, "") in ("", "paused")
 
     def _is_active(self, client: str) -> bool:

@@ -16,6 +16,7 @@ from minikafka.simulator.account.reads import Read
 from minikafka.trace import Call, Event
 from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.snapshot import (
+    DEAD,
     FAULTS,
     Reader,
     Replica,
@@ -23,7 +24,7 @@ from minikafka.viz.views.cluster.snapshot import (
     Snapshot,
     nodes_of,
 )
-from minikafka.viz.views.run import Run, check_choice, listed
+from minikafka.viz.views.run import Run, check_choice
 
 Place = tuple[Partition, str]  # a partition on a broker
 HOLDS = {"read": "assign", "dead": "silence", "": "revoke"}
@@ -57,6 +58,7 @@ class Past:
         self.cuts: Timeline[frozenset[tuple[str, str]]] = Timeline(frozenset())
         self._is_down: dict[str, Timeline[bool]] = defaultdict(partial(Timeline, False))
         self._acts_as_leader: dict[Place, Timeline[bool]] = defaultdict(partial(Timeline, False))
+        self._have_served: set[str] = set()
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
         self._producers: dict[Partition, Timeline[list[str]]] = defaultdict(partial(Timeline, []))
         self._targets: dict[Partition, Timeline[str]] = defaultdict(partial(Timeline, ""))
@@ -66,7 +68,15 @@ class Past:
         """The moment, the producer and the number of records of each append, by partition name."""
 
         for moment, entry in in_order(run.account.events, run.account.reports):
-            if entry.kind in (*FAULTS, *REPAIRS, "cut", "healed", "reading", *LOG_EVENTS):
+            if entry.kind in (
+                *FAULTS,
+                *REPAIRS,
+                "cut",
+                "healed",
+                "reading",
+                "in_service",
+                *LOG_EVENTS,
+            ):
                 self._on_event(moment, entry)
         for partition in self.partitions:
             self._read_writes(partition)
@@ -76,16 +86,20 @@ class Past:
         if kind in ("cut", "healed"):
             link = {(node, what["to"])}
             self.cuts.set(moment, self.cuts.last | link if kind == "cut" else self.cuts.last - link)
+        elif kind == "in_service":
+            if node in self.faults:
+                self._have_served.add(node)
+                self.faults[node].set(moment, "")
         elif kind == "reading":
             self._assignments[node].set(moment, {*map(str, what["partitions"])})
         elif kind in (*FAULTS, *REPAIRS):
             self._is_down[node].set(moment, kind in FAULTS)
             if node in self.faults:
-                self.faults[node].set(moment, kind if kind in FAULTS else "")
-            if kind not in ("paused", "resumed"):
-                for (_, broker), role in self._acts_as_leader.items():
-                    if broker == node:
-                        role.set(moment, False)
+                fault = "starting" if kind == "started" and node in self._have_served else ""
+                self.faults[node].set(moment, kind if kind in FAULTS else fault)
+            for (_, broker), role in self._acts_as_leader.items():
+                if broker == node and kind in DEAD:
+                    role.set(moment, False)
         elif partition := self.run.history.find((what["topic"], what["partition"]), node):
             if kind == "truncate":
                 removed = partition.logs[node].end.at(moment - 1) - what["offset"]
@@ -153,6 +167,11 @@ class Past:
             producers=self._producers[partition].at(moment),
             target=target if target in replicas and replicas[target].is_deposed else "",
             reader=self._reader(partition, moment),
+            groups=sorted(
+                group.name
+                for group in self.run.account.groups.by_name.values()
+                if partition.name in group.owners and group.owners[partition.name].at(moment).hold
+            ),
         )
 
     def _replica(self, partition: Partition, broker: str, leader: str, moment: int) -> Replica:
@@ -206,7 +225,7 @@ class Past:
 
     def notes(self, shown: Snapshot) -> Iterator[str]:
         """The sentences about what the picture of this snapshot leaves out or simplifies."""
-        groups_shown = {row.name: row.reader and row.reader.group for row in shown.rows}
+        names = {row.name for row in shown.rows}
         others = [it for it in self.run.history.partitions.values() if it not in self.partitions]
         held = {it.topic for it in others if self.faults.keys() & it.assigned.at(self.run.last)}
         held.discard(METADATA_TOPIC)
@@ -216,16 +235,8 @@ class Past:
             yield "Kafka’s internal topics are hidden."
         if self._has_other_clusters:
             yield f"Only the cluster of {next(iter(self.faults))} is shown."
-        hidden = [
-            group.name
-            for group in self.run.account.groups.by_name.values()
-            for name in group.readers_at(self.run.last)
-            if groups_shown.get(name, group.name) != group.name
-        ]
-        if hidden:
-            yield f"Some partitions are also read by {listed(hidden, 'other groups')}."
         polls = [reads[0] for reads in self.run.account.reads.polls]
-        polls = [read for read in polls if read.partition.name in groups_shown]
+        polls = [read for read in polls if read.partition.name in names]
         if any(read.group and read.consumer in self.run.account.outside for read in polls):
             yield "A real consumer’s lag counts from its group’s committed offset."
         if any(map(self._is_from_follower, polls)):

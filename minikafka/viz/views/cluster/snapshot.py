@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
-from minikafka.viz.views.run import first_few, left_out
+from minikafka.viz.views.run import first_few, left_out, listed, paragraph
 
 MOST_BROKERS = 6
 MOST_ROWS = 6
@@ -60,6 +60,8 @@ class Row:
     producers: list[str] = field(default_factory=list)  # those that have written to it so far
     target: str = ""  # a deposed leader, if it has taken the producers' latest batch
     reader: Reader | None = None
+    groups: list[str] = field(default_factory=list)  # all that read it now
+    is_busy: bool = False  # a live view has seen a write in the last seconds
 
     @property
     def lag(self) -> int:
@@ -75,7 +77,7 @@ class Row:
 
 @dataclass
 class Broker:
-    fault: str  # one of FAULTS, "cut off" from all other nodes, "partly cut off", or ""
+    fault: str  # one of FAULTS, "cut off" from all other nodes, "partly cut off", "starting", or ""
     replicas: int  # how many it has, including those of the rows that are left out
     leaders: int  # how many of them lead
 
@@ -94,9 +96,10 @@ class Snapshot:
 def nodes_of(
     faults: Mapping[str, str], rows: list[Row], cuts: Collection[tuple[str, str]]
 ) -> tuple[dict[str, Broker], dict[str, str]]:
-    """A snapshot's `brokers` and `controllers`. `faults` has one of FAULTS, or "", for each node.
+    """A snapshot's `brokers` and `controllers`. `faults` has each node's state, without cuts.
 
     A cut has two ends. If one end is cut off from all other nodes, the other end has no fault.
+    A broker is "starting" from a restart until it is in service again.
     """
     unreachable = {
         node: {other for other in faults if (node, other) in cuts or (other, node) in cuts}
@@ -108,10 +111,10 @@ def nodes_of(
     brokers = {}
     controllers = {}
     for node, fault in faults.items():
-        if node in isolated:
-            fault = fault or "cut off"
-        elif unreachable[node] - isolated:
-            fault = fault or "partly cut off"
+        if fault not in FAULTS and node in isolated:
+            fault = "cut off"
+        elif fault not in FAULTS and unreachable[node] - isolated:
+            fault = "partly cut off"
         if "controller-" not in node:
             brokers[node] = Broker(fault, replicas[node], leaders[node])
         elif fault:
@@ -122,13 +125,15 @@ def nodes_of(
 class Selection:
     """The rows and brokers that fit into the picture, chosen from a snapshot that has them all.
 
-    Partitions in trouble come first, and then those in `changed` and those with records.
+    Partitions in trouble come first, and then the busy ones, those in `preferred`, and those with
+    records.
     """
 
-    def __init__(self, snapshot: Snapshot, changed: Collection[str] = ()) -> None:
+    def __init__(self, snapshot: Snapshot, preferred: Collection[str] = ()) -> None:
         def urgency(row: Row) -> tuple[bool, ...]:
             has_diverged = any(it.truncated or it.shared < it.end for it in row.replicas.values())
-            return has_diverged, row.has_trouble, row.name in changed, row.high_watermark > 0
+            is_preferred = row.name in preferred
+            return has_diverged, row.has_trouble, row.is_busy, is_preferred, row.high_watermark > 0
 
         rows = sorted(snapshot.rows, key=urgency, reverse=True)[:MOST_ROWS]
         brokers = snapshot.brokers
@@ -140,8 +145,15 @@ class Selection:
         ]
         self.rows = {row.name for row in rows}
         self.brokers = first_few(wanted, MOST_BROKERS)
-        self.note = left_out(
-            partition=len(snapshot.rows) - len(rows), broker=len(brokers) - len(self.brokers)
+        omitted = len(snapshot.rows) - len(rows)
+        topics = {row.topic for row in snapshot.rows}
+        groups = [
+            it for row in rows for it in row.groups if not row.reader or it != row.reader.group
+        ]
+        self.note = paragraph(
+            left_out(partition=omitted, broker=len(brokers) - len(self.brokers)),
+            "Choose a topic with topic=." if omitted and len(topics) > 1 else "",
+            f"Some partitions are also read by {listed(groups, 'other groups')}." if groups else "",
         )
 
     def of(self, snapshot: Snapshot) -> Snapshot:

@@ -11,6 +11,7 @@ from minikafka.engine.consumer.consumer import Consumer
 from minikafka.simulator.leaders import newest_metadata
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
+from minikafka.trace import trace_of
 from minikafka.viz.views.cluster.snapshot import MOST_BROKERS
 from minikafka.viz.views.cluster.words import partitions
 
@@ -95,8 +96,10 @@ class Toy:
     def _restart(self) -> str:
         assert self._dead is not None
         broker, self._dead = self._dead, None
+        reports = trace_of(self.sim).reports
+        earlier = len(reports)
         broker.restart()
-        self._settle()
+        self._settle(lambda: any(report.kind == "in_service" for report in reports[earlier:]))
         if broker in self._empty_brokers():
             return f"Broker {broker.node_id} is back, but its partitions have moved to others."
         return f"Broker {broker.node_id} has caught up. It is in sync again, as a follower."
@@ -112,15 +115,19 @@ class Toy:
         target = self._empty_brokers()[0].node_id
         load = self._load()
         states = dict(self._states())
-        moves = {}
+        moves: dict[tuple[str, int], list[int]] = {}
+
+        def suits(place: tuple[int, int]) -> tuple[int, ...]:
+            """Only the first move takes a leader, or the new broker would become the busiest."""
+            index, broker = place
+            is_leader = states[index].leader == broker
+            return self._is_dead(broker), load[broker], is_leader != bool(moves)
+
         for _ in range(round(load.total() / len(self.sim.broker_hosts()))):
             places = [(index, broker) for index, it in states.items() for broker in it.replicas]
-            index, source = max(
-                places,
-                key=lambda it: (self._is_dead(it[1]), load[it[1]], states[it[0]].leader == it[1]),
-            )
-            replicas = states.pop(index).replicas
-            moves["orders", index] = [target, *(it for it in replicas if it != source)]
+            index, source = max(places, key=suits)
+            others = [it for it in states.pop(index).replicas if it != source]
+            moves["orders", index] = [target, *others]
             load[source] -= 1
         self._admin.reassign_partitions(moves)
         self._settle(lambda: all(set(self._states()[i].isr) >= {target} for _, i in moves))

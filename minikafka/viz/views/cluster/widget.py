@@ -137,6 +137,7 @@ class Cluster(StoryView, files="cluster"):
             super()._draw_part(sim)
             return
         self.sim = sim
+        self.invitation = "Run this notebook to see the cluster live"
         self._live = Live(sim, topic, group)
         self._shown_last: Snapshot | None = None
         self._show_present()
@@ -149,7 +150,8 @@ class Cluster(StoryView, files="cluster"):
         if not whole:
             self.note = paragraph(self.note.removesuffix(STOPPED).strip(), STOPPED)
             return False
-        selection = Selection(whole, [row.name for row in getattr(self._shown_last, "rows", ())])
+        shown = self._shown_last.rows if self._shown_last else []
+        selection = Selection(whole, [row.name for row in shown if row.high_watermark])
         present = selection.of(whole)
         before, self._shown_last = self._shown_last or present, present
         sentence = words.summary(whole)

@@ -67,8 +67,9 @@ def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = F
 
     `added` names the new brokers, and `has_moved` says that a reassignment has changed a row.
     """
+    losses = [*islice(_losses(snapshot), 1)]
     if found := [*_harms(snapshot), *_remarks(snapshot, added)]:
-        return _first(found)
+        return _first([*losses, *found] if snapshot.lost else [*found, *losses])
     sentences = [layout(snapshot)]
     if has_moved:
         sentences = ["After the reassignment, all replicas are in sync."]
@@ -77,14 +78,21 @@ def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = F
     if spare := [name for name, broker in snapshot.brokers.items() if broker.fault]:
         what = "out of service, and without a replica here"
         sentences.append(_about(spare, f"is {what}", f"are {what}"))
-    return paragraph(*sentences[-MOST_SENTENCES:])
+    return paragraph(*losses, *sentences[len(losses) - MOST_SENTENCES :])
+
+
+def _losses(snapshot: Snapshot) -> Iterator[str]:
+    if snapshot.lost:
+        yield f"{counted(snapshot.lost, 'acknowledged record')} {_is(snapshot.lost)} lost."
+    truncated = [(name, it.truncated) for row in snapshot.rows for name, it in row.replicas.items()]
+    if total := sum(count for _, count in truncated):
+        what = f"deleted {counted(total, 'record')} that a new leader lacked"
+        yield _about([name for name, count in truncated if count], f"has {what}", f"have {what}")
 
 
 def _harms(snapshot: Snapshot) -> Iterator[str]:
     rows = snapshot.rows
     faults = {name: it.fault for name, it in snapshot.brokers.items() if it.fault and it.replicas}
-    if snapshot.lost:
-        yield f"{counted(snapshot.lost, 'acknowledged record')} {_is(snapshot.lost)} lost."
     ahead = [(row, name) for row in rows for name, it in row.replicas.items() if it.shared < it.end]
     for row, name in ahead[:1]:
         own = row.replicas[name]
@@ -97,7 +105,7 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         yield _about(names, f"is {state}", f"are {state}")
     for state, names in _by_state(faults).items():
         if led := [row.name for row in rows if row.leader in names]:
-            rest = f", but no other broker has taken over {partitions(led)}"
+            rest = f", and nobody has taken over {partitions(led)}"
         else:
             rest = ", but every partition has a leader" * (not orphans)
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
@@ -122,10 +130,6 @@ def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
     ]
     if behind:
         yield f"Out of sync: {_replicas(behind, 'on')}."
-    truncated = [(name, it.truncated) for row in rows for name, it in row.replicas.items()]
-    if total := sum(count for _, count in truncated):
-        what = f"deleted {counted(total, 'record')} that a new leader lacked"
-        yield _about([name for name, count in truncated if count], f"has {what}", f"have {what}")
     if empty := [name for name in added if rows and not snapshot.brokers[name].replicas]:
         what = "joined, with none of these partitions: Kafka moves none by itself"
         yield _about(empty, f"has {what}", f"have {what}")
@@ -188,7 +192,7 @@ def _broker_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
     old_faults, faults = (
         dict.fromkeys([*before.controllers, *after.controllers], "")
         | it.controllers
-        | {name: broker.fault for name, broker in it.brokers.items()}
+        | {name: broker.fault.removeprefix("starting") for name, broker in it.brokers.items()}
         for it in (before, after)
     )
     for name, fault in faults.items():
