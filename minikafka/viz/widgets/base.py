@@ -169,7 +169,8 @@ class Widget(anywidget.AnyWidget, _Announced):
 
 def saved_forms(widget: Any) -> dict[str, Any]:
     """The picture and the text of a widget, or of a box with widgets, by MIME type."""
-    invitation = getattr(widget, "invitation", Widget.invitation)
+    invitations = {each.invitation for each in boxes.pictures_in(widget)}
+    invitation = invitations.pop() if len(invitations) == 1 else Widget.invitation
     is_own_run = not getattr(widget, "is_built_in", True)  # its title may state a result
     try:
         drawing = boxes.with_titles([widget]) if is_own_run else boxes.svg_of(widget)

@@ -137,7 +137,7 @@ class Cluster(StoryView, files="cluster"):
             super()._draw_part(sim)
             return
         self.sim = sim
-        self.invitation = "Run this notebook to see the cluster live"
+        self.invitation = "Run all cells to see the cluster live"
         self._live = Live(sim, topic, group)
         self._shown_last: Snapshot | None = None
         self._show_present()
