@@ -128,6 +128,11 @@ def button(text, act, **looks):
     return new
 
 
+def disable_faults(is_disabled):
+    for each in demo, heal, *kill, *restart, *isolate:
+        each.disabled = is_disabled
+
+
 # %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
 # What the buttons do
 from minikafka.viz import Overview
@@ -152,8 +157,7 @@ def show_overview():
 
 def close_port():
     kafka.close()
-    for each in demo, heal, *kill, *restart, *isolate:
-        each.disabled = True
+    disable_faults(True)
     address.value = "The port is closed"
 
 
@@ -177,8 +181,7 @@ def with_buttons(picture):
     status.value = ""
     demo.description = "start the demo"
     overview.children = []
-    for each in demo, heal, *kill, *restart, *isolate:
-        each.disabled = False
+    disable_faults(False)
     return VBox([picture, *map(HBox, rows), overview])
 
 
