@@ -88,3 +88,20 @@ def test_members_come_and_go_and_their_lag_counts_from_the_commit(protocol):
         place.offset = 1
         reader.commit(offsets=[place], asynchronous=False)
         assert snapshot().rows[0].lag == 2
+
+
+def test_a_member_that_is_killed_while_its_request_travels_is_shown_as_silent():
+    sim, snapshot = cluster()
+    with ExitStack() as stack:
+        stage = Stage(sim, "confluent_kafka", stack)
+        with ExitStack() as stage.stack:
+            stage.start("consume", "orders")
+            stage.until(lambda: readers(snapshot()))
+            (name,) = set(readers(snapshot()))
+            for broker in sim.broker_hosts():
+                sim.network.set_link(name, broker, mk.Link(latency_us=3_000_000))
+            sim.run(1_500)
+        sim.run(5_000)
+        assert [(row.reader.name, row.reader.is_active) for row in snapshot().rows] == [
+            (name, False)
+        ] * 2

@@ -243,6 +243,8 @@ class Live:
         what: Any = entry.what
         if kind == "delivered":
             self._on_delivered(node, what)
+        elif kind == "sent":
+            self._readers.on_sent(node, what.channel)
         elif kind == "closed":
             self._requests.pop(what.channel, None)
             self._readers.on_closed(node, what)

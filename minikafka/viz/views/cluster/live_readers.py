@@ -154,10 +154,13 @@ class Readers:
             if not channels and closed.reason in HANG_UPS and not is_cut:
                 self._gone.add(client)
 
-    def on_request(self, client: str, message: Request) -> None:
+    def on_sent(self, client: str, channel: Channel) -> None:
+        """Sending shows that a real client is there. Its request may arrive after it has gone."""
         if client in self._channels:
-            self._channels[client].add(message.channel)
+            self._channels[client].add(channel)
             self._gone.discard(client)
+
+    def on_request(self, client: str, message: Request) -> None:
         request = message.body
         name = getattr(request, "NAME", "")
         member = self._members.get(getattr(request, "group_id", ""), {}).get(client)
