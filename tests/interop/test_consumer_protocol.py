@@ -37,7 +37,7 @@ class PacedStage(Stage):
         self.is_over.wait(0.05)
 
 
-def command(client: str, address: str, protocol: str) -> list[str]:
+def command(client: str, address: str, protocol: str, will_stall: bool) -> list[str]:
     """A member. Its topic and its group have the name of the client."""
     settings = [
         f"bootstrap.servers={address}",
@@ -51,13 +51,16 @@ def command(client: str, address: str, protocol: str) -> list[str]:
         settings += [f"session.timeout.ms={SESSION_MS}", f"heartbeat.interval.ms={HEARTBEAT_MS}"]
     if client != "java":
         return [sys.executable, str(HERE / "protocol_members.py"), client, client, *settings]
+    options = "-Xmx128m", "-XX:TieredStopAtLevel=1"
+    if will_stall:  # the console consumer may crash when it resumes; Member.java says why
+        return java(str(HERE / "Member.java"), client, *settings, options=options)
     printed = "partition=true", "offset=true", "value=false"
     return java(
         f"{TOOLS}.consumer.ConsoleConsumer",
         *("--bootstrap-server", address, "--topic", client),
         *(f"--command-property={each}" for each in settings),
         *(f"--formatter-property=print.{each}" for each in printed),
-        options=["-Xmx128m", "-XX:TieredStopAtLevel=1"],
+        options=options,
     )
 
 
@@ -90,8 +93,8 @@ def stage(cluster: Cluster, admin: Admin) -> Iterator[Stage]:
 def test_upgrade_join_leave_stall_failover_and_crash(
     kafka_tool: Callable[..., str], cluster: Cluster, admin: Admin, stage: Stage
 ) -> None:
-    def join(group: Group, protocol: str = "consumer") -> None:
-        group.command = command(group.topic, cluster.address, protocol)
+    def join(group: Group, protocol: str = "consumer", will_stall: bool = False) -> None:
+        group.command = command(group.topic, cluster.address, protocol, will_stall)
         group.join()
 
     def phase(do: Callable[[Group], None], shares: str, kind: str = "consumer") -> None:
@@ -117,7 +120,7 @@ def test_upgrade_join_leave_stall_failover_and_crash(
         )
 
     phase(lambda group: join(group, "classic"), "4", "classic")
-    phase(join, "2 2")  # the upgrade
+    phase(lambda group: join(group, will_stall=True), "2 2")  # the upgrade
     phase(lambda group: group.members[-1].send(signal.SIGSTOP), "4", "classic")  # and back
     phase(lambda group: group.members[-1].send(signal.SIGCONT), "2 2")
     describe = "--describe", "--group", "java"
