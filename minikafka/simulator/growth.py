@@ -14,6 +14,7 @@ from typing import Any, TypeAlias
 from minikafka.node import MS
 from minikafka.simulator.clusters import NodeLayout
 from minikafka.simulator.leaders import Machine, NoLeader, active_controller
+from minikafka.simulator.listening.lock import is_beside
 from minikafka.wire.errors import ErrorCode
 
 Simulator: TypeAlias = Any  # its file imports this one
@@ -27,6 +28,11 @@ MAX_SPREAD_MS = 1_000
 def add_broker(
     sim: Simulator, cluster: str | None, rack: str | None, configs: dict[str, Any]
 ) -> Machine:
+    if sim.running is not None and not is_beside(sim):
+        raise RuntimeError(
+            "a program must not make a blocking call: schedule this one with "
+            "sim.call_later(0, sim.add_broker)"
+        )
     name = _growing_cluster(sim, cluster)
     blueprint = sim._blueprints[name]
     blueprint.member(NodeLayout(1, rack), **configs)  # a wrong config fails before time passes
@@ -69,8 +75,11 @@ def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
         problem = f"{hosts[0].name} is a stand-alone broker, which no other broker can join"
     else:
         problem = f"{hosts[0].name} is a tiny broker or a node of your own, and these cannot grow"
-    choices = " or ".join(f"cluster={name!r}" for name in sim._blueprints)
-    fix = f"pass {choices}" if choices else "start a cluster with sim.cluster(brokers=3)"
+    choices = [f"pass cluster={name!r}" for name in sim._blueprints if name]
+    if "" in sim._blueprints:
+        is_first = sim._servers(None)[0].cluster == ""
+        choices.append("leave out `cluster`" if is_first else "pass cluster=''")
+    fix = ", or ".join(choices) or "start a cluster with sim.cluster(brokers=3)"
     raise ValueError(f"cannot add a broker: {problem}; {fix}")
 
 

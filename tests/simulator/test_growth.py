@@ -66,6 +66,7 @@ def test_a_copy_of_a_real_cluster_grows():
         (mk.Simulator.broker, {}, "broker-1 is a stand-alone broker"),
         (lambda sim: tiny.cluster(sim, 1), {}, "broker-1 is a tiny broker"),
         (lambda sim: sim.cluster(1, name="west"), {"cluster": "east"}, "pass cluster='west'"),
+        (lambda sim: sim.cluster(1), {"cluster": "east"}, "; leave out `cluster`$"),
         (lambda sim: sim.cluster(1), {"num_partition": 2}, "num.partitions"),
         (lambda sim: sim.cluster(1), {"node_id": 9}, "node.id cannot be set"),
     ],
@@ -77,6 +78,20 @@ def test_a_mistake_is_named_and_changes_nothing(start, arguments, words):
     with pytest.raises((ValueError, ConfigError), match=words):
         sim.add_broker(**arguments)
     assert (len(sim.trace), sim.now, list(sim.servers)) == before
+
+
+def test_a_program_is_told_to_schedule_the_call():
+    sim = mk.Simulator(seed=7)
+    sim.cluster(1)
+
+    async def operator(app):
+        with pytest.raises(RuntimeError, match=r"sim.call_later\(0, sim.add_broker\)"):
+            sim.add_broker()
+        sim.call_later(0, sim.add_broker)
+
+    sim.process(operator)
+    sim.run(5_000)
+    assert [host.name for host in sim.broker_hosts()] == ["broker-1", "broker-2"]
 
 
 @pytest.mark.slow

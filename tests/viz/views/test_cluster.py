@@ -99,6 +99,39 @@ def test_only_the_isolated_end_of_a_cut_has_the_fault():
     assert faults == ["", "", "cut off"]
 
 
+def test_a_client_that_is_cut_off_is_named_until_the_heal():
+    sim, _ = shop([1, 2], [2, 3])
+    producer = sim.producer(client_id="shop")
+    write(producer, 1)
+    sim.isolate(producer)
+    sim.run(1_000)
+    assert Cluster(sim).text() == "shop is cut off from the leader of orders-0."
+    sim.heal()
+    assert Cluster(sim).text().endswith("All replicas are in sync.")
+
+
+@pytest.mark.parametrize(("end", "is_dashed"), [("kill", True), ("pause", True), ("close", False)])
+def test_the_arrow_of_a_silent_producer_is_dashed(end, is_dashed):
+    sim, _ = shop([1, 2])
+    producer = sim.producer()
+    write(producer, 1)
+    getattr(producer if end == "close" else producer.host, end)()
+    sim.run(100)
+    shapes = frames_of(Cluster(sim))[-1]["shapes"]
+    arrows = [it for it in shapes if it["tag"] == "path" and it.get("stroke") == "write"]
+    assert any("stroke-dasharray" in it for it in arrows) is is_dashed
+
+
+@pytest.mark.parametrize("brokers", [3, 6])
+@pytest.mark.parametrize("width", [264, 700, 810])
+def test_the_crown_is_explained_at_any_size(brokers, width):
+    sim, _ = shop([1, 2], brokers=brokers)
+    write(sim.producer(), 1)
+    member(sim, "billing")
+    sim.run(5_000)
+    assert any(label.endswith("leader") for label in labels_of(Cluster(sim), width))
+
+
 @pytest.mark.parametrize("records", [2, 2_000])
 def test_an_isolated_leader_shows_its_own_records_until_it_deletes_them(records):
     sim = isolated_leader(records)

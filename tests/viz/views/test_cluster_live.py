@@ -241,6 +241,8 @@ def assert_agrees(live, sim, **other):
     present = live.snapshot()
     for row, whole in zip(present.rows, past.rows, strict=True):  # it omits quiet producers
         assert set(row.producers) <= set(whole.producers)
+        if set(row.producers) != set(whole.producers):
+            row.has_silent_producers = whole.has_silent_producers
         row.producers, row.is_busy = whole.producers, False
     assert plain(present) == replace(plain(past), **other)
 

@@ -68,7 +68,8 @@ function drawWriting(p, frame, row, y) {
   const { layout, snapshot } = frame;
   const x = glidingX(frame, row, targetOf);
   const hasCut = isCut(snapshot, row.producers[0], targetOf(row));
-  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", hasCut || isAway(snapshot.brokers[targetOf(row)]));
+  const isBroken = hasCut || row.has_silent_producers || isAway(snapshot.brokers[targetOf(row)]);
+  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", isBroken);
   if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
 }
 

@@ -27,7 +27,15 @@ from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.leaders import _by_metadata_log, newest_metadata
 from minikafka.trace import Call, Event, trace_of
 from minikafka.viz.views.cluster.live_readers import Readers
-from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Replica, Row, Snapshot, nodes_of
+from minikafka.viz.views.cluster.snapshot import (
+    DEAD,
+    FAULTS,
+    SILENT,
+    Replica,
+    Row,
+    Snapshot,
+    nodes_of,
+)
 from minikafka.wire.types import uuid_text
 
 QUIET_US = 5_000 * MS
@@ -215,6 +223,8 @@ class Live:
         recently = self._sim.now - QUIET_US
         busy = [producer for producer, time in partition.producers.items() if time > recently]
         row.producers = busy or [*filter(self._readers.is_alive, partition.producers)]
+        faults = {self._faults.get(producer) for producer in row.producers}
+        row.has_silent_producers = bool(faults) and faults.issubset(SILENT)
         row.is_busy = bool(busy)
         row.reader = self._readers.of(name)
         row.groups = self._readers.groups_of(name)

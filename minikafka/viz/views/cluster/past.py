@@ -18,6 +18,7 @@ from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.cluster.snapshot import (
     DEAD,
     FAULTS,
+    SILENT,
     Reader,
     Replica,
     Row,
@@ -56,7 +57,7 @@ class Past:
         chosen = set(self.partitions)
         self._losses = [it for it in run.account.writes.losses if it.write.partition in chosen]
         self.cuts: Timeline[frozenset[tuple[str, str]]] = Timeline(frozenset())
-        self._is_down: dict[str, Timeline[bool]] = defaultdict(partial(Timeline, False))
+        self._outages: dict[str, Timeline[str]] = defaultdict(partial(Timeline, ""))
         self._acts_as_leader: dict[Place, Timeline[bool]] = defaultdict(partial(Timeline, False))
         self._have_served: set[str] = set()
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
@@ -93,7 +94,7 @@ class Past:
         elif kind == "reading":
             self._assignments[node].set(moment, {*map(str, what["partitions"])})
         elif kind in (*FAULTS, *REPAIRS):
-            self._is_down[node].set(moment, kind in FAULTS)
+            self._outages[node].set(moment, kind if kind in FAULTS else "")
             if node in self.faults:
                 fault = "starting" if kind == "started" and node in self._have_served else ""
                 self.faults[node].set(moment, kind if kind in FAULTS else fault)
@@ -114,8 +115,8 @@ class Past:
         producers = self._producers[partition]
         for moment, write in sorted(appends, key=lambda append: append[0]):
             name = self._name_of(write.producer)
-            if name not in producers.last:
-                producers.set(moment, [*producers.last, name])
+            if write.producer not in producers.last:
+                producers.set(moment, [*producers.last, write.producer])
             self._targets[partition].set(moment, self.run.trace.events[moment].node)
             self.written[partition.name].append((moment, name, write.count))
 
@@ -157,6 +158,8 @@ class Past:
             for broker in partition.assigned.at(moment)
         }
         target = self._targets[partition].at(moment)
+        producers = self._producers[partition].at(moment)
+        outages = {self._outages[producer].at(moment) for producer in producers}
         return Row(
             topic=partition.topic,
             name=partition.name,
@@ -164,7 +167,8 @@ class Past:
             high_watermark=max(0, partition.log_at(moment).high_watermark.at(moment)),
             replicas=replicas,
             moving_to=partition.moving_to.at(moment),
-            producers=self._producers[partition].at(moment),
+            producers=[*dict.fromkeys(map(self._name_of, producers))],
+            has_silent_producers=bool(outages) and outages.issubset(SILENT),
             target=target if target in replicas and replicas[target].is_deposed else "",
             reader=self._reader(partition, moment),
             groups=sorted(
@@ -206,7 +210,7 @@ class Past:
             own = self._assignments[who].at(moment)
             is_assigned = own is None or partition.name in own
             if is_assigned and not is_member and position.at(moment) != ABSENT:
-                is_active = not self._is_down[who].at(moment)
+                is_active = not self._outages[who].at(moment)
                 return self._reader_named(who, "", position.at(moment), is_active)
         return None
 

@@ -22,6 +22,8 @@ MOST_ROWS = 6
 DEAD = ("killed", "crashed", "stopped")
 FAULTS = (*DEAD, "paused")
 """The kinds of event after which a node does not run. "started" and "resumed" end that."""
+SILENT = ("killed", "crashed", "paused")
+"""The faults of a client. It is no fault for a client to stop."""
 
 
 @dataclass
@@ -61,6 +63,7 @@ class Row:
     target: str = ""  # a deposed leader, if it has taken the producers' latest batch
     reader: Reader | None = None
     groups: list[str] = field(default_factory=list)  # all that read it now
+    has_silent_producers: bool = False  # each of them is killed or paused
     is_busy: bool = False  # a live view has seen a write in the last seconds
 
     @property

@@ -109,6 +109,25 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         else:
             rest = ", but every partition has a leader" * (not orphans)
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
+    yield from _cut_clients(snapshot)
+
+
+def _clients_of(row: Row) -> list[str]:
+    return [*row.producers, row.reader.name] if row.reader else row.producers
+
+
+def _cut_clients(snapshot: Snapshot) -> Iterator[str]:
+    """The clients that cannot exchange messages with a leader that has no fault of its own."""
+    links = {frozenset(ends) for ends in snapshot.cuts}
+    healthy = {name for name, broker in snapshot.brokers.items() if not broker.fault}
+    rows_of = defaultdict(list)
+    for row in snapshot.rows:
+        for client in _clients_of(row):
+            if row.leader in healthy and {client, row.leader} in links:
+                rows_of[client].append(row)
+    for client, rows in rows_of.items():
+        leaders = _verb([row.leader for row in rows], "leader", "leaders")
+        yield f"{client} is cut off from the {leaders} of {partitions(row.name for row in rows)}."
 
 
 def _by_state(faults: Mapping[str, str]) -> dict[str, list[str]]:
@@ -206,8 +225,7 @@ def _broker_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
         yield _about(names, *HAPPENS[kind])
     if happenings:
         return
-    clients = {name for row in after.rows for name in row.producers}
-    clients |= {row.reader.name for row in after.rows if row.reader}
+    clients = {name for row in after.rows for name in _clients_of(row)}
     for links, verb in (
         (set(after.cuts) - set(before.cuts), "cut"),
         (set(before.cuts) - set(after.cuts), "repaired"),
