@@ -65,6 +65,29 @@ def shown(**data: Any) -> Any:
     return v4.new_output("display_data", data={k.replace("__", "/"): v for k, v in data.items()})
 
 
+def test_a_cell_that_only_sends_a_script_to_jupyterlab_is_only_in_the_download(
+    tmp_path: Path,
+) -> None:
+    script = shown(application__javascript="element.scrollIntoView()", text__plain="")
+    text = page(tmp_path, ran(script, source="scroll"), ran(source="quiet"))
+    assert text.count('<div class="cell"') == 1 and "quiet" in text
+    assert "scrollIntoView" not in text and '<pre class="output"' not in text
+    assert "scroll" in (tmp_path / "site/notebooks/a.ipynb").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("can_run", [True, False])
+def test_a_page_offers_to_run_only_if_some_cell_needs_no_sockets(
+    tmp_path: Path, can_run: bool
+) -> None:
+    cells = [v4.new_code_cell("listen()", metadata={"tags": ["needs-sockets"]})]
+    site = start(tmp_path / "site", tmp_path)
+    site.frame.worker = "worker.js"
+    site.add(Place("a.html", "A"), v4.new_notebook(cells=cells + [ran()] * can_run))
+    text = (tmp_path / "site/a.html").read_text(encoding="utf-8")
+    assert ('<button id="run">' in text) == ('class="to-do"' in text) == can_run
+    assert (">To run the code, use the command" in text) != can_run
+
+
 def test_a_page_says_where_it_is_and_loads_nothing_that_it_does_not_show(tmp_path: Path) -> None:
     text = page(tmp_path, v4.new_markdown_cell("# Hello"))
     assert "<title>A &amp; B · minikafka</title>" in text and 'rel="prev" href="index.html"' in text

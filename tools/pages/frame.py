@@ -84,6 +84,8 @@ class Content:
     has_cells_to_run: bool = False
     cells: list[str] = field(default_factory=list)
     """The HTML of each cell of that notebook."""
+    needs_sockets: bool = False
+    """Whether all of its code does, so that a browser can run none of it."""
 
 
 @dataclass(slots=True)
@@ -107,7 +109,7 @@ class Frame:
     def around(self, place: Place, content: Content, sections: list[Section]) -> str:
         """The whole page."""
         words = WORDS[place.language]
-        can_run = self.worker and content.has_cells_to_run
+        can_run = self.worker and content.has_cells_to_run and not content.needs_sockets
         settings = {
             "words": {key: text for key, text in words.items() if not key.startswith("front_")},
             "worker": self.worker if can_run else "",

@@ -42,6 +42,7 @@ HERE = Path(__file__).parent
 VIEW = "application/vnd.jupyter.widget-view+json"
 STATE = "application/vnd.jupyter.widget-state+json"
 PLOTLY = "application/vnd.plotly.v1+json"
+JAVASCRIPT = "application/javascript"
 SCRIPTS = (
     "editor.js",
     "controls.js",
@@ -111,7 +112,10 @@ class Site:
         download = f"notebooks/{place.file.removesuffix('.html')}.ipynb"
         self._save(download, _to_download(notebook, page.links if self.frame.address else {}))
         has_code = any(cell.cell_type == "code" for cell in notebook.cells)
-        return Content("\n".join(cells), page.styles, page.scripts, download, has_code, cells)
+        html = "\n".join(cells)
+        return Content(
+            html, page.styles, page.scripts, download, has_code, cells, _is_all_sockets(notebook)
+        )
 
     def write(self, place: Place, content: Content) -> None:
         sections = outline(content.html)
@@ -183,6 +187,8 @@ class _Page:
         if cell.cell_type == "markdown":
             html = markdown(without_animation(cell), self.link, self.anchor)
             return f'<div class="prose">{self.site.link_manual(html)}</div>'
+        if cell.outputs and all(JAVASCRIPT in output.get("data", ()) for output in cell.outputs):
+            return ""  # it only controls JupyterLab
         words = WORDS[self.place.language]
         # The browser stores a reader's edit under this key, which survives changes to other cells.
         identity = f"{self.place.file} {self.sources.count(cell.source)} {cell.source}"
@@ -197,7 +203,7 @@ class _Page:
         if is_opening(cell):
             return f'<div class="cell opening" data-key="{key}">{self.outputs(cell)}{source}</div>'
         kind = "cell exercise" if _EXERCISE.search(cell.source) else "cell"
-        if self.site.frame.worker and "needs-sockets" in cell.metadata.get("tags", ()):
+        if self.site.frame.worker and _needs_sockets(cell) and not _is_all_sockets(self.notebook):
             kind += " needs-sockets"
             source += f'<p class="to-do">{words["needs_sockets"]}</p>'
         return f'<div class="{kind}" data-key="{key}">{source}\n{self.outputs(cell)}</div>'
@@ -286,6 +292,14 @@ class _Page:
     def _need(what: list[str], name: str) -> None:
         if name not in what:
             what.append(name)
+
+
+def _needs_sockets(cell: Cell) -> bool:
+    return "needs-sockets" in cell.metadata.get("tags", ())
+
+
+def _is_all_sockets(notebook: Notebook) -> bool:
+    return all(_needs_sockets(cell) for cell in notebook.cells if cell.cell_type == "code")
 
 
 def _definitions(source: str) -> list[Section]:
