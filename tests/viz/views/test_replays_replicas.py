@@ -109,7 +109,7 @@ def test_a_film_that_is_too_long_keeps_the_leaders_faults_and_the_retry():
         "killed",
         "takes over",
         "lost",
-        "again",
+        "After trying",
         "restarts",
         "deletes",
     ]
@@ -124,7 +124,7 @@ def test_a_request_that_a_broker_has_not_handled_waits_at_its_door():
     frames = frames_of(Replication(sim))
     waiting = [it for it in frames if "hears nothing" in it["sentence"]]
     assert waiting and all("pie" in [it["text"] for it in messages_in(each)] for each in waiting)
-    assert seconds_of(frames, "sends “cake” again") >= 3
+    assert seconds_of(frames, "After trying broker 2, the producer sends “cake”") >= 3
 
 
 def test_a_lost_acknowledgement_that_gives_way_does_not_return():

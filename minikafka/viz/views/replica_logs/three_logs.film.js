@@ -86,14 +86,21 @@ function withTripsJoined(steps) {
   return told;
 }
 
+// A step as it follows those that are `told`. A batch is sent "again" only after its first try has been mentioned.
+function following(told, step) {
+  const isAlone = step.alone && !told.some(({ about }) => about?.includes(step.about[0]));
+  return isAlone ? { ...step, ...step.alone } : step;
+}
+
 // The most important steps, each with its sentence. A fault that is left out may be the cause of the next step.
 function chosenSteps(steps, count) {
   const kept = new Set([...steps].sort((a, b) => a.rank - b.rank).slice(0, count));
   const told = [];
   let hasGap = false;
-  for (const step of steps) {
-    if (kept.has(step)) told.push(hasGap ? { ...step, words: `after other changes, ${step.words}`, tell: null } : step);
-    hasGap = !kept.has(step) && (hasGap || step.isFault);
+  for (const each of steps) {
+    const step = following(told, each);
+    if (kept.has(each)) told.push(hasGap ? { ...step, words: `after other changes, ${step.words}`, tell: null } : step);
+    hasGap = !kept.has(each) && (hasGap || step.isFault);
   }
   return withTripsJoined(told).map(step => ({ ...step, sentence: sentences(step.words) }));
 }

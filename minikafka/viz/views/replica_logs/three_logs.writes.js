@@ -26,8 +26,9 @@ function writeStep(leg, rank, write, wordsOf) {
 }
 
 // A request that is lost. If its broker fails while it is on its way, it is seen to leave first.
-function lostRequestSteps(run, request, rank, sends) {
-  const { number, to, left, reached } = request;
+function lostRequestSteps(run, request) {
+  const { number, attempt, to, left, reached } = request;
+  const rank = sendRank(run.writes[number], attempt);
   const leg = firstLeg(run, request);
   const misses = (name, { count }) => `${name} ${count > 1 ? "do" : "does"} not reach ${who(to)}`;
   const fails = reached ? name => `${who(to)} gets ${name}, but does not write anything` : misses;
@@ -36,7 +37,7 @@ function lostRequestSteps(run, request, rank, sends) {
   const steps = [writeStep(leg, isDropped(run.writes[number]) ? RANK.essential : rank, run.writes[number], fails)];
   if (timeOf(run, failed ?? left) > leg.begins) {
     const start = { begins: leg.begins, moment: failed - JUST, time: timeOf(run, failed) };
-    steps.push(writeStep(start, rank, run.writes[number], sends));
+    steps.push(sendStep(run, request, start));
   }
   return steps;
 }
@@ -55,22 +56,33 @@ function sendRank({ tries, recognised }, attempt) {
   return attempt.to === tries[0].to ? RANK.detail : RANK.cause;
 }
 
+const afterFirstTry = wordsOf => name => `the first try got no acknowledgement, so ${wordsOf(name)}`;
+
+// The step in which a request leaves. A retry has a second wording, which mentions the first try.
+function sendStep(run, { number, attempt, to }, leg) {
+  const write = run.writes[number];
+  const [first] = write.tries;
+  const [producer, twin] = [producerOf(run), twinNumber(run, number)];
+  const step = wordsOf => writeStep(leg, sendRank(write, attempt), write, wordsOf);
+  if (attempt === first) return step(name => `${producer} sends ${name}${twin} to ${who(to)}`);
+  const resends = name => `${producer} sends ${name}${twin} again, to ${who(to)}`;
+  const turns = name => `after trying ${who(first.to)}, ${producer} sends ${name}${twin} to ${who(to)}`;
+  return { ...step(resends), alone: step(first.to === to ? afterFirstTry(resends) : turns) };
+}
+
 function requestSteps(run, request) {
   const { number, attempt, to, barrier } = request;
   const write = run.writes[number];
-  const twin = twinNumber(run, number);
-  const again = attempt === write.tries[0] ? "" : "again, ";
-  const sends = name => `${producerOf(run)} sends ${name}${twin} ${again}to ${who(to)}`;
-  const rank = sendRank(write, attempt);
-  if (request.isLost) return lostRequestSteps(run, request, rank, sends);
-  const sending = writeStep(firstLeg(run, request), rank, write, sends);
+  if (request.isLost) return lostRequestSteps(run, request);
+  const sending = sendStep(run, request, firstLeg(run, request));
   if (!attempt.written) return [sending];
   if (attempt.written === write.twice) {
     const repeats = name => `${producerOf(run)} sends ${name} again, and the leader writes a second copy`;
-    return [writeStep(lastLeg(request), RANK.essential, write, repeats)];
+    const step = wordsOf => writeStep(lastLeg(request), RANK.essential, write, wordsOf);
+    return [{ ...step(repeats), alone: step(afterFirstTry(repeats)) }];
   }
   // This retry can be taken for a duplicate, or it takes the place of a lost record.
-  sending.isTelling = again && (twin || run.losses.length);
+  sending.isTelling = attempt !== write.tries[0] && (twinNumber(run, number) || run.losses.length);
   return barrier
     ? [sending, writeStep(lastLeg(request), RANK.detail, write, name => `${who(to)} now writes ${name}`)]
     : [sending];
