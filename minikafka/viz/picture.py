@@ -30,6 +30,7 @@ from minikafka.simulator.listening.lock import exclusive
 from minikafka.support.escaping import escaped
 from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.shared.reassignments import NEW, REMOVED, SETTLED
 from minikafka.viz.shared.trace_index import DOWN, PAUSED, UP
 from minikafka.viz.shared.transactions import states_at
 
@@ -42,6 +43,8 @@ ROOM = 56
 REPLICA_ROOM = 40
 
 STATES = {DOWN: ["broker down"], PAUSED: ["broker paused"]}
+
+NOT_IN_SYNC = {SETTLED: "out of sync", NEW: "new, not in sync yet", REMOVED: "removed"}
 
 SIGNS = {"open": "?", "commit": "+", "abort": "x", "C": "C", "A": "A"}
 """The sign after a transactional offset."""
@@ -133,7 +136,7 @@ def _replicas(lanes: list[Lane], moment: int) -> list[_Row]:
         if lane is lanes[0]:
             marks.append(f"ISR {isr}")
         elif lane.in_sync.at(moment) == 0:
-            marks.append("out of sync")
+            marks.append(NOT_IN_SYNC[lane.standing.at(moment) or SETTLED])
         rows.append(_of_lane(lane, moment, marks))
     offsets = range(min(row.log_start for row in rows), max(row.log_end for row in rows))
     for lane, row in zip(lanes, rows, strict=True):

@@ -227,6 +227,7 @@ const SIGNS = [
   ],
   ["In sync", "a replica with a round badge", (p, x, y) => badge(p, x, y, "1", true)],
   ["Out of sync", "its badge is a crossed-out square", (p, x, y) => badge(p, x, y, "2", false)],
+  ["New or removed", "a grey square, in a reassignment", (p, x, y) => badge(p, x, y, "4", false, true)],
   [
     "Message",
     "a dot on an arrow; a ring is a response",

@@ -12,9 +12,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from minikafka.simulator.account.history import NOT_YET, Partition
+from minikafka.simulator.account.history import NOT_YET, Partition, Timeline
 
 MOST_NAMED = 4
+SETTLED, NEW, REMOVED = range(
+    3
+)  # a replica's standing, as in theatre.state.js and log_strip.moment.js
 
 
 @dataclass
@@ -80,6 +83,27 @@ def reassignments_of(partition: Partition, last: int) -> list[Reassignment]:
             found.append(Reassignment(settled, assigned, moment, moment, "complete"))
         settled = assigned
     return found
+
+
+def standing_of(partition: Partition, broker: str) -> Timeline[int]:
+    """Whether a reassignment, and not a fault, keeps a broker's replica out of the ISR.
+
+    An added replica is NEW until it first joins the ISR. If it falls behind after that, it is out
+    of sync like any other, even while its reassignment runs.
+    """
+    standing = Timeline(SETTLED)
+    was_assigned = False
+    for moment in sorted(at for at, _ in (*partition.assigned, *partition.isr)):
+        assigned = partition.assigned.at(moment)
+        if broker not in assigned:
+            if was_assigned:
+                standing.set(moment, REMOVED if assigned else SETTLED)  # or its topic is deleted
+        elif not was_assigned:
+            standing.set(moment, NEW if broker in partition.moving_to.at(moment) else SETTLED)
+        elif broker in partition.isr.at(moment):
+            standing.set(moment, SETTLED)
+        was_assigned = broker in assigned
+    return standing
 
 
 def brokers_text(brokers: list[str]) -> str:

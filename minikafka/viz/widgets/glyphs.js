@@ -97,12 +97,13 @@ export function stablePost(p, x, y0, y1) {
   p.circle(x - 2, y1, 3, { fill: "surface", stroke: "read-text", stroke_width: 1.8 });
 }
 
-// A replica: a round badge if it is in sync, otherwise a dashed, crossed-out square.
-export function badge(p, x, y, label, isIn) {
+// A replica: round if it is in sync, otherwise a dashed square, crossed out unless it is moving.
+export function badge(p, x, y, label, isIn, isMoving) {
+  const [stroke, tone] = isMoving ? ["edge", "ink-2"] : ["lost", "lost-text"];
   if (isIn) p.circle(x, y, 9, { fill: "commit-soft", stroke: "commit", stroke_width: 1.5 });
-  else p.rect(x - 8, y - 8, 16, 16, { fill: "surface", stroke: "lost", stroke_width: 1.5, stroke_dasharray: "3 2" });
-  p.text(x, y + 4, label, isIn ? "commit-text" : "lost-text", 11, { bold: 1, text_anchor: "middle" });
-  if (!isIn) p.line(x - 11, y + 10, x + 11, y - 10, { stroke: "lost", stroke_width: 1.5 });
+  else p.rect(x - 8, y - 8, 16, 16, { fill: "surface", stroke, stroke_width: 1.5, stroke_dasharray: "3 2" });
+  p.text(x, y + 4, label, isIn ? "commit-text" : tone, 11, { bold: 1, text_anchor: "middle" });
+  if (!isIn && !isMoving) p.line(x - 11, y + 10, x + 11, y - 10, { stroke, stroke_width: 1.5 });
 }
 
 // The log start: a heavy bracket.

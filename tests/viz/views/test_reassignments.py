@@ -7,7 +7,9 @@ import pytest
 
 import minikafka as mk
 from minikafka.simulator.account import account_of
-from minikafka.viz import Failover, Overview, Replication
+from minikafka.viz import Failover, LogStrip, Overview, Replication, Theatre
+from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.render import theme
 from minikafka.viz.shared.reassignments import reassignments_of
 from tests.simulator.account.test_assignments import disturb
 
@@ -190,3 +192,86 @@ def test_random_runs_with_faults_and_reassignments_are_drawn(seed):
     for view in Replication(sim), Failover(sim):
         if not view.missing:
             steps_of(view, random.choice([340, 810]))
+
+
+def orders_appends(sim):
+    return [event for event in sim.trace.of("append") if event.what["topic"] == "orders"]
+
+
+def copying():
+    """Broker 4 has just got its first records, which the leader does not know yet."""
+    sim, admin = started([1, 2])
+    sim.network.set_link("broker-4", "broker-1", mk.Link(latency_us=300_000))
+    admin.reassign_partitions({KEY: [1, 4]})
+    while not any(event.node == "broker-4" for event in orders_appends(sim)):
+        sim.run(50)
+    sim.run(50)
+    return sim
+
+
+def alarms_of(theatre):
+    return theatre.stories[theatre.fork]["alarms"]
+
+
+def red_texts(svg):
+    reds = "|".join(theme.LIGHT[token] for token in ("lost", "lost-text"))
+    return re.findall(rf'<text[^>]*fill="(?:{reds})"[^>]*>([^<]*)', svg)
+
+
+@pytest.mark.slow
+def test_the_instruments_do_not_call_a_new_replica_out_of_sync():
+    sim = copying()
+    theatre, strip = Theatre(sim, at_ms=sim.now // 1_000), LogStrip(sim)
+    assert ">catching up<" in theatre.svg()
+    assert "A reassignment has added its replica" in theatre.text()
+    assert "new, not in sync yet" in strip.text()
+    assert not any(row[1]["UnderReplicatedPartitions"] for row in alarms_of(theatre))
+    for widget in theatre, strip:
+        assert "out of sync" not in widget.svg() + widget.text()
+        assert not red_texts(widget.svg())
+
+
+@pytest.mark.slow
+def test_the_instruments_tell_a_whole_move_without_a_failure():
+    sim, _ = moved([1, 2], [1, 4])
+    drawn = scene(sim.trace)
+    beats = " ".join(text for _, _, text in drawn.beats)
+    assert "broker-4 has caught up" in beats and "broker-2 gives up its replica" in beats
+    assert not re.search("out of sync|in sync again", beats)
+    for time, _, text in drawn.beats:
+        if "orders-0" in text:
+            assert not red_texts(Theatre(sim, at_ms=time // 1_000 + 1).svg()), text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.parametrize("behind", [2, 3], ids=["old", "new"])
+def test_a_replica_that_falls_behind_during_a_reassignment_is_out_of_sync(behind, is_replaced):
+    sim, admin = started([1, 2])
+    sim.broker_hosts()[3].pause()  # so the reassignment cannot end
+    admin.reassign_partitions({KEY: [1, 2, 3, 4]})
+    sim.run(1_000)
+    if is_replaced:
+        sim.add_broker().pause()
+        admin.reassign_partitions({KEY: [1, 2, 3, 5]})
+    sim.network.set_link("broker-1", f"broker-{behind}", mk.Link(latency_us=100_000_000))
+    sim.run(60_000)
+    assert f"In 1 partition, broker {behind} is out of sync." in sentences_of(sim)
+    assert "out of sync" in steps_of(Replication(sim))[-1]["labels"]
+    assert "out of sync" in red_texts(Theatre(sim, at_ms=sim.now // 1_000).svg())
+    assert re.search(f"broker-{behind} .* out of sync", LogStrip(sim).text())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("replicas", "target"), [([1, 2], [4, 3]), ([1], [4])])
+def test_a_retry_after_a_handover_mentions_the_first_try(replicas, target):
+    sim, admin = started(replicas)
+    shop = sim.producer()
+    shop.send("orders", b"jam").result()
+    admin.reassign_partitions({KEY: target})
+    sim.run(1_000)
+    shop.send("orders", b"pie").result()
+    sentences = [step["sentence"] for step in steps_of(Replication(sim))]
+    assert [each for each in sentences if "sends" in each] == [
+        "After trying broker 1, the producer sends “pie” to broker 4."
+    ]

@@ -97,6 +97,8 @@ class Lane:
     # The epochs in which it follows, and whether it is in sync (1 or 0); empty outside clusters.
     follows: Steps = field(default_factory=Steps)
     in_sync: Steps = field(default_factory=Steps)
+    # NEW or REMOVED in a reassignment, and then SETTLED; see `standing_of`.
+    standing: Steps = field(default_factory=Steps)
     batches: Batches = field(default_factory=Batches)
     segments: Segments = field(default_factory=Segments)
     readers: dict[str, Steps] = field(default_factory=dict)

@@ -45,6 +45,7 @@ from minikafka.viz.shared.labels import (
     size_text,
     span,
 )
+from minikafka.viz.shared.reassignments import NEW, REMOVED, standing_of
 from minikafka.viz.shared.trace_index import LIFE, Index
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.produce import ProduceRequest
@@ -150,10 +151,11 @@ class _Builder:
                 row[1] = gone[row[0]]
         return self.logs
 
+    def _partition(self, lane: Lane) -> Partition:
+        return self.history.partition_at((lane.topic, lane.partition), lane.broker)
+
     def _log(self, lane: Lane) -> Log:
-        return self.history.partition_at((lane.topic, lane.partition), lane.broker).logs[
-            lane.broker
-        ]
+        return self._partition(lane).logs[lane.broker]
 
     def _moment_of(self, ident: int) -> int:
         """The first moment that shows an event's effect."""
@@ -166,10 +168,11 @@ class _Builder:
             (lane.log_start, log.start),
             (lane.high_watermark, log.high_watermark),
             (lane.log_end, log.end),
+            (lane.standing, standing_of(self._partition(lane), lane.broker)),
         ):
-            for ident, offset in timeline:
+            for ident, value in timeline:
                 if (moment := self._moment_of(ident)) != NEVER_ENDED:
-                    steps.set(moment, offset)
+                    steps.set(moment, value)
         for segment in log.segments:
             lane.segments.base.append(segment.base)
             lane.segments.born.append(self._moment_of(segment.opened))
@@ -315,13 +318,21 @@ class _Builder:
         lane.follows.set(moment, epoch)
         lane.epoch.set(moment, ABSENT)
 
-    def on_isr_changed(self, _: int, event: Event) -> None:
+    def on_isr_changed(self, ident: int, event: Event) -> None:
         index, lane = self.lane_of(event)
         if lane is None:
             return
         isr, before = event.what["isr"], event.what["before"]
-        changes = [f"{broker_name(each)} is out of sync" for each in before if each not in isr]
-        changes += [f"{broker_name(each)} is in sync again" for each in isr if each not in before]
+        changes = []
+        for each in (*before, *isr):
+            broker = broker_name(each)
+            standing = standing_of(self._partition(lane), broker).at(ident - 1)
+            if each not in isr:
+                words = "gives up its replica" if standing == REMOVED else "is out of sync"
+                changes.append(f"{broker} {words}")
+            elif each not in before:
+                words = "has caught up" if standing == NEW else "is in sync again"
+                changes.append(f"{broker} {words}")
         moment = self.moment(event, index, f"{lane.name}: {', '.join(changes)}")
         self._set_isr(lane, moment, isr)
 

@@ -334,14 +334,16 @@ class LogStrip extends Player {
     if (lanes.some(lane => Object.keys(lane.readers).length > lane.groups.length))
       add("a consumer’s next offset", reader);
     if (lanes.some(lane => lane.groups.length)) add("a group’s committed offset", reader);
-    if (lanes.some(lane => lane.epoch.value.length))
+    const has = column => lanes.some(lane => lane[column].value.length);
+    if (has("epoch"))
       add("partition leader and its epoch", p => {
         crown(p, 7, 9);
         ribbon(p, 15, 2, "e");
       });
-    if (lanes.some(lane => lane.in_sync.value.length)) add("in-sync replica", p => badge(p, 15, 11, "1", true), 22);
+    if (has("in_sync")) add("in-sync replica", p => badge(p, 15, 11, "1", true), 22);
     if (lanes.some(lane => lane.in_sync.value.includes(0)))
       add("out-of-sync replica", p => badge(p, 15, 11, "1", false), 22);
+    if (has("standing")) add("new or removed replica", p => badge(p, 15, 11, "1", false, true), 22);
     return list;
   }
 

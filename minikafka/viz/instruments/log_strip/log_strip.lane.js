@@ -153,7 +153,7 @@ export class Strip {
     paint.text(leads ? 19 : 0, y + 17, shortened(lane.broker, room - (leads ? 19 : 0), 11), "ink-2", 11);
     let right = epoch !== null ? ribbon(paint, 0.5, y + 24, `e${epoch}`) + 8 : 0;
     if (view.in_sync !== null) {
-      badge(paint, right + 9, y + 31, lane.broker.replace("broker-", ""), view.in_sync === 1);
+      badge(paint, right + 9, y + 31, lane.broker.replace("broker-", ""), view.in_sync === 1, view.standing);
       paint.anchor(view.in_sync ? "in sync" : "out of sync", right + 32, y + 31);
       right += 24;
     }

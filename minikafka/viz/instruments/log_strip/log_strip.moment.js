@@ -13,6 +13,7 @@ const NEVER_ENDED = -1;
 const ABSENT = -1;
 export const KILLS = ["was killed", "lost power"];
 const ENDINGS = ["stopped", ...KILLS]; // as in log_columns.py
+const NOT_IN_SYNC = ["out of sync", "new, not in sync yet", "removed"]; // by standing
 const FAR_PX = 44;
 export const NEAR_PX = 76; // maximum record width: initial, and zoomed in
 
@@ -49,6 +50,7 @@ export function look(story, index, moment, time = story.moments.time_us[moment])
     is_paused: at(lane.down, moment) === 2,
     follows: at(lane.follows, moment),
     in_sync: at(lane.in_sync, moment),
+    standing: at(lane.standing, moment) ?? 0,
     // The end of the partition's longest log, so that all replicas show the same offsets.
     reach: Math.max(...replicasOf(story, index).map(i => at(story.lanes[i].log_end, moment) ?? 0)),
   };
@@ -171,7 +173,7 @@ export function describe(story, views) {
       ...(view.epoch === null || view.is_deposed ? [] : [`${lane.broker} leads in epoch ${view.epoch}`]),
       ...(view.follows === null ? [] : [`${lane.broker} follows in epoch ${view.follows}`]),
       ...(view.transactions ? [`last stable offset ${view.transactions.stable}`] : []),
-      ...(view.in_sync === 0 ? ["out of sync"] : []),
+      ...(view.in_sync === 0 ? [NOT_IN_SYNC[view.standing]] : []),
       ...view.readers.map(reader => `${reader.name} ${briefPlaceOf(reader)}`),
     ];
     sentences.push(words.join(", ") + (view.down ? "; broker down" : view.is_paused ? "; broker paused" : "") + ".");

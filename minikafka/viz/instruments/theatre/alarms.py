@@ -95,6 +95,9 @@ class AlarmHistory:
             for each in topic.partitions.values()
             if not topic.name.startswith("__")
             for alarm in alarms.raised_by(
-                each.leader >= 0, len(each.replicas), len(each.isr), min_isr
+                each.leader >= 0,
+                len(each.replicas) - len(each.adding_replicas),  # as in Kafka (KIP-352)
+                len(each.isr),
+                min_isr,
             )
         )

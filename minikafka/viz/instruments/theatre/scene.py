@@ -74,6 +74,7 @@ class Replica:
     log_end: list[Row] = field(default_factory=list)
     role: list[Row] = field(default_factory=list)
     in_sync: list[Row] = field(default_factory=list)
+    standing: list[Row] = field(default_factory=list)  # as in a `Lane`
     appends: list[Row] = field(default_factory=list)  # [time, base, end, epoch]
     acknowledged: list[Row] = field(default_factory=list)  # [time, the end of the last such batch]
     transactions: list[Row] = field(default_factory=list)  # as in a `Lane`, but with times
@@ -262,6 +263,7 @@ class _SceneBuilder:
             replica.high_watermark = rows(lane.high_watermark)
             replica.log_end = rows(lane.log_end)
             replica.in_sync = rows(lane.in_sync)
+            replica.standing = rows(lane.standing)
             roles = [[time, "leads", epoch] for time, epoch in rows(lane.epoch) if epoch >= 0]
             roles += [[time, "follows", epoch] for time, epoch in rows(lane.follows) if epoch >= 0]
             replica.role = sorted(roles, key=lambda row: (row[0], row[2]))  # by time, then epoch

@@ -88,6 +88,7 @@ function drawFrame(p, state, names, words, { x, y, w, h }) {
         low - 4,
         idOf(broker),
         partition.replicas[broker].isInSync,
+        partition.replicas[broker].standing,
       ),
     );
   });

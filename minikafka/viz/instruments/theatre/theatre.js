@@ -118,6 +118,8 @@ function signsOf(scene) {
     add("leader epoch", p => ribbon(p, 3, 1, "e1"));
     add("in-sync replica (ISR)", p => badge(p, 15, 11, "1", true), 22);
     add("out-of-sync replica", p => badge(p, 15, 11, "1", false), 22);
+    if (scene.replicas.some(each => each.standing.length))
+      add("new or removed replica", p => badge(p, 15, 11, "1", false, true), 22);
     add("committed, up to the high watermark (HW)", p => {
       batchBox(p, "committed", 2, 3, 12, 13);
       p.line(15, 1, 15, 18, { stroke: "commit", stroke_width: 2.6 });

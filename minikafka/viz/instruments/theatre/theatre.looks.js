@@ -12,10 +12,13 @@ import {
   isStanding,
   listOf,
   namer,
+  NEW,
   nounOf,
   PAUSED,
   programAt,
+  REMOVED,
   rowAt,
+  SETTLED,
   silenceOf,
   UP,
   votesFor,
@@ -195,6 +198,8 @@ function* plainLooks(state, { name, replicas, leader, isLed }) {
     ];
 }
 
+const isLagging = ({ isInSync, standing }) => !isInSync && standing !== REMOVED;
+
 function* partitionLooks(state, partition) {
   const { name, replicas, leader, epoch } = partition,
     { scene, time, active } = state,
@@ -242,12 +247,14 @@ function* partitionLooks(state, partition) {
         `The leader lacks ${first < last ? `records ${first} to ${last}` : `record ${first}`} from broker ${idOf(broker)}.`,
         `Broker ${idOf(broker)} will delete ${first < last ? "them" : "it"} when it follows the new leader.${first < own.high ? " Committed data is lost." : ""}`,
       ];
-    else if (!own.isInSync && own.life === UP && head.life === UP && !state.isBroken(broker, leader))
+    else if (isLagging(own) && own.life === UP && head.life === UP && !state.isBroken(broker, leader))
       yield [
         3,
         broker,
         `Broker ${idOf(broker)} is catching up.`,
-        "It can rejoin the ISR when it has copied the leader's log.",
+        own.standing === NEW
+          ? "A reassignment has added its replica, which joins the ISR when it has copied the leader's log."
+          : "It can rejoin the ISR when it has copied the leader's log.",
       ];
   }
   const silent = inSync.filter(each => each !== leader && (replicas[each].life !== UP || state.isBroken(each, leader)));
@@ -295,7 +302,7 @@ function* partitionLooks(state, partition) {
       `Commits to ${name} are slow.`,
       `The HW waits for ${brokersText(slow).toLowerCase()}, behind a slow link.`,
     ];
-  if (inSync.length === 1 && brokers.length > 1)
+  if (inSync.length === 1 && brokers.some(each => each !== leader && replicas[each].standing === SETTLED))
     yield [
       3,
       leader,
@@ -314,7 +321,7 @@ function* partitionLooks(state, partition) {
     leader,
     `Broker ${idOf(leader)} leads ${name}.`,
     brokers.length > 1
-      ? `A record is committed when ${brokersText(inSync).toLowerCase()} have it.`
+      ? `A record is committed when ${brokersText(inSync).toLowerCase()} ${inSync.length > 1 ? "have" : "has"} it.`
       : "It has the only replica.",
   ];
 }

@@ -43,9 +43,11 @@ import {
   idOf,
   inWordsOf,
   isStanding,
+  NEW,
   partitionsOf,
   PAUSED,
   programAt,
+  REMOVED,
   rowAt,
   silenceOf,
   UP,
@@ -403,6 +405,14 @@ export function drawBroker(p, state, layout, broker, isSelected) {
   if (isDead) crack(p, x + w, y - 3, y + h + 3);
 }
 
+// The label of a replica that a reassignment, and not a fault, keeps out of the ISR. Any other replica has none.
+function excuseOf(state, { replicas, leader }, broker) {
+  const { standing, life } = replicas[broker];
+  if (standing === REMOVED) return "removed";
+  if (standing !== NEW) return undefined;
+  return life === UP && !state.isBroken(broker, leader) ? "catching up" : "new replica";
+}
+
 // A narrow log has four lines instead of three: its epoch and its ISR move down. With lanes, it has no records.
 function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, lanes, noun }) {
   const own = partition.replicas[broker.name],
@@ -420,7 +430,8 @@ function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, 
   }
   const isDead = broker.life === DOWN,
     leads = own.role === "leads",
-    isDeposed = leads && own.epoch < partition.epoch;
+    isDeposed = leads && own.epoch < partition.epoch,
+    excuse = excuseOf(state, partition, broker.name);
   const name = shortened(title, isNarrow ? w - 12 : w - 90, 12, true),
     low = y + 57 - (lanes ? STRIP_TALL : 0);
   let at = x + textWidth(name, 12, true) + 5;
@@ -440,7 +451,7 @@ function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, 
           ? "the leader"
           : own.isInSync
             ? "a copy"
-            : "a copy, behind";
+            : (excuse ?? "a copy, behind");
     return p.text(x, low, fitting([`${role}: ${plural(own.end - own.start, noun)}`, role], w, 11), "ink-2", 11);
   }
   const epochWide = own.epoch < 0 ? 0 : ribbon(p, isNarrow ? x : at, isNarrow ? low - 11 : y + 3, `e${own.epoch}`) + 5;
@@ -459,8 +470,9 @@ function drawLog(p, state, partition, broker, { x, y, w }, { isNarrow, isPlain, 
   if (leads && !isDeposed) isrWide = drawIsr(p, partition, x, isrLine, isNarrow ? w + 2 : w - wide - 4);
   else if (!own.isInSync) {
     const claim = isDeposed && !isDead && fitting(["thinks it leads"], w - (isNarrow ? 0 : wide + 6), 11, true);
-    p.text(x, isrLine, claim || "out of sync", "lost-text", 11, { bold: 1 });
-    isrWide = textWidth(claim || "out of sync", 11, true);
+    const label = excuse ?? (claim || "out of sync");
+    p.text(x, isrLine, label, excuse ? "ink-2" : "lost-text", 11, { bold: 1 });
+    isrWide = textWidth(label, 11, true);
   }
   const left = x + (isNarrow ? epochWide : isrWide + 6),
     middle = Math.min(x + w - wide / 2, Math.max(left + wide / 2, high));
@@ -523,7 +535,9 @@ export function drawIsr(p, { replicas }, x, y, room) {
   const words = wide <= room ? "ISR" : `ISR ${names.filter(name => replicas[name].isInSync).length} of ${names.length}`;
   p.text(x, y, words, "ink-2", 11);
   if (wide > room) return textWidth(words, 11);
-  names.forEach((name, i) => badge(p, x + 32 + 21 * i, y - 4, idOf(name), replicas[name].isInSync));
+  names.forEach((name, i) =>
+    badge(p, x + 32 + 21 * i, y - 4, idOf(name), replicas[name].isInSync, replicas[name].standing),
+  );
   return wide;
 }
 

@@ -5,6 +5,9 @@ import { transactionsAt } from "../../widgets/transactions.js";
 export const UP = 0;
 export const DOWN = 1;
 export const PAUSED = 2;
+export const SETTLED = 0; // a replica's standing, as in viz/shared/reassignments.py
+export const NEW = 1;
+export const REMOVED = 2;
 export const DROPPED = -1; // as in scene.py
 export const DELAY_FACTOR = 5; // a message counts as delayed if it takes this many times the usual latency
 const OVERDUE_US = 700_000; // a healthy quorum fetches every 500 ms
@@ -188,6 +191,7 @@ export function logAt(name, copies, time, nodes) {
       high,
       transactions: transactionsAt(each.transactions, time, start, high),
       isInSync: valueAt(each.in_sync, time, 1) === 1,
+      standing: valueAt(each.standing, time, SETTLED),
       epochs: epochsAt(each.appends, time),
       life: nodes.find(node => node.name === each.broker)?.life ?? UP,
     };

@@ -21,7 +21,13 @@ from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
-from minikafka.viz.shared.reassignments import Reassignment, brokers_text, reassignments_of
+from minikafka.viz.shared.reassignments import (
+    NEW,
+    Reassignment,
+    brokers_text,
+    reassignments_of,
+    standing_of,
+)
 from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.overview.faults import spoken
@@ -468,11 +474,10 @@ def has_moved(partition: Partition) -> bool:
 def out_of_sync(partition: Partition) -> list[str]:
     """The brokers that have a replica in the end, but are not in the ISR. New ones do not count."""
     isr = partition.isr.last if partition.leader.last else []  # it may have been deleted
-    fine = {*isr}
+    new = (name for name in partition.assigned.last if standing_of(partition, name).last == NEW)
+    fine = {*isr, *new}
     for last in reassignments_of(partition, NOT_YET)[-1:]:
-        if last.state == "running":
-            fine.update(last.added)
-        elif last.state == "complete" and last.ended > partition.isr.since(NOT_YET):
+        if last.state == "complete" and last.ended > partition.isr.since(NOT_YET):
             fine.update(partition.decided_isr.last)  # the leader has yet to hear of it
     holders = [
         name for name in sorted(partition.assigned.last) if partition.logs[name].end.last >= 0

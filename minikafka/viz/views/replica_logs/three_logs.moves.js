@@ -1,7 +1,7 @@
 // Reassignments: what each broker's part in them is, and their steps. moves.py describes a move.
 
 import { valueAt } from "../../instruments/theatre/theatre.state.js";
-import { harmOf, isAssigned, isInSync } from "./three_logs.state.js";
+import { harmOf, isAssigned, isInSync, JUST } from "./three_logs.state.js";
 import { who } from "./three_logs.words.js";
 
 export const movesOf = run => run.moves ?? [];
@@ -9,7 +9,9 @@ export const handoverAt = (run, moment) => movesOf(run).find(each => each.succes
 
 // When a broker joins the ISR with the replica that it has last been given: Infinity if never, or -1 if it has got none.
 function arrivalOf(run, name, moment) {
-  const move = movesOf(run).findLast(each => each.began <= moment && each.added.includes(name));
+  // A reassignment that replaces another one may only keep a replica which that one has added.
+  const gives = ({ began, added }) => added.includes(name) && !isAssigned(run, name, began - JUST);
+  const move = movesOf(run).findLast(each => each.began <= moment && gives(each));
   if (!move) return -1;
   return run.isr.find(([at, isr]) => at >= move.began && isr.includes(name))?.[0] ?? Infinity;
 }
