@@ -12,6 +12,8 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.viz import Cluster, Overview
+from minikafka.viz.views.cluster.live import Live
+from minikafka.viz.views.cluster.words import summary as summary_of
 from tests.simulator.account.test_assignments import disturb, names, repair
 from tests.viz.views.frames import frames_of, seconds_of, texts_in
 from tests.viz.views.helpers import click, says, steps_of
@@ -97,6 +99,79 @@ def test_only_the_isolated_end_of_a_cut_has_the_fault():
     sim.isolate(brokers[2])
     faults = [it["fault"] for it in last_of(Cluster(sim))["brokers"].values()]
     assert faults == ["", "", "cut off"]
+
+
+def test_a_leader_that_has_lost_a_link_is_not_said_to_need_a_successor():
+    sim, brokers = shop([1, 3], controllers=1)
+    sim.cut(brokers[0], brokers[1])
+    assert Cluster(sim).text() == "Broker 1 is partly cut off."
+    sim.cut(brokers[0], brokers[2])
+    write(sim.producer(acks=1), 1)
+    sim.run(90_000)
+    assert Cluster(sim).text().endswith("Out of sync: orders-0 on broker 3.")
+
+
+def test_the_repair_of_one_link_is_not_told_as_a_fault():
+    sim, brokers = shop([1, 2, 3])
+    sim.isolate(brokers[0])
+    sim.run(15_000)
+    sim.heal(brokers[0], brokers[1])
+    sentences = sentences_of(Cluster(sim))
+    assert "Broker 1 regains a link." in sentences and "lose" not in str(sentences)
+
+
+@pytest.mark.parametrize("reset", ["earliest", "latest"])
+def test_only_a_poll_that_returns_records_is_told_as_a_read(reset):
+    sim, _ = shop([1, 2])
+    write(sim.producer(), 5)
+    consumer = sim.consumer(client_id="bill", group_id="billing", auto_offset_reset=reset)
+    consumer.subscribe("orders")
+    has_read = bool(consumer.poll(5_000))
+    assert ("bill reads" in str(sentences_of(Cluster(sim)))) == has_read == (reset == "earliest")
+
+
+def test_a_wait_goes_on_after_another_change():
+    sim, brokers = shop([1, 2, 3], controllers=1)
+    brokers[0].kill()
+    sim.run(2_000)
+    sim.add_broker()
+    sim.run(15_000)
+    view = Cluster(sim)
+    assert "The cluster takes another " in str(sentences_of(view))
+    timers = [it["text"] for frame in frames_of(view) for it in texts_in(frame, "killed, .*")]
+    assert timers and all(re.fullmatch(r"killed, [2-9](\.\d)? s", it) for it in timers)
+
+
+def test_the_writes_to_an_isolated_leader_are_told():
+    sentences = str(sentences_of(Cluster(isolated_leader(2))))
+    assert "to react. Meanwhile, shop writes 3 records to the old leader." in sentences
+    assert "another" not in sentences
+
+
+def test_the_summary_names_a_silent_leader_before_a_dead_follower():
+    sim, brokers = shop([2, 1])
+    brokers[0].kill()
+    brokers[1].pause()
+    expected = "Broker 2 is paused, and nobody has taken over orders-0. Broker 1 is down."
+    assert Cluster(sim).text() == expected
+
+
+@pytest.mark.parametrize("controllers", [0, 1])
+def test_the_summary_says_when_acks_all_is_refused(controllers):
+    sim, brokers = shop([1, 2], controllers=controllers, min_insync_replicas=2)
+    brokers[1].close()
+    sim.run(1_000)
+    expected = "Broker 2 is down. orders-0 has too few in-sync replicas for acks=all."
+    assert Cluster(sim).text() == expected
+    assert summary_of(Live(sim, None, None).snapshot()) == expected
+    sim.admin().alter_configs({("topic", "orders"): {"min.insync.replicas": 1}})
+    assert Cluster(sim).text() == "Broker 2 is down, but every partition has a leader."
+
+
+def test_a_new_broker_that_is_dead_is_not_said_to_have_joined():
+    sim, _ = shop([1, 2])
+    sim.add_broker().kill()
+    assert Cluster(sim).text().endswith("Broker 4 is out of service, and without a replica here.")
 
 
 def test_a_client_that_is_cut_off_is_named_until_the_heal():

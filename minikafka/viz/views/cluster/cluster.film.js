@@ -13,11 +13,7 @@ function stepsOf(film, told) {
   for (const scene of film.scenes) {
     const isTold = told.includes(scene);
     const ms = isTold ? MS.told : MS.untold / scene.snapshots.length;
-    const wait = scene.silent && {
-      brokers: scene.silent,
-      from: steps.at(-1).snapshot.time,
-      to: scene.snapshots.at(-1).time,
-    };
+    const wait = scene.silent && { since: scene.silent, to: scene.snapshots.at(-1).time };
     steps.push(...scene.snapshots.map(snapshot => ({ snapshot, wait, ms, isEarly: isTold || film.is_live })));
     if (isTold) steps.at(-1).sentence = scene.sentence;
   }

@@ -29,7 +29,8 @@ function drawBrokers(p, { layout, snapshot }, { step, next, part, time }) {
   const { wait } = part ? next : step;
   for (const name in layout.columns) {
     const broker = snapshot.brokers[name];
-    const waited = wait?.brokers.includes(name) && { us: time - wait.from, ofUs: wait.to - wait.from };
+    const since = wait?.since[name];
+    const waited = since !== undefined && { us: time - since, ofUs: wait.to - since };
     drawBroker(p, layout, name, { broker, was: step.snapshot.brokers[name] ?? broker, waited });
   }
 }

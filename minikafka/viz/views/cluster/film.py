@@ -31,7 +31,7 @@ TOGETHER_US = 50 * MS
 LONG_US = 1_000 * MS  # a wait for the controller gets a timer from here on
 RANKS = {
     **dict.fromkeys(["fault", "repair"], 0),
-    "truncation": 1,
+    **dict.fromkeys(["truncation", "stale writes"], 1),
     **dict.fromkeys(["decision", "silence"], 2),
     **dict.fromkeys(["wait", "assign", "flow"], 3),
     **dict.fromkeys(["revoke", "in sync"], 4),
@@ -43,7 +43,8 @@ class Scene(TypedDict):
     sentence: str
     rank: int
     snapshots: list[dict[str, Any]]  # the picture moves through these
-    silent: NotRequired[list[str]]  # the brokers whose silence the controller is about to notice
+    silent: NotRequired[dict[str, int]]
+    """The brokers whose silence the controller is about to notice, and when their faults began."""
 
 
 class Film(TypedDict):
@@ -79,6 +80,7 @@ class Replay:
         self._selection = Selection(self._with_deleted_rows(self.last), changed)
         self._partitions = [it for it in past.partitions if it.name in self._selection.rows]
         self._snapshots: dict[int, Snapshot] = {}
+        self._reads = past.reads_of(self._partitions)
         self._has_followed_a_record = False
 
         created = [it.assigned.moments(0, run.last)[0] for it in self._partitions]
@@ -109,7 +111,9 @@ class Replay:
         return replace(snapshot, rows=[*rows.values()])
 
     def _summary(self) -> str:
-        added = [it for it in self.last.brokers if self._past.faults[it].at(self._begin) is None]
+        held = {name for it in self._past.partitions for _, names in it.assigned for name in names}
+        unused = [name for name in self.last.brokers if name not in held]
+        added = [name for name in unused if self._past.faults[name].at(self._begin) is None]
         has_moved = any(
             move.state == "complete" and move.ended > self._begin
             for partition in self._past.partitions
@@ -186,18 +190,47 @@ class Replay:
             return
         silent = _noticed(before, after, coming)
         if silent and after.time - before.time >= LONG_US:
-            sentence = words.wait(coming.time - before.time)
-            yield scene("wait", sentence, *map(self._at, stops)) | {"silent": silent}
+            yield self._wait(first, stops, silent, coming)
             return
 
         stops = [at for previous, at in pairwise([first, *stops]) if self._moves(previous, at)]
         followed = [] if is_sampled else self._first_journey(first, stops)
         for part in filter(None, [*([stop] for stop in followed), stops[len(followed) :]]):
+            end = part[-1]
+            reading = [name for moment, name in self._reads if first < moment <= end]
             sentence = words.flow(
-                self._at(first), self._at(part[-1]), self._written(first, part[-1])
+                self._at(first), self._at(end), self._written(first, end), reading
             )
             yield scene("flow", sentence, *map(self._at, part))
-            first = part[-1]
+            first = end
+
+    def _wait(self, first: int, stops: list[int], silent: list[str], coming: Snapshot) -> Scene:
+        """The scene in which the controller has not yet noticed that these brokers are silent."""
+        now = self._at(first).time
+        began = {name: self._fault_began(name, first) for name in silent}
+        since = {name: self._at(moment).time for name, moment in began.items()}
+        had_another_fault = any(self._fault_of(name, at - 1) for name, at in began.items())
+        is_continued = had_another_fault or min(since.values()) < now - TOGETHER_US
+
+        leaders = {row.name: row.leader for row in coming.rows}
+        led = [row for row in self._at(stops[-1]).rows if row.leader in silent]
+        taken_over = {row.name for row in led if leaders.get(row.name) != row.leader}
+        written = self._written(first, stops[-1], taken_over)
+        sentence = words.wait(coming.time - now, is_continued, written)
+        kind = "stale writes" if written else "wait"
+        return scene(kind, sentence, *map(self._at, stops)) | {"silent": since}
+
+    def _fault_of(self, name: str, moment: int) -> str:
+        broker = self._at(moment).brokers.get(name)
+        return broker.fault if broker else ""
+
+    def _fault_began(self, name: str, moment: int) -> int:
+        """The moment from which a broker has had the fault that it has at this one."""
+        timelines = self._past.faults[name], self._past.cuts
+        earlier = sorted((at for it in timelines for at in it.moments(0, moment)), reverse=True)
+        starts = {self._run.history.time_of(at): at for at in earlier}  # `isolate` cuts many links
+        fault = self._fault_of(name, moment)
+        return next((at for at in starts.values() if self._fault_of(name, at - 1) != fault), moment)
 
     def _first_journey(self, first: int, stops: list[int]) -> list[int]:
         """The stops that get their own sentences: the replay's first write, and where it goes."""
@@ -210,11 +243,11 @@ class Replay:
     def _moves(self, first: int, last: int) -> bool:
         return replace(self._at(first), time=0) != replace(self._at(last), time=0)
 
-    def _written(self, first: int, last: int) -> Counter[str]:
+    def _written(self, first: int, last: int, rows: set[str] | None = None) -> Counter[str]:
         """How many records of each producer the leaders have appended between two moments."""
         written: Counter[str] = Counter()
-        for appends in self._past.written.values():
-            for moment, producer, count in appends:
+        for row in self._past.written if rows is None else sorted(rows):
+            for moment, producer, count in self._past.written[row]:
                 if first < moment <= last:
                     written[producer] += count
         return written

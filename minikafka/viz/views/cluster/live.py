@@ -31,6 +31,7 @@ from minikafka.viz.views.cluster.snapshot import (
     DEAD,
     FAULTS,
     SILENT,
+    MinIsr,
     Replica,
     Row,
     Snapshot,
@@ -161,6 +162,7 @@ class Live:
         self._topics: dict[str, str] = {}  # the name of each topic id, or "" once it is deleted
         self._faults: dict[str, str] = {}
         self._have_served: set[str] = set()
+        self._min_isr = MinIsr()
         self._cuts: set[tuple[str, str]] = set()
         self._readers = Readers(group, self._faults, self._cuts)
         self._requests: dict[object, dict[int, Any]] = defaultdict(dict)
@@ -207,6 +209,7 @@ class Live:
         partition = self._partitions[name]
         leader = names.get(state.leader, "")
         row = Row(topic, name, leader, partition.leading_log(leader).high_watermark, {})
+        row.min_isr = self._min_isr.at(self._events_read, topic)
         for node_id in filter(names.__contains__, state.replicas):
             broker = names[node_id]
             log = partition.logs[broker]
@@ -278,6 +281,7 @@ class Live:
                 self._on_broker_event(entry.time, node, kind, what)
 
     def _on_broker_event(self, time: int, broker: str, kind: str, what: dict[str, Any]) -> None:
+        self._min_isr.on_event(self._events_read, kind, what)
         if kind == "topic_deleted":
             self._on_topic_deleted(broker, what["topic"], what["topic_id"])
         elif "topic_id" in what:

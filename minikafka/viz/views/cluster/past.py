@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import partial
 from itertools import pairwise
 from typing import Any
@@ -19,6 +19,7 @@ from minikafka.viz.views.cluster.snapshot import (
     DEAD,
     FAULTS,
     SILENT,
+    MinIsr,
     Reader,
     Replica,
     Row,
@@ -59,6 +60,7 @@ class Past:
         self.cuts: Timeline[frozenset[tuple[str, str]]] = Timeline(frozenset())
         self._outages: dict[str, Timeline[str]] = defaultdict(partial(Timeline, ""))
         self._acts_as_leader: dict[Place, Timeline[bool]] = defaultdict(partial(Timeline, False))
+        self._min_isr = MinIsr()
         self._have_served: set[str] = set()
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
         self._producers: dict[Partition, Timeline[list[str]]] = defaultdict(partial(Timeline, []))
@@ -79,6 +81,8 @@ class Past:
                 *LOG_EVENTS,
             ):
                 self._on_event(moment, entry)
+            elif entry.node in self.faults and isinstance(entry.what, dict):
+                self._min_isr.on_event(moment, entry.kind, entry.what)
         for partition in self.partitions:
             self._read_writes(partition)
 
@@ -166,6 +170,7 @@ class Past:
             leader=leader,
             high_watermark=max(0, partition.log_at(moment).high_watermark.at(moment)),
             replicas=replicas,
+            min_isr=self._min_isr.at(moment, partition.topic),
             moving_to=partition.moving_to.at(moment),
             producers=[*dict.fromkeys(map(self._name_of, producers))],
             has_silent_producers=bool(outages) and outages.issubset(SILENT),
@@ -254,6 +259,15 @@ class Past:
         return not self._acts_as_leader[read.partition, events[answered].node].at(answered)
 
     # --- what changes ---
+    def reads_of(self, partitions: Collection[Partition]) -> list[tuple[int, str]]:
+        """The moment and the consumer of each poll that has returned records of these."""
+        groups = {group.name for group in self.groups}
+        return [
+            (read.moment, self._name_of(read.consumer))
+            for read, *_ in self.run.account.reads.polls
+            if read.partition in partitions and (self._shows_loners or read.group in groups)
+        ]
+
     def changes_in(self, partition: Partition) -> Iterator[tuple[int, str]]:
         """The moment and the kind of each change in a partition's row, other than a flow."""
         for timeline in _leaders_of(partition), partition.assigned:

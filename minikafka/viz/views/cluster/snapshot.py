@@ -11,10 +11,13 @@ view therefore differ only in where their snapshots come from. Nodes have their 
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
 
+from minikafka.simulator.account.history import Timeline
 from minikafka.viz.views.run import first_few, left_out, listed, paragraph
 
 MOST_BROKERS = 6
@@ -58,6 +61,7 @@ class Row:
     leader: str  # the controller's choice, or "" if it has none
     high_watermark: int
     replicas: dict[str, Replica]  # by broker, in the order of the assignment
+    min_isr: int = 1  # min.insync.replicas
     moving_to: list[str] = field(default_factory=list)  # the target of a running reassignment
     producers: list[str] = field(default_factory=list)  # those that have written to it so far
     target: str = ""  # a deposed leader, if it has taken the producers' latest batch
@@ -71,6 +75,11 @@ class Row:
         if self.reader is None or self.reader.offset is None:
             return 0
         return max(0, self.high_watermark - self.reader.offset)
+
+    @property
+    def is_under_min_isr(self) -> bool:
+        in_sync = sum(it.is_in_sync for it in self.replicas.values())
+        return bool(self.leader) and in_sync < min(self.min_isr, len(self.replicas))
 
     @property
     def has_trouble(self) -> bool:
@@ -94,6 +103,23 @@ class Snapshot:
     cuts: list[tuple[str, str]]  # the cut directions between brokers, controllers and clients
     lost: int  # how many acknowledged records are known to be lost
     controllers: dict[str, str]  # the fault of each dedicated controller that has one
+
+
+class MinIsr:
+    """The `min.insync.replicas` of each topic, from the events of one cluster's nodes."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, Timeline[int]] = defaultdict(partial(Timeline, 0))
+        """By topic. The topic "" stands for the cluster, and 0 for no value."""
+
+    def on_event(self, moment: int, kind: str, what: Mapping[str, Any]) -> None:
+        if kind == "topic_deleted":
+            self._values[what["topic"]].set(moment, 0)
+        elif kind == "config_changed" and what["config"] == "min.insync.replicas":
+            self._values[what["resource"]].set(moment, int(what["value"] or 0))
+
+    def at(self, moment: int, topic: str) -> int:
+        return self._values[topic].at(moment) or self._values[""].at(moment) or 1
 
 
 def nodes_of(

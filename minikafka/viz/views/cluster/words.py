@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
 
 from minikafka.viz.shared.reassignments import brokers_text
-from minikafka.viz.views.cluster.snapshot import DEAD, Row, Snapshot
+from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Row, Snapshot
 from minikafka.viz.views.run import counted, duration, listed, paragraph
 
 MOST_SENTENCES = 2
@@ -22,6 +22,7 @@ HAPPENS = {
     "restarted": ("starts again", "start again"),
     "resumed": ("resumes", "resume"),
     "healed": ("can be reached again", "can be reached again"),
+    "partly healed": ("regains a link", "regain links"),
 }
 """What happens to one broker, and to several."""
 
@@ -44,7 +45,7 @@ def _about(names: Collection[str], one: str, several: str) -> str:
 
 
 def _first(sentences: Iterable[str]) -> str:
-    return paragraph(*islice(sentences, MOST_SENTENCES))
+    return paragraph(*islice(dict.fromkeys(sentences), MOST_SENTENCES))
 
 
 # --- one snapshot ---
@@ -65,7 +66,8 @@ def layout(snapshot: Snapshot) -> str:
 def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = False) -> str:
     """What matters most in a snapshot that has all rows.
 
-    `added` names the new brokers, and `has_moved` says that a reassignment has changed a row.
+    `added` names the new brokers that have never had a replica, and `has_moved` says that a
+    reassignment has changed a row.
     """
     losses = [*islice(_losses(snapshot), 1)]
     if found := [*_harms(snapshot), *_remarks(snapshot, added)]:
@@ -103,13 +105,27 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         yield f"{partitions(orphans)} {_verb(orphans, 'has', 'have')} no leader."
     for state, names in _by_state(snapshot.controllers).items():
         yield _about(names, f"is {state}", f"are {state}")
-    for state, names in _by_state(faults).items():
-        if led := [row.name for row in rows if row.leader in names]:
+    # A leader that has lost only some links may well be doing its work.
+    stuck = [row for row in rows if faults.get(row.leader) not in (None, "partly cut off")]
+    refusing = [row.name for row in rows if row.is_under_min_isr]
+    states = _by_state(faults).items()
+    for state, names in sorted(states, key=lambda it: all(r.leader not in it[1] for r in stuck)):
+        if led := [row.name for row in stuck if row.leader in names]:
             rest = f", and nobody has taken over {partitions(led)}"
+        elif orphans or stuck or refusing or state == "partly cut off":
+            rest = ""
         else:
-            rest = ", but every partition has a leader" * (not orphans)
+            rest = ", but every partition has a leader"
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
+        yield from _refusal(refusing)  # `_first` drops the repetitions
+    yield from _refusal(refusing)
     yield from _cut_clients(snapshot)
+
+
+def _refusal(names: list[str]) -> Iterator[str]:
+    if names:
+        has = _verb(names, "has", "have")
+        yield f"{partitions(names)} {has} too few in-sync replicas for acks=all."
 
 
 def _clients_of(row: Row) -> list[str]:
@@ -141,15 +157,16 @@ def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
     rows = snapshot.rows
     if moving := [row.name for row in rows if row.moving_to]:
         yield f"A reassignment of {partitions(moving)} is running."
+    running = {name for name, it in snapshot.brokers.items() if it.fault in ("", "partly cut off")}
     behind = [
         (name, row.name)
         for row in rows
         for name, it in row.replicas.items()
-        if not (it.is_in_sync or name in row.moving_to or snapshot.brokers[name].fault)
+        if name in running and not (it.is_in_sync or name in row.moving_to)
     ]
     if behind:
         yield f"Out of sync: {_replicas(behind, 'on')}."
-    if empty := [name for name in added if rows and not snapshot.brokers[name].replicas]:
+    if empty := [name for name in added if rows and name in running]:
         what = "joined, with none of these partitions: Kafka moves none by itself"
         yield _about(empty, f"has {what}", f"have {what}")
     readers = [(row.name, row.reader) for row in rows if row.reader and row.reader.group]
@@ -214,24 +231,40 @@ def _broker_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
         | {name: broker.fault.removeprefix("starting") for name, broker in it.brokers.items()}
         for it in (before, after)
     )
+    cut, healed = (
+        {end for link in set(one.cuts) - set(other.cuts) for end in link}
+        for one, other in ((after, before), (before, after))
+    )
     for name, fault in faults.items():
         old = old_faults.get(name)
-        repair = "restarted" if old in DEAD else "resumed" if old == "paused" else "healed"
-        is_repair = not fault or (repair != "healed" and "cut" in fault)
-        if old != fault:
-            kind = "added" if old is None else repair if is_repair else fault
+        if old != fault and (kind := _happening(old, fault, name in cut, name in healed)):
             happenings[kind, name in after.brokers].append(name)
     for (kind, _), names in happenings.items():
         yield _about(names, *HAPPENS[kind])
     if happenings:
         return
     clients = {name for row in after.rows for name in _clients_of(row)}
-    for links, verb in (
-        (set(after.cuts) - set(before.cuts), "cut"),
-        (set(before.cuts) - set(after.cuts), "repaired"),
-    ):
-        if names := sorted(clients & {end for link in links for end in link}):
+    for ends, verb in (cut, "cut"), (healed, "repaired"):
+        if names := sorted(clients & ends):
             yield f"Links of {listed(names, 'clients')} are {verb}."
+
+
+def _happening(old: str | None, fault: str, is_cut: bool, is_healed: bool) -> str:
+    """The key in HAPPENS for a node whose fault has changed, or "" if nothing has happened to it.
+
+    Whether a node counts as partly cut off also depends on the links of the other nodes.
+    """
+    if old is None:
+        return "added"
+    if fault in FAULTS:
+        return fault
+    if old in FAULTS:
+        return "resumed" if old == "paused" else "restarted"
+    if is_cut and fault:
+        return fault
+    if is_healed:
+        return "partly healed" if fault else "healed"
+    return ""
 
 
 def _topic_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
@@ -303,18 +336,15 @@ def _writes(written: Counter[str]) -> str:
     return f"{listed(written, 'producers')} {verb} {counted(written.total(), 'record')}"
 
 
-def flow(before: Snapshot, after: Snapshot, written: Counter[str]) -> str:
+def flow(before: Snapshot, after: Snapshot, written: Counter[str], reading: list[str]) -> str:
     """Who has written, copied and read between two snapshots. `written` counts by producer."""
     copying: list[str] = []
-    reading = []
     filled: list[str] = []
     for old, new in _pairs(before, after):
         for name in new.replicas.keys() & old.replicas:
             is_follower = name != new.leader and not new.replicas[name].is_deposed
             if new.replicas[name].end > old.replicas[name].end:
                 (copying if is_follower else filled).append(name)
-        if old.reader and new.reader and (new.reader.offset or 0) > (old.reader.offset or 0):
-            reading.append(new.reader.name or new.reader.group)
     clauses = [_writes(written)] if written else []
     if written and not (copying or reading):
         return f"{_writes(written)} to the leader{'s' * (len(filled) > 1)}."
@@ -334,6 +364,10 @@ def skipped(count: int) -> str:
     return f"The replay skips {what}."
 
 
-def wait(us: int) -> str:
-    """The time that passes before the brokers with a fault lose their roles."""
-    return f"The cluster takes {duration(us)} to react."
+def wait(us: int, is_continued: bool, written: Counter[str]) -> str:
+    """The time that passes before the brokers with a fault lose their roles.
+
+    `written` counts the records that they take as leaders in that time.
+    """
+    sentence = f"The cluster takes {'another ' * is_continued}{duration(us)} to react."
+    return f"{sentence} Meanwhile, {_writes(written)} to the old leader." if written else sentence
