@@ -76,11 +76,19 @@ COUNTERS = (ISR_SHRINKS, ISR_EXPANDS, UNCLEAN_ELECTIONS)
 ALARMS = (*OF_PARTITIONS, ACTIVE_CONTROLLERS, *COUNTERS, LAG)
 
 
-def raised_by(has_leader: bool, replica_count: int, isr_count: int, min_isr: int) -> list[Alarm]:
-    """The alarms that count this partition, the worst first."""
+def raised_by(
+    has_leader: bool, replica_count: int, isr_count: int, min_isr: int, adding_count: int = 0
+) -> list[Alarm]:
+    """The alarms that count this partition, the worst first.
+
+    The replicas that a reassignment is adding do not make it under-replicated (KIP-352).
+    """
     if not has_leader:
         return [OFFLINE]
-    needed = {UNDER_MIN_ISR: min(min_isr, replica_count), UNDER_REPLICATED: replica_count}
+    needed = {
+        UNDER_MIN_ISR: min(min_isr, replica_count),
+        UNDER_REPLICATED: replica_count - adding_count,
+    }
     return [alarm for alarm, count in needed.items() if isr_count < count]
 
 

@@ -143,9 +143,8 @@ def alarms_of(broker: Broker) -> dict[alarms.Alarm, int]:
         for each in broker.replicas:
             if each.leadership is not None:
                 min_isr = each.log.config.min_insync_replicas
-                values.update(
-                    alarms.raised_by(True, len(each.image.replicas), len(each.isr), min_isr)
-                )
+                replicas, adding = len(each.image.replicas), len(each.image.adding_replicas)
+                values.update(alarms.raised_by(True, replicas, len(each.isr), min_isr, adding))
         values[alarms.ISR_SHRINKS] = broker.replicas.isr_shrinks
         values[alarms.ISR_EXPANDS] = broker.replicas.isr_expands
     if membership is None or membership.listeners:

@@ -192,6 +192,16 @@ def test_the_history_is_bounded_in_time_and_in_bytes(monkeypatch):
     assert len(watcher.history.moments) == 1 and watcher.view(at_ms=0)["is_known"]
 
 
+def test_a_replica_that_is_being_added_raises_no_metric():
+    sim, hosts, _ = watched(mk.NewTopic("orders", replicas=[[1, 2]]))
+    sim.cut(hosts[3], hosts[1])
+    sim.admin().reassign_partitions({("orders", 0): [1, 3]})
+    sim.run(500)
+    (partition,) = sim.admin().describe_topics(["orders"])["orders"].partitions
+    assert (len(partition.replicas), len(partition.in_sync_replicas)) == (3, 2)
+    assert served(*hosts.values())["UnderReplicatedPartitions"] == 0
+
+
 def test_the_theatre_has_the_alarms_of_each_moment():
     strict = mk.NewTopic("strict", 3, 3, {"min.insync.replicas": "3"})
     sim, hosts, watcher = watched(mk.NewTopic("notes", 3, 1), strict)

@@ -96,8 +96,9 @@ class AlarmHistory:
             if not topic.name.startswith("__")
             for alarm in alarms.raised_by(
                 each.leader >= 0,
-                len(each.replicas) - len(each.adding_replicas),  # as in Kafka (KIP-352)
+                len(each.replicas),
                 len(each.isr),
                 min_isr,
+                len(each.adding_replicas),
             )
         )
