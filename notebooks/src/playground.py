@@ -203,10 +203,12 @@ with_buttons(Cluster(sim, title="Your cluster"))
 # Scroll to the buttons
 from IPython.display import display
 
-# Run All scrolls before the picture is there, which then pushes the buttons off the screen.
+# Run All scrolls to this cell, which can leave the picture or the buttons off the screen.
 SCROLL = """const waiting = setInterval(() => {
-  if (!element.closest(".jp-Notebook")?.querySelector(".jupyter-button")) return;
+  const button = element.closest(".jp-Notebook")?.querySelector(".jupyter-button");
+  if (!button) return;
   clearInterval(waiting);
-  setTimeout(() => element.scrollIntoView({ block: "nearest" }), 1000);
+  const parts = [button.closest(".jp-OutputArea"), element];
+  setTimeout(() => parts.forEach(part => part.scrollIntoView({ block: "nearest" })), 1000);
 }, 500)"""
 display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)

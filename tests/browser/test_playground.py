@@ -2,6 +2,7 @@
 
 import re
 import socket
+from types import SimpleNamespace
 
 import pytest
 
@@ -47,6 +48,10 @@ class Playground:
         own = {"bootstrap.servers": self.address, "client.id": "shop", "log_level": 0}
         self.shop = confluent_kafka.Producer(own | configs)
         self.errors = []  # one for each record, which is None if it was acknowledged
+
+    def is_on_screen(self):
+        parts = self.picture, self.page.get_by_role("button", name="close the port")
+        return all(part.evaluate(ON_SCREEN) for part in parts)
 
     def press(self, button):
         self.page.get_by_role("button", name=button).click(timeout=60_000)
@@ -105,15 +110,23 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
     playground.close()
 
 
+def test_run_all_ends_on_the_whole_picture_in_a_slow_browser(browser, lab):
+    """There, JupyterLab centres the last cell after the picture has appeared."""
+
+    def new_page(**options):
+        page = browser.new_page(**options)
+        page.context.new_cdp_session(page).send("Emulation.setCPUThrottlingRate", {"rate": 4})
+        return page
+
+    playground = Playground(SimpleNamespace(new_page=new_page), lab, {})
+    wait_until(playground.is_on_screen, bool, within_s=60)
+    playground.close()
+
+
 def test_a_killed_broker_loses_nothing_and_run_all_shows_the_cluster_again(browser, lab):
     playground = Playground(browser, lab, {"enable.idempotence": True})
     page = playground.page
-
-    def is_on_screen():
-        parts = playground.picture, page.get_by_role("button", name="close the port")
-        return all(part.evaluate(ON_SCREEN) for part in parts)
-
-    wait_until(is_on_screen, bool, within_s=30)
+    wait_until(playground.is_on_screen, bool, within_s=30)
     with playground.shop as shop:
         playground.until_it_shows("shop")
         playground.press("kill broker 2")
@@ -129,7 +142,7 @@ def test_a_killed_broker_loses_nothing_and_run_all_shows_the_cluster_again(brows
     playground.session.command("notebook:run-all-cells")
     page.wait_for_function(RAN)
     playground.until_it_shows("^(?!.*shop).*All replicas are in sync", is_writing=False)
-    wait_until(is_on_screen, bool, within_s=30)
+    wait_until(playground.is_on_screen, bool, within_s=30)
     assert page.get_by_text(re.compile(r"\d+ s: ")).count() == 0
     assert is_open(playground.address)
     playground.close()
