@@ -208,7 +208,6 @@ SCROLL = """const waiting = setInterval(() => {
   const button = element.closest(".jp-Notebook")?.querySelector(".jupyter-button");
   if (!button) return;
   clearInterval(waiting);
-  const parts = [button.closest(".jp-OutputArea"), element];
-  setTimeout(() => parts.forEach(part => part.scrollIntoView({ block: "nearest" })), 1000);
+  setTimeout(() => button.closest(".jp-OutputArea").scrollIntoView({ block: "nearest" }), 1000);
 }, 500)"""
 display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)

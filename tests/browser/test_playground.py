@@ -110,16 +110,17 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
     playground.close()
 
 
-def test_run_all_ends_on_the_whole_picture_in_a_slow_browser(browser, lab):
-    """There, JupyterLab centres the last cell after the picture has appeared."""
+@pytest.mark.parametrize("height", [650, 1100])
+def test_run_all_ends_on_the_whole_picture_in_a_slow_browser(browser, lab, height):
+    """In a slow browser, JupyterLab centres the last cell after the picture has appeared."""
 
-    def new_page(**options):
-        page = browser.new_page(**options)
+    def new_page(viewport):
+        page = browser.new_page(viewport=viewport | {"height": height})
         page.context.new_cdp_session(page).send("Emulation.setCPUThrottlingRate", {"rate": 4})
         return page
 
     playground = Playground(SimpleNamespace(new_page=new_page), lab, {})
-    wait_until(playground.is_on_screen, bool, within_s=60)
+    assert wait_until(playground.is_on_screen)
     playground.close()
 
 
