@@ -95,7 +95,7 @@ class SimulatedHost(HidesInternals):
         self.boot()
 
     def __repr__(self) -> str:
-        state = ", paused" if self.is_paused else "" if self.alive else ", crashed"
+        state = ", paused" if self.is_paused else "" if self.alive else ", down"
         return f"SimulatedHost({self.node.name}{state})"
 
     # --- lifecycle ---------------------------------------------------------------

@@ -96,6 +96,8 @@ class Partition:
         self.moving_to: Timeline[list[str]] = Timeline([])
         """The target of the running reassignment, or empty. One that needs no copying never runs,
         and only changes `assigned`."""
+        self.adding: Timeline[list[str]] = Timeline([])
+        """The brokers in `moving_to` that had no replica before."""
         self.decided_isr: Timeline[list[str]] = Timeline([])
         """The ISR that the controller has committed. `isr` is the leader's view, which lags behind
         while the leader is dead or cut off."""
@@ -211,6 +213,10 @@ class History:
         for _, node, _, _, what in self.trace.of("leads", "isr_changed", "follows"):
             key = what["topic"], what["partition"]
             replicas[self._other_cluster(key, node), key].update([node, *_isr_of(node, what)])
+        for _, node, kind, _, what in self.trace.reports:
+            if kind == "leads_again":
+                key = what["topic"], what["partition"]
+                replicas[self._other_cluster(key, node), key].update(_isr_of(node, what))
         return replicas
 
     def _read(self, trace: Trace) -> None:
@@ -342,7 +348,8 @@ class History:
                 partition.elected.set(moment, "")
                 partition.leader.set(moment, "")
                 partition.epoch.set(moment, 0)
-                for brokers in partition.assigned, partition.moving_to, partition.decided_isr:
+                moves = partition.moving_to, partition.adding
+                for brokers in partition.assigned, partition.decided_isr, *moves:
                     brokers.set(moment, [])
                 for offsets in *partition.commits.values(), *partition.positions.values():
                     offsets.set(moment, ABSENT)
@@ -377,6 +384,18 @@ class History:
             partition.elected.set(moment, _broker_name(node, what["leader"]))
         if "replicas" in what:
             self._on_decided(moment, node, what)
+            self._open_added(moment, node, partition, what)
+
+    def _open_added(
+        self, moment: int, node: str, partition: Partition, what: dict[str, Any]
+    ) -> None:
+        """Open the log that a reassignment has given this broker, which emits no event for it."""
+        is_replica = node in _broker_names(node, what["replicas"])
+        was_added = is_replica and any(node in brokers for _, brokers in partition.adding)
+        if was_added and partition.logs.add(node).end.last == ABSENT:
+            self._apply(moment, node, "follows", what)
+            if node != _broker_name(node, what["leader"]):
+                self._imply(moment, node, "follows", what)
 
     def _on_decided(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Note a partition's replicas and ISR, unless the node only repeats an older decision."""
@@ -391,6 +410,7 @@ class History:
             target = [each for each in what["replicas"] if is_moving and each not in removing]
             partition.assigned.set(moment, _broker_names(node, what["replicas"]))
             partition.moving_to.set(moment, _broker_names(node, target))
+            partition.adding.set(moment, _broker_names(node, what.get("adding", ())))
             partition.decided_isr.set(moment, _broker_names(node, what["isr"]))
 
     def _assume_decided(self, moment: int, partition: Partition, isr: list[str]) -> None:
@@ -418,10 +438,11 @@ class History:
     def _on_leads_again(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Note that a broker which already acted as a partition's leader leads in a new epoch.
 
-        If it never heard of its successor, it emits no "leads" event, so one is added to `implied`.
+        That happens after a reassignment, or if it never heard of its successor. It emits no
+        "leads" event then, so one is added to `implied`.
         """
         partition = self.partition_of(what, node)
-        if partition.replicas and partition.leader.last not in (node, ""):
+        if len(partition.replicas) > 1:
             self._imply(moment, node, "leads", what)
         self._on_leads(moment, node, what)
 

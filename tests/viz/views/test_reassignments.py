@@ -11,7 +11,7 @@ from minikafka.viz import Failover, LogStrip, Overview, Replication, Theatre
 from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.render import theme
 from minikafka.viz.shared.reassignments import reassignments_of
-from tests.simulator.account.test_assignments import disturb
+from tests.simulator.account.test_assignments import disturb, repair
 
 from .frames import frames_of
 from .helpers import steps_of
@@ -232,6 +232,33 @@ def test_the_instruments_do_not_call_a_new_replica_out_of_sync():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("target", "words"), [([1, 4], "1 leads"), ([4, 2], "4 now leads")])
+def test_the_theatre_announces_a_new_leader_but_not_a_new_epoch(target, words):
+    sim, _ = moved([1, 2], target, ms=1_000)
+    assert f"Broker {words} orders-0." in Theatre(sim, at_ms=sim.now // 1_000).text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [0, 1, 7])
+def test_the_theatre_ends_with_the_leader_that_the_admin_names(seed):
+    random = Random(seed)
+    sim, _ = started([1, 2], seed, partitions=3)
+    admin = sim.admin(default_api_timeout_ms=5_000, request_timeout_ms=2_000)
+    for _ in range(10):
+        disturb(sim, admin, random)
+    repair(sim, sim.cluster_hosts())
+    sim.run(45_000)
+    text = Theatre(sim, at_ms=sim.now // 1_000).text()
+    for index, partition in enumerate(admin.describe_topics(["orders"])["orders"].partitions):
+        assert f"broker {partition.leader} leads orders-{index} " in text
+
+
+def test_the_log_strip_does_not_call_a_leader_a_follower():
+    sim, _ = started([1, 2])
+    hints = [hint for _, hint, _ in LogStrip(sim).look_for if "follow" in hint]
+    assert [hint.split()[0] for hint in hints] == ["broker-2"]
+
+
 def test_the_instruments_tell_a_whole_move_without_a_failure():
     sim, _ = moved([1, 2], [1, 4])
     drawn = scene(sim.trace)

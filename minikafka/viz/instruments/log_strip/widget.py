@@ -117,10 +117,11 @@ def _files(story: LogColumns) -> Iterator[LookFor]:
 
 def _followers(story: LogColumns) -> Iterator[LookFor]:
     for lane in story.lanes:
-        if lane.follows.value:
+        epochs = zip(lane.follows.moment, lane.follows.value, strict=True)
+        if moments := [moment for moment, epoch in epochs if epoch >= 0]:
             yield (
                 f"{lane.broker} in sync",
-                f"{lane.broker} copies {lane.name} from step {lane.follows.moment[0] + 1} on.",
+                f"{lane.broker} begins to follow {lane.name} in step {moments[0] + 1}.",
                 "A record is committed when all in-sync replicas have it.",
             )
 

@@ -309,7 +309,9 @@ function* partitionLooks(state, partition) {
       `Only broker ${idOf(leader)} is in sync for ${name}.`,
       "It commits records alone if min.insync.replicas is 1. Otherwise it rejects acks=all.",
     ];
-  if (epoch > 0 && time - since < RECENT_US)
+  // A reassignment can raise the epoch without changing the leader.
+  const hasLedBefore = columns.role.some(([, role, its]) => role === "leads" && its === epoch - 1);
+  if (epoch > 0 && !hasLedBefore && time - since < RECENT_US)
     yield [
       2,
       leader,
