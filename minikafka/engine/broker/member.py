@@ -161,6 +161,7 @@ class Member(Broker):
         if self.registration is None:
             self._resign(now)
         else:
+            self.add_report("stopping")
             self.registration.leave(now, self._resign)
 
     def _resign(self, now: int) -> None:

@@ -322,6 +322,59 @@ def test_the_sentences_count_the_partitions_that_are_left_out():
     assert sum(int(flow.split()[2]) for flow in flows) == 48
 
 
+def test_a_clean_shutdown_is_told_before_its_handover():
+    sim, (leader, *_) = shop([1, 2, 3])
+    sim.run(1_000)
+    leader.close()
+    assert sentences_of(Cluster(sim))[1:-1] == [
+        "Broker 1 begins to shut down.",
+        "Broker 2 now leads orders-0.",
+        "Broker 1 shuts down.",
+    ]
+
+
+def test_a_replica_that_stays_and_falls_behind_is_not_said_to_be_new():
+    sim, (_, staying, _, new, _) = shop([1, 2], brokers=4, controllers=1)
+    for follower in staying, new:
+        sim.cut(follower, "broker-1")
+    sim.admin().reassign_partitions({("orders", 0): [1, 2, 4]})
+    write(sim.producer(acks=1), 1)
+    sim.run(60_000)
+    labels = labels_of(Cluster(sim))
+    assert (labels.count("out of sync"), labels.count("copying")) == (1, 1)
+    assert Live(sim, None, None).snapshot().rows[0].adding == ["broker-4"]
+
+
+def test_brokers_go_on_leading_while_the_only_controller_is_cut_off():
+    sim, (*_, controller) = shop([1, 2], [2, 3], controllers=1)
+    sim.isolate(controller)
+    sim.run(20_000)
+    assert Cluster(sim).text() == (
+        "The controller has left orders-0 and orders-1 without a leader, "
+        "but brokers 1 and 2 still act as leaders. Controller 4 is cut off."
+    )
+
+
+def test_a_cut_link_neither_puts_a_broker_out_of_service_nor_explains_a_move():
+    sim, brokers = shop([1, 2], controllers=1)
+    admin = sim.admin()
+    sim.cut(brokers[0], brokers[2])
+    for target in [3, 2], [2]:
+        admin.reassign_partitions({("orders", 0): target})
+        sim.run(1_500)
+    assert not re.search("out of service|to react", str(sentences_of(Cluster(sim))))
+
+
+def test_a_cancelled_move_calls_off_a_replica_that_has_caught_up():
+    sim, brokers = shop([1, 2], brokers=4, controllers=1)
+    admin = sim.admin()
+    sim.cut(brokers[0], brokers[3])
+    for target in [3, 4], None:
+        admin.reassign_partitions({("orders", 0): target})
+        sim.run(1_500)
+    assert "The move of orders-0 to brokers 3 and 4 is called off." in sentences_of(Cluster(sim))
+
+
 @pytest.mark.parametrize("rounds", [1, 3])
 def test_a_rolling_restart_is_never_told_as_an_outage(rounds):
     sim, brokers = shop([1, 2, 3])

@@ -15,7 +15,7 @@ const FAULT_WORDS = { crashed: ["power failed", "crashed"], "partly cut off": ["
 
 export const isDead = broker => ["killed", "crashed", "stopped"].includes(broker?.fault);
 // To stop a broker that has given up its replicas is the way to retire it.
-const hasFailed = ({ fault, replicas }) => Boolean(fault) && (fault !== "stopped" || replicas > 0);
+const hasFailed = ({ fault, replicas }) => (fault === "stopped" ? replicas > 0 : !["", "stopping"].includes(fault));
 export const isAway = broker => isDead(broker) || ["paused", "starting"].includes(broker?.fault);
 export const isCut = ({ cuts }, a, b) => cuts.some(link => link.includes(a) && link.includes(b));
 
@@ -98,12 +98,12 @@ function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }
   if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
   if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
   if (!is_in_sync && isOffline) return ["offline replica", "offline", "off"];
-  if (!is_in_sync && !row.moving_to.includes(broker)) return ["out of sync", "no sync", "out"];
+  if (!is_in_sync && !row.adding.includes(broker)) return ["out of sync", "no sync", "out"];
   return truncated && broker !== row.leader ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
 }
 
 function roleOf(row, broker, replica) {
-  if (row.moving_to.includes(broker) && !replica.is_in_sync) return ["copying", "new"];
+  if (row.adding.includes(broker) && !replica.is_in_sync) return ["copying", "new"];
   if (row.moving_to.length && !row.moving_to.includes(broker)) return ["leaving", "old"];
   return null;
 }
@@ -135,7 +135,7 @@ function outlineOf(row, broker) {
   const { is_in_sync } = row.replicas[broker];
   if (broker === row.leader) return { stroke: "rule", stroke_width: 2 };
   if (is_in_sync) return { stroke: "edge", stroke_width: 1 };
-  return row.moving_to.includes(broker) ? GROUNDS.gone : { ...DEAD, stroke_width: 1.2 };
+  return row.adding.includes(broker) ? GROUNDS.gone : { ...DEAD, stroke_width: 1.2 };
 }
 
 export function drawReplicas(p, layout, row, reach, snapshot) {

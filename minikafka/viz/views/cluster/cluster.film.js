@@ -92,6 +92,7 @@ export function rowAt(before, after, part) {
   const high = part ? Math.min(after.high_watermark, Math.max(before.high_watermark, copied)) : before.high_watermark;
   const offset = before.reader?.offset ?? state.reader?.offset;
   const read = growth(offset, after.reader?.offset ?? offset, reading);
-  const { moving_to } = part && after.moving_to.length ? after : before; // a replica that appears or goes belongs to it
-  return { ...state, before, after, replicas, high, read, moving_to };
+  // A replica that appears or goes belongs to the reassignment.
+  const { moving_to, adding } = part && after.moving_to.length ? after : before;
+  return { ...state, before, after, replicas, high, read, moving_to, adding };
 }

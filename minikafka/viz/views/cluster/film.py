@@ -37,6 +37,8 @@ RANKS = {
     **dict.fromkeys(["revoke", "in sync"], 4),
 }
 """The kinds of scene. In a long replay, the higher ranks lose their sentences first."""
+KINDS = {**dict.fromkeys(FAULTS, "fault"), "stopping": "decision"}
+"""The scene of a node's new state. A clean shutdown counts as one fault, at its end."""
 
 
 class Scene(TypedDict):
@@ -137,7 +139,7 @@ class Replay:
         """The moment and the kind of each event that changes the picture, other than a flow."""
         for node, faults in self._past.faults.items():
             if node in self._selection.brokers or node not in self.last.brokers:
-                yield from ((at, "fault" if it in FAULTS else "repair") for at, it in faults)
+                yield from ((at, KINDS.get(it or "", "repair")) for at, it in faults)
         cuts = [(0, self._past.cuts.at(-1)), *self._past.cuts]
         for (_, old), (moment, new) in pairwise(cuts):
             yield moment, "fault" if new > old else "repair"
@@ -282,6 +284,8 @@ def _noticed(before: Snapshot, after: Snapshot, coming: Snapshot) -> list[str]:
     demoted = set()
     for row in after.rows:
         later = next_rows.get(row.name, row)
+        if later.replicas.keys() != row.replicas.keys():  # a reassignment, and not a reaction
+            continue
         if later.leader != row.leader:
             demoted.add(row.leader)
         for name in row.replicas.keys() & later.replicas:

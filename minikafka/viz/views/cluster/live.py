@@ -223,6 +223,8 @@ class Live:
                 row.target = broker
             if getattr(state, "is_reassigning", False) and node_id not in state.removing_replicas:
                 row.moving_to.append(broker)
+            if node_id in getattr(state, "adding_replicas", ()):
+                row.adding.append(broker)
         recently = self._sim.now - QUIET_US
         busy = [producer for producer, time in partition.producers.items() if time > recently]
         row.producers = busy or [*filter(self._readers.is_alive, partition.producers)]
@@ -271,6 +273,8 @@ class Live:
         elif kind == "in_service":
             self._have_served.add(node)
             self._faults[node] = ""
+        elif kind == "stopping":
+            self._faults[node] = kind
         elif kind == "cut":
             self._cuts.add((node, what["to"]))
         elif kind == "healed":

@@ -78,6 +78,7 @@ class Past:
                 "healed",
                 "reading",
                 "in_service",
+                "stopping",
                 *LOG_EVENTS,
             ):
                 self._on_event(moment, entry)
@@ -95,6 +96,9 @@ class Past:
             if node in self.faults:
                 self._have_served.add(node)
                 self.faults[node].set(moment, "")
+        elif kind == "stopping":
+            if node in self.faults:
+                self.faults[node].set(moment, kind)
         elif kind == "reading":
             self._assignments[node].set(moment, {*map(str, what["partitions"])})
         elif kind in (*FAULTS, *REPAIRS):
@@ -172,6 +176,7 @@ class Past:
             replicas=replicas,
             min_isr=self._min_isr.at(moment, partition.topic),
             moving_to=partition.moving_to.at(moment),
+            adding=partition.adding.at(moment),
             producers=[*dict.fromkeys(map(self._name_of, producers))],
             has_silent_producers=bool(outages) and outages.issubset(SILENT),
             target=target if target in replicas and replicas[target].is_deposed else "",

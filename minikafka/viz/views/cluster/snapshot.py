@@ -63,6 +63,7 @@ class Row:
     replicas: dict[str, Replica]  # by broker, in the order of the assignment
     min_isr: int = 1  # min.insync.replicas
     moving_to: list[str] = field(default_factory=list)  # the target of a running reassignment
+    adding: list[str] = field(default_factory=list)  # those in `moving_to` whose replica is new
     producers: list[str] = field(default_factory=list)  # those that have written to it so far
     target: str = ""  # a deposed leader, if it has taken the producers' latest batch
     reader: Reader | None = None
@@ -89,7 +90,7 @@ class Row:
 
 @dataclass
 class Broker:
-    fault: str  # one of FAULTS, "cut off" from all other nodes, "partly cut off", "starting", or ""
+    fault: str  # one of FAULTS, "cut off", "partly cut off", "starting", "stopping", or ""
     replicas: int  # how many it has, including those of the rows that are left out
     leaders: int  # how many of them lead
 
@@ -128,7 +129,8 @@ def nodes_of(
     """A snapshot's `brokers` and `controllers`. `faults` has each node's state, without cuts.
 
     A cut has two ends. If one end is cut off from all other nodes, the other end has no fault.
-    A broker is "starting" from a restart until it is in service again.
+    A broker is "starting" from a restart until it is in service again, and "stopping" while it
+    hands over its partitions before a clean shutdown.
     """
     unreachable = {
         node: {other for other in faults if (node, other) in cuts or (other, node) in cuts}

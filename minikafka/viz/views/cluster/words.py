@@ -14,6 +14,7 @@ MOST_SENTENCES = 2
 HAPPENS = {
     "killed": ("is killed", "are killed"),
     "crashed": ("loses power", "lose power"),
+    "stopping": ("begins to shut down", "begin to shut down"),
     "stopped": ("shuts down", "shut down"),
     "paused": ("is paused", "are paused"),
     "cut off": ("is cut off from the cluster", "are cut off from the cluster"),
@@ -77,10 +78,14 @@ def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = F
         sentences = ["After the reassignment, all replicas are in sync."]
     elif any(len(row.replicas) > 1 for row in snapshot.rows):
         sentences.append("All replicas are in sync.")
-    if spare := [name for name, broker in snapshot.brokers.items() if broker.fault]:
+    if spare := [name for name in snapshot.brokers if name not in _running(snapshot)]:
         what = "out of service, and without a replica here"
         sentences.append(_about(spare, f"is {what}", f"are {what}"))
     return paragraph(*losses, *sentences[len(losses) - MOST_SENTENCES :])
+
+
+def _running(snapshot: Snapshot) -> set[str]:
+    return {name for name, it in snapshot.brokers.items() if it.fault in ("", "partly cut off")}
 
 
 def _losses(snapshot: Snapshot) -> Iterator[str]:
@@ -101,8 +106,8 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         has = "still acts as the leader of" if own.is_deposed else "has a replica of"
         extra = f"{counted(own.end - own.shared, 'record')} that {brokers([row.leader])} lacks"
         yield f"{brokers([name]).capitalize()} {has} {row.name}, with {extra}."
-    if orphans := [row.name for row in rows if not row.leader]:
-        yield f"{partitions(orphans)} {_verb(orphans, 'has', 'have')} no leader."
+    orphans = [row for row in rows if not row.leader]
+    yield from _no_leader(orphans, snapshot)
     for state, names in _by_state(snapshot.controllers).items():
         yield _about(names, f"is {state}", f"are {state}")
     # A leader that has lost only some links may well be doing its work.
@@ -120,6 +125,17 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         yield from _refusal(refusing)  # `_first` drops the repetitions
     yield from _refusal(refusing)
     yield from _cut_clients(snapshot)
+
+
+def _no_leader(rows: list[Row], snapshot: Snapshot) -> Iterator[str]:
+    """A broker that has not heard of the controller's decision goes on leading."""
+    names = [row.name for row in rows]
+    deposed = {name for row in rows for name, it in row.replicas.items() if it.is_deposed}
+    if acting := [name for name in deposed if snapshot.brokers[name].fault != "paused"]:
+        still = f"{brokers(acting)} still {_verb(acting, 'acts as one', 'act as leaders')}"
+        yield f"The controller has left {partitions(names)} without a leader, but {still}."
+    elif names:
+        yield f"{partitions(names)} {_verb(names, 'has', 'have')} no leader."
 
 
 def _refusal(names: list[str]) -> Iterator[str]:
@@ -157,12 +173,12 @@ def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
     rows = snapshot.rows
     if moving := [row.name for row in rows if row.moving_to]:
         yield f"A reassignment of {partitions(moving)} is running."
-    running = {name for name, it in snapshot.brokers.items() if it.fault in ("", "partly cut off")}
+    running = _running(snapshot)
     behind = [
         (name, row.name)
         for row in rows
         for name, it in row.replicas.items()
-        if name in running and not (it.is_in_sync or name in row.moving_to)
+        if name in running and not (it.is_in_sync or name in row.adding)
     ]
     if behind:
         yield f"Out of sync: {_replicas(behind, 'on')}."
@@ -212,7 +228,7 @@ def changes(before: Snapshot, after: Snapshot) -> str:
         [
             *_broker_changes(before, after),
             *_topic_changes(before, after),
-            *_replica_changes(pairs),
+            *_replica_changes(pairs, after),
             *_reader_changes(before, after, pairs),
         ]
     )
@@ -256,7 +272,7 @@ def _happening(old: str | None, fault: str, is_cut: bool, is_healed: bool) -> st
     """
     if old is None:
         return "added"
-    if fault in FAULTS:
+    if fault in (*FAULTS, "stopping"):
         return fault
     if old in FAULTS:
         return "resumed" if old == "paused" else "restarted"
@@ -274,14 +290,13 @@ def _topic_changes(before: Snapshot, after: Snapshot) -> Iterator[str]:
             yield f"{partitions(names)} {_is(len(names))} {verb}."
 
 
-def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
+def _replica_changes(pairs: list[tuple[Row, Row]], after: Snapshot) -> Iterator[str]:
     found: dict[str, list[tuple[str, str]]] = defaultdict(list)  # pairs of a broker and a row
     for old, new in pairs:
         if new.leader != old.leader:
             found["leads" if new.leader else "orphan"].append((new.leader, new.name))
         for name in old.replicas.keys() - new.replicas:
-            was_copying = name in old.moving_to and not old.replicas[name].is_in_sync
-            found["abandons" if was_copying else "gives up"].append((name, new.name))
+            found["abandons" if name in old.adding else "gives up"].append((name, new.name))
         for name, replica in new.replicas.items():
             if name not in old.replicas:
                 found["gets"].append((name, new.name))
@@ -298,10 +313,11 @@ def _replica_changes(pairs: list[tuple[Row, Row]]) -> Iterator[str]:
     if found["gives up"]:
         yield f"The reassignment removes {_replicas(found['gives up'], 'from')}."
     if orphans := [row for _, row in found["orphan"]]:
-        yield f"{partitions(orphans)} {_verb(orphans, 'loses its', 'lose their')} leader."
+        yield f"The controller leaves {partitions(orphans)} without a leader."
     yield from _for_rows(found["leads"], "now leads", "now lead")
-    if found["out"]:
-        yield _about([name for name, _ in found["out"]], "falls out of sync", "fall out of sync")
+    stopping = [name for name, broker in after.brokers.items() if broker.fault == "stopping"]
+    if behind := [name for name, _ in found["out"] if name not in stopping]:
+        yield _about(behind, "falls out of sync", "fall out of sync")
     yield from _for_rows(found["in"], "is in sync for", "are in sync for")
 
 
@@ -340,18 +356,21 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str], reading: list
     """Who has written, copied and read between two snapshots. `written` counts by producer."""
     copying: list[str] = []
     filled: list[str] = []
+    sources: list[str] = []
     for old, new in _pairs(before, after):
         for name in new.replicas.keys() & old.replicas:
             is_follower = name != new.leader and not new.replicas[name].is_deposed
             if new.replicas[name].end > old.replicas[name].end:
                 (copying if is_follower else filled).append(name)
+                sources += [new.leader] * is_follower
     clauses = [_writes(written)] if written else []
     if written and not (copying or reading):
         return f"{_writes(written)} to the leader{'s' * (len(filled) > 1)}."
     if copying and written:
         clauses.append("followers copy" if copying[1:] else "a follower copies")
     elif copying:
-        clauses.append(_about(copying, "copies from the leader", "copy from the leaders")[:-1])
+        source = _verb(sources, "from the leader", "from the leaders")
+        clauses.append(_about(copying, f"copies {source}", f"copy {source}")[:-1])
     if reading:
         clauses.append(f"{listed(reading, 'consumers')} {_verb(reading, 'reads', 'read')}")
         clauses[-1] += " from the leader" * (len(clauses) == len(reading) == 1)
