@@ -12,11 +12,13 @@ from math import ceil
 from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.client.arguments import milliseconds
+from minikafka.engine.client.node import ClientNode
 from minikafka.node import (
     MS,
     Channel,
     Closed,
     Message,
+    Node,
     Request,
     Response,
     Unmuted,
@@ -163,6 +165,20 @@ class Transport:
             return False
         held.append((target.deliver, parcel, cause))
         return True
+
+    def _maybe_make_patient(self, node: Node) -> None:
+        """Let a client wait as Java's does, if its cluster has fast.failover.enable=false."""
+        if not isinstance(node, ClientNode):
+            return
+        servers = filter(None, map(self._hosts.get, node.metadata.brokers.values()))
+        configs = filter(None, (getattr(server.node, "static", None) for server in servers))
+
+        def is_accepted(address: str) -> bool:
+            ends = self.network.place(node.name), address.partition(":")[0]
+            return self.network.held.keys().isdisjoint([ends, ends[::-1]])
+
+        if not all(config.fast_failover_enable for config in configs):
+            node.connections.is_patient, node.connections.is_accepted = True, is_accepted
 
     def _connect(self, source: SimulatedHost, channel: Channel, sent: int) -> bool:
         """Open a channel for its first message. Returns whether a server is listening."""

@@ -4,6 +4,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
@@ -13,6 +14,7 @@ import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -23,18 +25,37 @@ public class Experiments {
         "cooperative", Map.of("partition.assignment.strategy", CooperativeStickyAssignor.class.getName()),
         "KIP-848", Map.of("group.protocol", "consumer"));
 
-    static String address;
+    /** For all clients. */
+    static final Map<String, Object> CONFIGS = new HashMap<>();
 
     static KafkaProducer<String, String> producer() {
-        Map<String, Object> configs = Map.of("bootstrap.servers", address);
-        return new KafkaProducer<>(configs, new StringSerializer(), new StringSerializer());
+        return new KafkaProducer<>(CONFIGS, new StringSerializer(), new StringSerializer());
     }
 
-    /** Sends until a line arrives on standard input, and prints the longest wait of an order. */
+    /** Notes the longest wait of an order for its reader. It ends with the process. */
+    static void read(AtomicLong longestMs, AtomicLong offset) {
+        var consumer = new KafkaConsumer<>(CONFIGS, new StringDeserializer(), new StringDeserializer());
+        var orders = new TopicPartition("orders", 0);
+        consumer.assign(List.of(orders));
+        consumer.seek(orders, offset.get() + 1);
+        while (true) {
+            for (var record : consumer.poll(Duration.ofSeconds(1))) {
+                longestMs.accumulateAndGet(System.currentTimeMillis() - record.timestamp(), Math::max);
+                offset.set(record.offset());
+            }
+        }
+    }
+
+    /** Sends until a line arrives on standard input. Prints the longest waits for a write and a read. */
     static void failover() throws Exception {
         var longestMs = new AtomicLong();
+        var longestReadMs = new AtomicLong();
         try (var shop = producer()) {
+            var warmUp = shop.send(new ProducerRecord<>("orders", "warm-up")).get();
+            var readOffset = new AtomicLong(warmUp.offset());
+            new Thread(() -> read(longestReadMs, readOffset)).start();
             shop.send(new ProducerRecord<>("orders", "warm-up")).get();
+            while (readOffset.get() == warmUp.offset()) Thread.sleep(10);
             System.out.println("ready");
             var sent = new ArrayList<Future<?>>();
             while (System.in.available() == 0) {
@@ -44,20 +65,27 @@ public class Experiments {
                 Thread.sleep(50);
             }
             for (var each : sent) each.get();
+            long last = shop.send(new ProducerRecord<>("orders", "last")).get().offset();
+            while (readOffset.get() < last) Thread.sleep(10);
         }
-        System.out.println("waited " + longestMs);
+        System.out.println("waited " + longestMs + " " + longestReadMs);
     }
 
-    /** Notes the longest wait of an order under the member's name. It ends with the process. */
-    static void member(String group, String protocol, String name, int workMs, Map<String, Long> waits) {
+    /**
+     * Notes the longest wait of a first read under the member's name, and that of a repeated read
+     * under "again". It ends with the process.
+     */
+    static void member(String group, String protocol, String name, int workMs, Map<String, Long> waits, Set<String> seen) {
         var configs = new HashMap<>(PROTOCOLS.get(protocol));
-        configs.putAll(Map.of("bootstrap.servers", address, "group.id", group, "client.id", name + "-" + group));
+        configs.putAll(CONFIGS);
+        configs.putAll(Map.of("group.id", group, "client.id", name + "-" + group));
         var consumer = new KafkaConsumer<>(configs, new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(List.of(group));
         try {
             while (true) {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
-                    waits.merge(name, System.currentTimeMillis() - record.timestamp(), Math::max);
+                    var isFirst = seen.add(record.partition() + "/" + record.offset());
+                    waits.merge(isFirst ? name : "again", System.currentTimeMillis() - record.timestamp(), Math::max);
                 }
                 Thread.sleep(workMs);
             }
@@ -70,11 +98,12 @@ public class Experiments {
     /** One run, whose group and topic have the same name. */
     static Void rebalance(String group, String protocol, int slowMs) throws Exception {
         var random = new Random();
-        var waits = new ConcurrentHashMap<String, Long>();
+        var waits = new ConcurrentHashMap<>(Map.of("again", 0L));
+        Set<String> seen = ConcurrentHashMap.newKeySet();
         try (var shop = producer()) {
             for (var name : List.of("quick", "slow", "new")) {
                 Thread.sleep(name.equals("quick") ? 0 : random.nextInt(30_000, 41_000));
-                new Thread(() -> member(group, protocol, name, name.equals("slow") ? slowMs : 0, waits)).start();
+                new Thread(() -> member(group, protocol, name, name.equals("slow") ? slowMs : 0, waits, seen)).start();
             }
             for (int round = 0; round < 400; round++) {
                 for (int partition = 0; partition < 3; partition++) {
@@ -83,15 +112,16 @@ public class Experiments {
                 Thread.sleep(200);
             }
         }
-        System.out.println("waited " + group + " " + waits.get("quick") + " " + waits.get("new"));
+        System.out.println("waited " + group + " " + waits.get("quick") + " " + waits.get("new") + " " + waits.get("again"));
         return null;
     }
 
-    /** Takes an address. Rebalances also take the slow member's ms, and groups such as eager_0. */
+    /** Takes an address, and request.timeout.ms or else the slow member's ms and groups such as eager_0. */
     public static void main(String[] arguments) throws Exception {
-        address = arguments[0];
+        CONFIGS.put("bootstrap.servers", arguments[0]);
         try {
-            if (arguments.length == 1) {
+            if (arguments.length == 2) {
+                CONFIGS.put("request.timeout.ms", arguments[1]);
                 failover();
             } else {
                 var runs = new ArrayList<Callable<Void>>();

@@ -17,7 +17,8 @@ behind a fetch would wait for `fetch.max.wait.ms`.
 **Silence.** A broker that hangs or is cut off does not close its connections, and a request times
 out only after 30 s. A connection therefore counts as *silent* when its oldest response is 4 s
 overdue. Requests that any broker can handle then go to other brokers, and node.py finds out which
-broker has taken over.
+broker has taken over. A *patient* client does not try to find that out, and waits for the timeouts
+of Java's client instead. Only the simulator makes a client patient.
 
 **Versions** (KIP-35, KIP-511). The first request on a connection is ApiVersions, in the newest
 version that the client supports. An older broker responds in version 0 with UNSUPPORTED_VERSION and
@@ -187,6 +188,10 @@ class Connections:
         self.silent: list[Connection] = []
         """The connections with overdue responses, as of the last poll."""
         self.silence_us = SILENCE_US
+        self.is_patient = False
+        self.is_accepted: Callable[[str], bool] = lambda address: False
+        """Whether TCP's handshake with an address succeeds, if known. Java's setup timeout ends
+        there, and request.timeout.ms applies to ApiVersions. A hung broker's machine accepts."""
         self.by_address: dict[tuple[str, str], Connection] = {}
         """Keyed by address and lane."""
         self._by_channel: dict[Channel, Connection] = {}
@@ -240,6 +245,10 @@ class Connections:
             if trouble is not None:
                 trouble.cannot_reach(now, connection.address, reason)
             self.give_up(now, connection, reason)
+            if self.is_patient:  # Java has one connection for all lanes, so it loses these too
+                for other in list(self._by_channel.values()):
+                    if other.address == connection.address and not other.in_flight:
+                        self.give_up(now, other, reason)
         if trouble is not None:
             for connection in silent:
                 if connection.versions is not None:
@@ -376,8 +385,13 @@ class Connections:
     def _set_up(
         self, now: int, connection: Connection, body: Any, version: int, then: Answered
     ) -> None:
-        deadline = now + self._setup_timeout.delay_us(connection.attempts, self.node.random)
-        self._send(connection, body, version, now, deadline, then)
+        attempts = connection.attempts
+        if self.is_patient and connection.chosen:
+            attempts -= 1  # Java does not count the loss of a connection that has worked
+        timeout_us = self._setup_timeout.delay_us(attempts, self.node.random)
+        if self.is_accepted(connection.address):
+            timeout_us = self._request_timeout_us
+        self._send(connection, body, version, now, now + timeout_us, then)
 
     def _learn_versions(self, connection: Connection, now: int, response: Any) -> None:
         if isinstance(response, KafkaError):

@@ -30,7 +30,8 @@ others in turn. The Java client chooses among its idle connections at random. An
 no retry, so a consumer can stay with a replaced leader until that leader reaches the controller.
 
 Differs: a client looks for a new leader when a broker has been silent for 4 s. The Java client
-waits for up to 30 s, and librdkafka for up to 60 s.
+waits for request.timeout.ms, which is 30 s, and librdkafka for up to 60 s. In a simulated cluster
+with fast.failover.enable=false, our clients wait as Java's do.
 
 Differs: a client that can reach no broker keeps its topics' metadata when it returns to
 bootstrap.servers. Java's forgets it, so its `send` blocks, unless metadata.recovery.strategy=none.
@@ -137,7 +138,7 @@ class ClientNode(Node):
     def poll(self, now: int) -> int:
         connections = self.connections
         connections.poll(now)
-        if connections.silent:
+        if connections.silent and not connections.is_patient:
             self._check_for_failover(now)
         self.work(now)
         due = self.metadata.due_at()
@@ -156,7 +157,7 @@ class ClientNode(Node):
 
     def _close_departed(self, now: int) -> None:
         """Stop waiting for brokers that have left the cluster."""
-        if self.metadata.departed:
+        if self.metadata.departed and not self.connections.is_patient:
             for connection in list(self.connections.by_address.values()):
                 if connection.address in self.metadata.departed and (
                     connection.is_silent(now) or connection.waits_long(now)

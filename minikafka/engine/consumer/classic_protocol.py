@@ -15,8 +15,10 @@ consumption stops during a rebalance. With `cooperative-sticky` alone, a member 
 new assignment tells it which partitions to give up. It does so and rejoins, and they are then
 assigned to other members (KIP-429; assignors.py).
 
-Differs: a classic member sends SyncGroup between two polls too. Java's consumer handles the
-response to JoinGroup only in its next poll, so a slow member delays a cooperative rebalance more.
+Differs: a classic member sends JoinGroup and SyncGroup between two polls too. Java's consumer sends
+JoinGroup, and handles its response, only in poll, so busy members make its rebalances longer. When
+a busy group grew, records waited for 19 s there and 14 s here, or for 35 s and 16 s with
+cooperative-sticky. A cooperative group's rolling restart made them wait for 11.9 s and 7.9 s.
 
 Sources: `AbstractCoordinator`, `ConsumerCoordinator`, KIP-345, KIP-394, KIP-429.
 """
@@ -41,7 +43,7 @@ from minikafka.engine.consumer.commits import NOT_A_MEMBER
 from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.engine.consumer.leader import Leader
 from minikafka.engine.consumer.member import CommitFailed, State
-from minikafka.engine.consumer.membership import MEMBERS, Membership, Transitions
+from minikafka.engine.consumer.membership import MEMBERS, ListenerCall, Membership, Transitions
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.heartbeat import HeartbeatRequest
@@ -93,10 +95,16 @@ class ClassicMembership(Membership):
         self._check_at = NEVER  # when to check why a JoinGroup has no response yet
         self._is_explained = False
         self._retry_at = 0
-        self._heartbeat_in_flight = False
+        self._heartbeat_on: Connection | None = None  # while a heartbeat is in flight
+        self._session_ends_at = NEVER  # unless that heartbeat is answered
 
     def enforce_rebalance(self, reason: str) -> None:
         self.rejoin_reason = reason
+
+    def listener_done(self, call: ListenerCall) -> None:
+        super().listener_done(call)
+        if call.listener == "on_assign":
+            self.commits.restart_interval(self._polled_at)
 
     def _is_rebalancing(self) -> bool:
         return self.is_joining() or bool(self.rejoin_reason)
@@ -311,7 +319,14 @@ class ClassicMembership(Membership):
 
     # --- heartbeats ------------------------------------------------------------------------
     def _maybe_send_heartbeat(self, now: int) -> None:
-        if self._heartbeat_in_flight:
+        if self._heartbeat_on is not None and self.node.connections.is_patient:
+            # Java's consumer does not wait for a silent coordinator beyond its session.
+            if self._session_ends_at > now:
+                self.node.wake_at(self._session_ends_at)
+            else:
+                why = "no response to Heartbeat within session.timeout.ms"
+                self.node.connections.give_up(now, self._heartbeat_on, why)
+        if self._heartbeat_on is not None:
             return
         if self._heartbeat_at > now:
             self.node.wake_at(self._heartbeat_at)
@@ -319,8 +334,9 @@ class ClassicMembership(Membership):
         connection = self.coordinator.ready(now)
         if connection is None:
             return
-        self._heartbeat_in_flight = True
-        self._heartbeat_at = now + self.config.heartbeat_interval_ms * MS
+        interval_us = self.config.heartbeat_interval_ms * MS
+        self._heartbeat_on, self._heartbeat_at = connection, now + interval_us
+        self._session_ends_at = now - interval_us + self.config.session_timeout_ms * MS
         body = HeartbeatRequest(
             group_id=self.group_id,
             generation_id=self.generation,
@@ -331,7 +347,7 @@ class ClassicMembership(Membership):
         self.coordinator.send(now, connection, body, then)
 
     def _on_heartbeat_response(self, generation: int, now: int, response: Any) -> None:
-        self._heartbeat_in_flight = False
+        self._heartbeat_on = None
         if generation != self.generation or self.state not in MEMBERS:
             return  # the response belongs to an earlier membership
         code = ErrorCode.of(

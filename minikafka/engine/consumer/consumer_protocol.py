@@ -17,6 +17,16 @@ The member matches an ordinary pattern itself, and sends the names. It sends a `
 to the coordinator, and learns the matching topics from its assignment. An assignment has only topic
 ids, so the member lists the cluster's topics when it sees a new id.
 
+Differs: a busy member of a KIP-848 group releases a partition one poll earlier than Java's
+consumer. When a busy group grew, records waited for 23 s there, and for 13 s here.
+
+Differs: a KIP-848 member leaves as soon as it exceeds max.poll.interval.ms. Java's background
+thread checks that timer up to 5 s late. In one experiment, records waited for 15.1 s there, and for
+7.5 s here.
+
+Differs: a new topic that matches a `SubscriptionPattern` is read sooner, after 2.6 s against 9.4 s
+in one experiment. Apache Kafka resolves the pattern in the background, which costs a heartbeat.
+
 Sources: `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`, KIP-848, KIP-1082.
 """
 

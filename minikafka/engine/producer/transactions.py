@@ -14,6 +14,9 @@ over and late batches are refused. See Kafka's TransactionManager.
 
 Differs: with the protocol from before KIP-890, our producer asks for a new epoch after every abort.
 Java's does so only after some errors.
+
+Differs: if a commit comes after transaction.timeout.ms, our producer can abort and continue. For
+Java's, INVALID_TXN_STATE from EndTxn is fatal, so the program needs a new producer.
 """
 
 from __future__ import annotations

@@ -21,6 +21,9 @@ queue. See Kafka's AbstractFetcherThread and ReplicaFetcherThread.
 Throttled partitions are skipped while this broker exceeds its replication rate limit (throttle.py).
 
 Not done: multiple fetchers per leader (num.replica.fetchers).
+
+Differs: writes do not wait when a partition returns to its preferred leader. On Apache Kafka, they
+waited for 1.6 s in one experiment. The cause is not known.
 """
 
 from __future__ import annotations

@@ -194,3 +194,18 @@ def test_a_rebalance_waits_for_a_later_commit_that_has_a_new_offset(kind):
     assert consumer.assignment()
     consumer.poll(1_000)
     assert errors == [None] and TP not in consumer.assignment()
+
+
+def test_an_assignment_restarts_the_interval_of_automatic_commits():
+    """The first poll comes 3 s before the assignment, because the group waits for more members."""
+    sim = mk.Simulator(seed=1)
+    sim.broker()
+    sim.producer().send("orders", b"tea").result()
+    consumer = sim.consumer(group_id="g", auto_offset_reset="earliest")
+    consumer.subscribe("orders")
+    assert consumer.poll(10_000)
+    admin = sim.admin()
+    consumer.poll(4_500)
+    assert not admin.list_consumer_group_offsets("g")
+    consumer.poll(1_000)
+    assert [each.offset for each in admin.list_consumer_group_offsets("g").values()] == [1]
