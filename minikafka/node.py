@@ -26,12 +26,12 @@ from contextlib import AbstractContextManager
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol, final
 
+from minikafka.files import Files
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.support.dates import SAME_AS_CLOCK
 from minikafka.support.loggers import Loggers
 
 if TYPE_CHECKING:
-    from minikafka.files import Files
     from minikafka.trace import Trace
 
 MS = 1_000

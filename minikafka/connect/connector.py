@@ -16,14 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from minikafka.connect.originals import log
 from minikafka.connect.schema import Schema
 from minikafka.engine.config import Config
-
-if TYPE_CHECKING:
-    from minikafka.engine.program import App
+from minikafka.engine.program import App
 
 NO_LEASE = "the worker has lost contact with its group, so another one may have taken over"
 

@@ -36,22 +36,20 @@ from collections.abc import Awaitable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from zlib import crc32
 
 from minikafka.connect.api import Connectors, checked
+from minikafka.connect.connector import Connector
 from minikafka.connect.plugins import Plugins, log
 from minikafka.connect.settings import Setup, WorkerConfig, WorkerSettings
 from minikafka.connect.store import Store
 from minikafka.connect.tasks import Task
 from minikafka.engine.config import ConfigError
 from minikafka.engine.config_help import lists_configs
+from minikafka.engine.program import App, Child, Program
 from minikafka.version import __version__
 from minikafka.wire.errors import ErrorCode, KafkaError
-
-if TYPE_CHECKING:
-    from minikafka.connect.connector import Connector
-    from minikafka.engine.program import App, Child, Program
 
 TURN_MS = 100
 """How often a worker compares its tasks with the config topic."""

@@ -8,7 +8,7 @@ config_keywords.py does the same where IPython can only read the source.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from inspect import Parameter, signature
+from inspect import BoundArguments, Parameter, Signature, signature
 from typing import Any, TypeVar
 
 from minikafka.engine.config import CONFIGS_HEADING, Config, ConfigKey, listing
@@ -42,6 +42,31 @@ def lists_configs(
     return extend
 
 
+class _Call(BoundArguments):
+    """Arguments that pass on a config only if the caller has given it.
+
+    A config that is set to its default differs from one that is not set: `acks=1` turns idempotence
+    off, but conflicts with `enable_idempotence=True`. So `apply_defaults` shows each config's
+    default in `arguments`, but `kwargs` omits it unless it has been changed since.
+    """
+
+    _unset: tuple[Parameter, ...] = ()
+
+    def apply_defaults(self) -> None:
+        missing = [it for it in self.signature.parameters.values() if it.name not in self.arguments]
+        self._unset += tuple(it for it in missing if it.annotation is it.empty)  # the added ones
+        super().apply_defaults()
+
+    @property
+    def kwargs(self) -> dict[str, Any]:
+        unset = {it.name for it in self._unset if self.arguments.get(it.name) is it.default}
+        return {name: value for name, value in super().kwargs.items() if name not in unset}
+
+
+class _Signature(Signature):
+    _bound_arguments_cls = _Call
+
+
 def _extend_signature(function: Any, defaults: dict[str, Any]) -> None:
     written = signature(function)
     *named, rest = written.parameters.values()
@@ -50,7 +75,9 @@ def _extend_signature(function: Any, defaults: dict[str, Any]) -> None:
         for name, default in defaults.items()
         if name not in written.parameters
     ]
-    function.__signature__ = written.replace(parameters=[*named, *added, rest])
+    function.__signature__ = _Signature(
+        [*named, *added, rest], return_annotation=written.return_annotation
+    )
 
 
 def _extend_docstring(owner: Any, keys: list[ConfigKey], more: Collection[type[Config]]) -> None:

@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 C = TypeVar("C", bound="_Client")
-Program = Callable[["App"], Awaitable[T]]
 Servers = str | Sequence[str] | Mapping[str, Any]
 """A cluster's addresses, or a dict with `bootstrap.servers` and configs such as a password."""
 
@@ -252,6 +251,9 @@ class App:
         for child in self._children:
             child._abandon()
         del self._runner
+
+
+Program = Callable[[App], Awaitable[T]]
 
 
 class _Naming:

@@ -32,9 +32,11 @@ from collections.abc import Callable, Iterable, Sequence
 from heapq import heappop
 from importlib import import_module
 from math import inf
+from pathlib import Path as FilePath
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from minikafka.engine.admin import Admin
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
@@ -42,7 +44,10 @@ from minikafka.engine.client.facade import as_keywords
 from minikafka.engine.config import ConfigError
 from minikafka.engine.config_help import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
+from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.config import ProducerConfig
+from minikafka.engine.producer.producer import Producer
+from minikafka.engine.program import Program, Servers, name_of
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.files import Files
 from minikafka.node import (
@@ -64,9 +69,12 @@ from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedH
 from minikafka.simulator.network import Network
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
+from minikafka.simulator.programs.process import Process
 from minikafka.simulator.replay.recording import Recording, recorded
+from minikafka.simulator.snapshot import FAST_FAILOVER, Snapshot
 from minikafka.simulator.targets import Target
 from minikafka.simulator.transport import Transport
+from minikafka.support.annotations import MaybeNone
 from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.dates import Calendar
 from minikafka.support.garbage import without_collections
@@ -74,17 +82,9 @@ from minikafka.support.numeric import int_if_whole, plain
 from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
 
 if TYPE_CHECKING:
-    from pathlib import Path as FilePath
-
     from minikafka.engine import config_keywords  # for Tab
-    from minikafka.engine.admin import Admin
     from minikafka.engine.broker.settings.cluster_file import Membership
-    from minikafka.engine.consumer.consumer import Consumer
-    from minikafka.engine.producer.producer import Producer
-    from minikafka.engine.program import Program, Servers
     from minikafka.simulator.listening.listener import Listener
-    from minikafka.simulator.programs.process import Process
-    from minikafka.simulator.snapshot import Snapshot
 
 
 _Host = TypeVar("_Host", bound=SimulatedHost)
@@ -108,7 +108,8 @@ class Copy(NamedTuple):
 
 
 def _checked(hardware: Hardware | None) -> Hardware:
-    if not isinstance(hardware, Hardware | None):
+    """A test may pass a mock, or another object with the fields of a `Hardware`."""
+    if hardware is not None and (isinstance(hardware, type) or not hasattr(hardware, "flush_us")):
         raise TypeError(f"hardware must be a Hardware object, not {hardware!r}")
     return hardware or Hardware()
 
@@ -142,6 +143,7 @@ class Simulator(Transport, HidesInternals):
         "start_member starts visitors warns_of_loops warns_of_nesting withdraw withdraw_requests"
     )
 
+    trace: Trace | MaybeNone
     is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
     _listener: Any = None  # from `listen` until it has closed, and its error has been raised
@@ -233,6 +235,10 @@ class Simulator(Transport, HidesInternals):
     @recorded
     def hardware(self, hardware: Hardware) -> None:
         self._hardware = _checked(hardware)
+
+    @hardware.deleter
+    def hardware(self) -> None:  # `mock.patch.object` deletes it before it restores the old value
+        del self._hardware
 
     # --- nodes ---------------------------------------------------------------------
     @exclusive
@@ -378,8 +384,6 @@ class Simulator(Transport, HidesInternals):
         `source` is an address, an `Admin`, a `Snapshot`, or a snapshot's file. With `topics`, only
         these are copied. The result lists what was `not_copied`. The real cluster is only read.
         """
-        from minikafka.simulator.snapshot import FAST_FAILOVER, Snapshot
-
         snapshot = Snapshot.of(source, topics)
         configs = {FAST_FAILOVER: "false", **snapshot.configs}
         configs = {key.replace(".", "_"): value for key, value in configs.items()}
@@ -477,8 +481,6 @@ class Simulator(Transport, HidesInternals):
         and so does a dict with Kafka's names: sim.producer({"linger.ms": 20}).
         `producer.host.kill()` ends it as SIGKILL does.
         """
-        from minikafka.engine.producer.producer import Producer
-
         if TYPE_CHECKING:
             config_keywords.producer(**configs)
         return Producer(world=self, **self._client_configs("producer", cluster, given, configs))
@@ -507,8 +509,6 @@ class Simulator(Transport, HidesInternals):
         `consumer.close()` leaves its group, and `consumer.host.kill()` ends it without that.
         If open consumers share the id "a", their machines are named a, a#2, a#3, …
         """
-        from minikafka.engine.consumer.consumer import Consumer
-
         if TYPE_CHECKING:
             config_keywords.consumer(**configs)
         return Consumer(world=self, **self._client_configs("consumer", cluster, given, configs))
@@ -527,8 +527,6 @@ class Simulator(Transport, HidesInternals):
         `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
         admin-1, admin-2, …
         """
-        from minikafka.engine.admin import Admin
-
         if TYPE_CHECKING:
             config_keywords.admin(**configs)
         return Admin(world=self, **self._client_configs("admin", cluster, given, configs))
@@ -566,9 +564,6 @@ class Simulator(Transport, HidesInternals):
 
         The default name is the function's name with a number. `help(mk.App)` has an example.
         """
-        from minikafka.engine.program import name_of
-        from minikafka.simulator.programs.process import Process
-
         kind = name_of(program)
         name = self._name(kind) if name is None else name
         if not isinstance(name, str) or not name or ":" in name:
@@ -592,6 +587,7 @@ class Simulator(Transport, HidesInternals):
         ):
             number += 1
             node.name = f"{name}#{number}"
+        self._maybe_make_patient(node)
         host = start()
         if is_consumer:
             self._consumers[node.name] = host

@@ -7,16 +7,21 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
+from minikafka.node import Host
+from minikafka.simulator.programs.process import Process
 
-if TYPE_CHECKING:
-    from minikafka.node import Host
-    from minikafka.simulator.programs.process import Process
-    from minikafka.tiny.batching import Client
 
-Target: TypeAlias = "str | Host | Facade | Client | Process"
+class Client(Protocol):
+    """A client of the engine, or of the tiny Kafka."""
+
+    @property
+    def host(self) -> Host: ...
+
+
+Target = str | Host | Client | Process
 """A machine, a client or a process, or its name."""
 
 

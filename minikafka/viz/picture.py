@@ -24,18 +24,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.support.escaping import escaped
+from minikafka.trace import Trace
 from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
 from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.shared.reassignments import NEW, REMOVED, SETTLED
 from minikafka.viz.shared.trace_index import DOWN, PAUSED, UP
 from minikafka.viz.shared.transactions import states_at
-
-if TYPE_CHECKING:
-    from minikafka.trace import Trace
 
 ROOM = 56
 """Columns for the offsets of one log. REPLICA_ROOM is for replicas, which also show a broker."""

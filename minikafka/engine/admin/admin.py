@@ -94,6 +94,7 @@ from minikafka.engine.client.arguments import (
 from minikafka.engine.client.facade import given_configs
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.config_help import lists_configs
+from minikafka.node import World
 from minikafka.version import __version__
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -157,7 +158,6 @@ from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
-    from minikafka.node import World
 
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
 UPGRADE, SAFE_DOWNGRADE = 1, 2  # upgrade types of UpdateFeatures
@@ -507,7 +507,7 @@ class Admin(TransactionCalls, SecurityCalls):
     @waits
     async def alter_configs(
         self,
-        changes: Mapping[tuple[str, str], Mapping[str, str | float | bool | None]],
+        changes: Mapping[tuple[str, str], Mapping[str, object]],
         *,
         validate_only: bool = False,
     ) -> None:

@@ -59,12 +59,12 @@ class NewTopic:
         name: str,
         partitions: int | None = None,
         replication_factor: int | None = None,
-        configs: Mapping[str, str | float | bool] | None = None,
+        configs: Mapping[str, object] | None = None,
         *,
         replicas: Iterable[Iterable[int]] = (),
         num_partitions: int | None = None,
-        topic_configs: Mapping[str, str | float | bool] | None = None,
-        config: Mapping[str, str | float | bool] | None = None,
+        topic_configs: Mapping[str, object] | None = None,
+        config: Mapping[str, object] | None = None,
     ) -> None:
         count = _only_one(partitions=partitions, num_partitions=num_partitions)
         given = _only_one(configs=configs, topic_configs=topic_configs, config=config)

@@ -71,6 +71,7 @@ from minikafka.engine.replica.partition import Partition, PartitionStatistics
 from minikafka.engine.timers import Timers
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.engine.transaction.coordinator import TransactionCoordinator
+from minikafka.files import Files
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.record.records import Record
 from minikafka.rules.failover import kafka_max_silence_ms
@@ -85,7 +86,6 @@ from minikafka.wire.messages.metadata_records import METADATA_VERSION, NodeListe
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.authentication import Authenticator
-    from minikafka.files import Files
 
 
 Handler = Callable[..., Any]

@@ -17,26 +17,34 @@ simulator.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
+from typing import Any, NoReturn, Protocol, Self, TypeVar, cast
 
 from minikafka.engine.client.arguments import milliseconds
 from minikafka.engine.client.node import ClientNode, Pending
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.config import ConfigError
-from minikafka.node import WorldStopped
+from minikafka.node import Host, World, WorldStopped
+from minikafka.ruleset import Rules
 from minikafka.support.completion import HidesInternals, words_in
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
-    from minikafka.node import Host, World
-    from minikafka.ruleset import Rules
+from minikafka.trace import Trace
 
 FORGOTTEN_TIMEOUT_MS = 10_000
 
 T = TypeVar("T")
+
+
+class ClientHost(Host, Protocol):
+    """What runs a client. It has a `trace` only on sockets, and the rest only in the simulator."""
+
+    trace: Trace
+    name: str
+    alive: bool
+    kill: Callable[[], None]
+    crash: Callable[[], None]
+    pause: Callable[[], None]
+    resume: Callable[[], None]
 
 
 class Facade(HidesInternals):
@@ -109,9 +117,9 @@ class Facade(HidesInternals):
         return f"{type(self).__name__}({self.name}{', closed' if self._closed else ''})"
 
     @property
-    def host(self) -> Host:
+    def host(self) -> ClientHost:
         """What runs this client. In the simulator, `host.kill()` ends it as SIGKILL does."""
-        return self._host
+        return cast(ClientHost, self._host)
 
     def _require_open(self) -> None:
         if self._is_a_copy:

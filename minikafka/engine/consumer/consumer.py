@@ -57,14 +57,13 @@ from minikafka.engine.consumer.node import ConsumerNode
 from minikafka.engine.consumer.partition import NO_EPOCH
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.consumer.statistics import ConsumerStatistics
-from minikafka.node import MS, WorldStopped
+from minikafka.node import MS, World, WorldStopped
+from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.primitives import MAX_STRING_BYTES
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
-    from minikafka.node import World
-    from minikafka.ruleset import Rules
 
 ITERATION_POLL_MS = 1_000
 """The longest time that the iterator waits in one poll."""

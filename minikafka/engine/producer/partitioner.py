@@ -45,22 +45,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import accumulate
+from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
+from minikafka.engine.client.metadata import PartitionInfo, TopicInfo
 from minikafka.node import MS
 from minikafka.rules.batching import murmur2 as murmur2
 from minikafka.rules.batching import partition_of_key as partition_of_key
 from minikafka.support.numeric import plain
 
 if TYPE_CHECKING:
-    from random import Random
-
-    from minikafka.engine.client.metadata import PartitionInfo, TopicInfo
     from minikafka.engine.producer.accumulator import Accumulator, Record
     from minikafka.engine.producer.config import ProducerConfig
 
-Partitioner = Callable[[str, "bytes | None", "bytes | None", "Mapping[int, PartitionInfo]"], int]
+Partitioner = Callable[[str, bytes | None, bytes | None, Mapping[int, PartitionInfo]], int]
 """Takes topic, key, value and the topic's partitions by number, and returns a partition."""
 
 NONE_DRAWN = -1

@@ -46,7 +46,7 @@ from minikafka.engine.producer.future import DeliveryFuture as DeliveryFuture
 from minikafka.engine.producer.future import RecordMetadata as RecordMetadata
 from minikafka.engine.producer.partitioner import Partitioner, ask
 from minikafka.engine.producer.sender import SenderNode
-from minikafka.node import MS, WorldStopped
+from minikafka.node import MS, World, WorldStopped
 from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import size_upper_bound
 from minikafka.record.records import Header
@@ -58,7 +58,6 @@ if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.client.node import Pending
     from minikafka.engine.producer.transactions import TransactionalSender
-    from minikafka.node import World
 
 
 Bytes = bytes | bytearray | memoryview

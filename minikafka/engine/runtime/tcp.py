@@ -49,6 +49,7 @@ from minikafka.node import (
     WorldStopped,
 )
 from minikafka.ruleset import RuleError
+from minikafka.support.annotations import MaybeNone
 from minikafka.trace import NO_CAUSE, Trace
 
 PROGRAM_THREAD: ContextVar[int | None] = ContextVar("program_thread", default=None)
@@ -91,8 +92,8 @@ class Driver:
     def __init__(self, node: Node, files: Files | None, trace: Trace | None) -> None:
         """Raises ConfigError if the node's certificates cannot be loaded."""
         self.node = node
-        self.trace = trace
-        self.address: str | None = None
+        self.trace: Trace | MaybeNone = trace
+        self.address: str | MaybeNone = None  # until it listens
         self.has_started = False
         self._files = files
         self._clock = Clock()
