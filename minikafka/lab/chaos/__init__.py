@@ -9,7 +9,11 @@ fuzz.py        malformed frames
 """
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from minikafka.compat import import_hook
+
+if TYPE_CHECKING:
+    from minikafka.lab.chaos.chaos import Chaos as Chaos
 
 __getattr__ = partial(import_hook.attribute, __name__, was="chaos")

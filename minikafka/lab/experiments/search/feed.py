@@ -60,7 +60,7 @@ def feed(
                 for order in await orders.poll(500):
                     billed.append(order.value)
 
-        billed = []
+        billed: list[bytes] = []
         feed(mk.Simulator(seed=7), bill, "orders", [b"tea", b"cake"], done=billed).lost  # []
 
     A record is a value, or a pair of a key and a value. `wanted` are the items that must appear in
