@@ -53,12 +53,19 @@ class Command(NamedTuple):
     stand_ins: Mapping[str, Any]
 
 
+class ExitCall(NamedTuple):
+    """What `atexit.register` has got, and the same with its arguments."""
+
+    function: object
+    run: Callable[[], object]
+
+
 class Surroundings:
     """It adds each shared package that the script imports to `libraries`."""
 
     def __init__(self, command: Command, libraries: set[str]) -> None:
         self.clients = Clients()
-        self.exit_calls: list[partial[Any]] = []
+        self.exit_calls: list[ExitCall] = []
         self._command, self._libraries, self._stand_ins = command, libraries, command.stand_ins
         self._steps = StandIns(self._stand_ins.values())
         self._modules = {**self._stand_ins, "__main__": ModuleType("__main__")}
@@ -70,6 +77,8 @@ class Surroundings:
         self._executor_queues: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
         self._loggers = [(each, _copy_state(each)) for each in _loggers()]
         self._timeout = socket.getdefaulttimeout()
+        self._environ = os.environ
+        self._variables = _variables_in(os.environ)
         self._shared_streams = ["stdin", "stdout", "stderr"]  # until the script replaces one
         self._other_directory: str | None = None  # only after the script has changed its own
         patches: list[Patch] = [
@@ -88,7 +97,7 @@ class Surroundings:
             (sys, "excepthook", sys.excepthook),
             (threading, "excepthook", threading.excepthook),
             (os, "chdir", threads.in_script(os.chdir, lambda _, path: self._move_to(path))),
-            (os, "environ", {**os.environ, **command.env}),
+            (os, "environ", os.environ),
             (atexit, "register", self._at_exit),
             (atexit, "unregister", self._not_at_exit),
             (warnings, "filters", [*warnings.filters]),
@@ -104,6 +113,7 @@ class Surroundings:
     def run_main(self) -> None:
         command, main = self._command, self._modules["__main__"]
         main.__file__ = str(command.file)
+        os.environ.update(command.env)
         first = command.module.partition(".")[0]
         self._sort_imports({first} if first else packages.imported_by(command.source))
         for name, stand_in in self._stand_ins.items():
@@ -176,12 +186,12 @@ class Surroundings:
         self._other_directory = self._other_directory or os.getcwd()
         chdir(directory)
 
-    def _at_exit(self, call: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        self.exit_calls.append(partial(call, *arguments, **named))
+    def _at_exit(self, call: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
+        self.exit_calls.append(ExitCall(call, partial(call, *arguments, **named)))
         return call
 
     def _not_at_exit(self, call: object) -> None:
-        self.exit_calls = [each for each in self.exit_calls if each.func != call]
+        self.exit_calls = [each for each in self.exit_calls if each.function != call]
 
     def stop_executors(self) -> None:
         """At its exit, Python tells the workers of each `ThreadPoolExecutor` to finish."""
@@ -250,6 +260,26 @@ class Surroundings:
             logger.__dict__ = state
         timeout, self._timeout = self._timeout, socket.getdefaulttimeout()
         socket.setdefaulttimeout(timeout)
+        self._swap_variables()
+
+    def _swap_variables(self) -> None:
+        """The script uses the real `os.environ`, which refuses what it would in a real process."""
+        environ, wanted = self._environ, self._variables
+        self._variables = present = _variables_in(environ)
+        if wanted == present:
+            return
+        zone = environ.get("TZ")
+        for name in present.keys() - wanted.keys():
+            del environ[os.fsdecode(name)]
+        for name, value in wanted.items() - present.items():
+            environ[os.fsdecode(name)] = os.fsdecode(value)
+        if environ.get("TZ") != zone and sys.platform != "win32":
+            time.tzset()  # the C library remembers the zone, which Django sets
+
+
+def _variables_in(environ: Mapping[str, str]) -> dict[Any, Any]:
+    """A copy that is not decoded, because that would slow down each turn."""
+    return {**getattr(environ, "_data", environ)}  # a test may have replaced it with a dict
 
 
 def _error_classes(module: object) -> dict[str, type]:

@@ -92,7 +92,7 @@ def _shut_down(threads: Threads, around: Surroundings) -> None:
         threads.wait(have_ended, is_step=False)
     while around.exit_calls:
         try:
-            around.exit_calls.pop()()
+            around.exit_calls.pop().run()
         except ERRORS:
             traceback.print_exc()
     threads.files.flush()

@@ -9,6 +9,7 @@ import queue
 import signal
 import socket
 import sqlite3
+import subprocess
 import sys
 import threading
 import time
@@ -58,6 +59,82 @@ def test_it_runs_as_main_with_arguments_and_variables(run):
     """
     process = run(text, 10, "a", "주문", env={"TOPIC": "orders"})
     assert notes_of(process) == [(["a", "주문"], "orders", "orders", "service.py")]
+
+
+def test_the_environment_behaves_as_in_a_real_process(run, tmp_path):
+    text = """
+    import os
+    from os import environ
+    def outcome(code):
+        try:
+            return repr(eval(code))
+        except Exception as error:
+            return repr(error)
+    results = [*map(outcome, sys.argv[1:])]
+    """
+    calls = [
+        "environ.update(PORT=8080)",
+        "environ.update({8080: 'a'})",
+        "environ.get(1)",
+        "environ.update({'A=B': 'a'})",
+        "environ.update(A=chr(0))",
+        "environ.pop('MISSING')",
+        "environ.update(Mixed='a'), time.sleep(0.001), os.getenv('MIXED'), os.getenv('Mixed')",
+        "os.getenvb(b'TOPIC'), os.environb.update({b'RAW': b'a'}), environ['RAW']",
+        "type(environ), type(environ.copy()), (environ | {'A': 'a'})['TOPIC']",
+    ]
+    real = [sys.executable, "-c", f"import sys, time{dedent(text)}print(results)", *calls]
+    expected = subprocess.check_output(real, env=os.environ | {"TOPIC": "orders"}, text=True)
+    process = run(f"{text}notes.add(results)", 10, *calls, env={"TOPIC": "orders"})
+    assert repr(*notes_of(process)) == expected.strip()
+
+
+@pytest.mark.parametrize("is_a_dict", [False, True])
+def test_a_scripts_variables_are_its_own_between_its_turns(run, monkeypatch, is_a_dict):
+    monkeypatch.setenv("KEPT", "test")
+    monkeypatch.setenv("CHANGED", "test")
+    if is_a_dict:
+        monkeypatch.setattr(os, "environ", {**os.environ})
+    text = """
+    import os
+    del os.environ["KEPT"]
+    os.environ.update(CHANGED="script", ADDED="script")
+    time.sleep(1)
+    notes.add([*map(os.getenv, ["KEPT", "CHANGED", "ADDED", "GIVEN"])])
+    """
+    before = {**os.environ}
+    process = run(text, 500, env={"GIVEN": "story"})
+    assert os.environ == before
+    process.sim.run(1_000)
+    assert os.environ == before
+    assert notes_of(process) == [[None, "script", "script", "story"]]
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no time.tzset")
+def test_a_scripts_time_zone_is_its_own(run):
+    text = """
+    import os
+    os.environ["TZ"] = "ABC-7"
+    time.tzset()
+    time.sleep(1)
+    notes.add(time.localtime(0).tm_hour)
+    """
+    before = time.tzname, time.localtime(0)
+    assert notes_of(run(text)) == [7]
+    assert (time.tzname, time.localtime(0)) == before
+
+
+def test_atexit_takes_any_keyword_and_unregisters_what_it_has_got(run):
+    text = """
+    import atexit, functools
+    removed, kept = (functools.partial(notes.add, each) for each in ("removed", "kept"))
+    for each in removed, kept, removed:
+        atexit.register(each)
+    atexit.register(lambda **named: notes.add(named), call=1, self=2)
+    atexit.unregister(removed)
+    atexit.unregister(notes.add)
+    """
+    assert notes_of(run(text)) == [{"call": 1, "self": 2}, "kept"]
 
 
 def test_threads_queues_locks_and_timers_use_virtual_time(run):
