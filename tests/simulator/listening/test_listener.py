@@ -170,9 +170,8 @@ def test_an_idle_client_keeps_its_ports_while_others_come_and_go(sim, monkeypatc
 @pytest.mark.parametrize("is_visible", [True, False])
 def test_an_idle_client_shares_its_name_with_a_later_one(sim, monkeypatch, is_visible):
     if not is_visible:
-        monkeypatch.setattr(
-            psutil.Process, "net_connections", Mock(side_effect=psutil.AccessDenied)
-        )
+        for owner in psutil, psutil.Process:
+            monkeypatch.setattr(owner, "net_connections", Mock(side_effect=psutil.AccessDenied))
     with sim.listen() as kafka:
         for address in [ask_for_broker(kafka, "shop") for _ in range(2)]:
             with Wire(address, "shop") as wire:
