@@ -13,7 +13,7 @@ from typing import Any
 from minikafka.node import Channel, Closed, Request, Response
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import leaving_ids
-from minikafka.simulator.account.history import Key, in_order
+from minikafka.simulator.account.history import History, Key, in_order
 from minikafka.simulator.account.reads import entries_of, is_consumer_fetch
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.list_offsets import LATEST
@@ -88,6 +88,8 @@ class Clients:
                 client.hang_up = entries.hang_ups.get(moment, client.hang_up)
             elif kind == "sent" and client.hang_up:
                 client = self.by_name[node] = Client(node, client.process, moment, nodes=1)
+            if entries.is_from_non_consumer(what):
+                continue
             if client.nodes == 1 and not client.has_ended and self._is_end(client, kind, what):
                 client.has_ended = True
                 yield client
@@ -101,7 +103,7 @@ class Clients:
                     client.channel = None  # a library also closes a connection that has broken
                     client.has_closed_fetch = self._is_voluntary(client, what)
             elif kind == "sent" and isinstance(what, Response):
-                _on_response(self.by_name[what.channel.client], what)
+                _on_response(entries.history, self.by_name[what.channel.client], what)
             elif kind == "sent":
                 self._on_request(client, what)
             elif isinstance(what, Request) and _api_of(what).endswith(("Heartbeat", "JoinGroup")):
@@ -209,7 +211,7 @@ class Clients:
                 client.has_ended = False
 
 
-def _on_response(client: Client, response: Response) -> None:
+def _on_response(history: History, client: Client, response: Response) -> None:
     body = response.body
     match api := _api_of(response):
         case "Metadata":
@@ -223,7 +225,7 @@ def _on_response(client: Client, response: Response) -> None:
         case "Heartbeat":
             client.errors[api] = {body.error_code}
         case "OffsetFetch":
-            results = partitions_of(body.groups[0] if body.groups else body)
+            results = history.offsets_in(body.groups[0] if body.groups else body)
             client.errors[api] = {result.error_code for result in results.values()}
 
 

@@ -19,12 +19,12 @@ from minikafka.record.batch import read_header
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import APIS as MEMBER_APIS
 from minikafka.simulator.account.groups import leaving_ids
+from minikafka.simulator.account.history import History
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.writes import Writes
 from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.schema import Struct
-from minikafka.wire.topics import partitions_of
 
 COMMIT_APIS = ("OffsetCommit", "TxnOffsetCommit")
 PRODUCER_APIS = ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn")
@@ -101,7 +101,8 @@ class Refusals:
                 self._is_healthy = False
             elif kind == "delivered" and isinstance(what, Request):
                 servers.add(node)
-                if getattr(what.body, "NAME", "") in APIS:
+                is_omitted = self._entries.is_from_non_consumer(what)
+                if getattr(what.body, "NAME", "") in APIS and not is_omitted:
                     requests[what.channel, what.correlation_id] = what.body
                     self._leavers.update(leaving_ids(what.body))
             elif kind == "delivered" and isinstance(what, Response):
@@ -120,7 +121,7 @@ class Refusals:
         A member answers a refused heartbeat with a join, so both count as the same request.
         """
         purpose = "membership" if request.NAME in MEMBER_APIS else request.NAME
-        for subject, partition, answer in _parts(request, event.what.body):
+        for subject, partition, answer in _parts(self._entries.history, request, event.what.body):
             any_client = purpose, subject, partition
             this_client = any_client, event.node, _field(request, "producer_epoch")
             errors = list(_errors_in(answer))
@@ -155,11 +156,13 @@ class Refusals:
         return all(
             key in partitions
             and partitions[key].commits[request.group_id].at(moment) == entry.committed_offset
-            for key, entry in partitions_of(request).items()
+            for key, entry in self._entries.history.offsets_in(request).items()
         )
 
 
-def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struct]]:
+def _parts(
+    history: History, request: Any, response: Any
+) -> Iterator[tuple[Subject, object, Struct]]:
     """The parts of a response that succeed or fail separately, with subject and partition.
 
     An offset commit has one for each partition. In any other response, the partition is None.
@@ -168,10 +171,8 @@ def _parts(request: Any, response: Any) -> Iterator[tuple[Subject, object, Struc
         if request.NAME not in COMMIT_APIS:
             yield subject, None, answer
             continue
-        for topic in response.topics:
-            name = topic.name or getattr(topic, "topic_id", None)
-            for entry in topic.partitions:
-                yield subject, (name, entry.partition_index), entry
+        for key, entry in history.offsets_in(response).items():
+            yield subject, key, entry
 
 
 def _answers(request: Any, response: Any) -> list[tuple[Subject, Struct]]:

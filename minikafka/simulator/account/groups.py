@@ -35,7 +35,7 @@ ROUTINE = ("the group is rebalancing", "this member is releasing")
 
 
 class Groups:
-    """The consumer groups of a run. `by_name` has every group that a client has tried to join."""
+    """The consumer groups of a run. `by_name` has each one that a consumer has tried to join."""
 
     def __init__(self, entries: Entries) -> None:
         self.by_name: dict[str, Group] = {}
@@ -59,6 +59,8 @@ class Groups:
         for moment, (_, node, kind, _, what) in enumerate(entries.events):
             if isinstance(what, dict):
                 self._on_event(moment, node, kind, what)
+            elif entries.is_from_non_consumer(what):
+                continue
             elif kind == "sent" and isinstance(what, Response):
                 self._on_response(moment, node, what)
             elif kind == "sent" and _is_about_members(what):
@@ -382,6 +384,6 @@ def leaving_ids(request: Any) -> list[str]:
 def _partitions_in(assignment: bytes) -> list[str]:
     try:
         keys = partitions_of(unpack(ConsumerProtocolAssignment, assignment))
-    except MalformedFrame:  # a group may share other things than partitions
+    except MalformedFrame:  # the broker passes on whatever the group's leader has sent
         return []
     return [f"{topic}-{index}" for topic, index in keys]

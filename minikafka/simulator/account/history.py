@@ -48,7 +48,7 @@ from minikafka.trace import NO_CAUSE, Call, Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.produce import ProduceRequest
-from minikafka.wire.types import uuid_text
+from minikafka.wire.types import ZERO_UUID, uuid_text
 
 __all__ = [
     "ABSENT", "NOT_YET", "Batch", "Copy", "History", "Key", "Log", "Partition", "Segment",
@@ -247,11 +247,27 @@ class History:
         """The log that a broker's event is about."""
         return self.partition_of(event.what, event.node).logs[event.node]
 
+    def name_of(self, topic: Any) -> str:
+        """The name of a topic in a message, or "" if it is unknown.
+
+        Newer versions of Produce, Fetch, OffsetCommit and OffsetFetch carry only the topic's id.
+        """
+        name = getattr(topic, topic.FIELDS[0].name)
+        return name or self.topics.get(_uuid_text(getattr(topic, "topic_id", ZERO_UUID)), "")
+
+    def offsets_in(self, message: Any) -> dict[Key, Any]:
+        """Each partition's entry in a message that commits offsets or looks them up."""
+        return {
+            (self.name_of(topic), getattr(entry, "partition_index", entry)): entry
+            for topic in message.topics or ()
+            for entry in getattr(topic, topic.FIELDS[-1].name)  # an OffsetFetch has only indexes
+        }
+
     def produced(self, request: ProduceRequest) -> dict[Key, Any]:
         """The bytes of the batches in a produce request, by partition."""
         produced = {}
         for topic in request.topic_data:
-            name = topic.name or self.topics.get(_uuid_text(topic.topic_id), "")
+            name = self.name_of(topic)
             for part in topic.partition_data:
                 produced[name, part.index] = part.records
         return produced
@@ -631,12 +647,10 @@ class History:
         if node in self._coordinators or not isinstance(message.body, OffsetCommitResponse):
             return
         request = self._committing.pop((message.channel, message.correlation_id))
-        for asked, answered in zip(request.topics, message.body.topics, strict=False):
-            stored = {each.partition_index for each in answered.partitions if not each.error_code}
-            for each in asked.partitions:
-                if each.partition_index in stored:
-                    key = asked.name, each.partition_index
-                    self._commit(moment, node, request.group_id, key, each.committed_offset)
+        results = self.offsets_in(message.body)
+        for key, entry in self.offsets_in(request).items():
+            if key in results and not results[key].error_code:
+                self._commit(moment, node, request.group_id, key, entry.committed_offset)
 
 
 def in_order(events: list[Event], calls: Iterable[Call]) -> Iterator[tuple[int, Event | Call]]:

@@ -27,9 +27,9 @@ from minikafka.trace import Call, Event
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
 from minikafka.wire.messages.join_group import JoinGroupRequest
+from minikafka.wire.messages.list_offsets import ListOffsetsResponse
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 from minikafka.wire.topics import partitions_of
-from minikafka.wire.types import uuid_text
 
 Place = tuple[Batch | None, int]
 """What identifies a record: its batch and its offset, because a truncated log reuses offsets."""
@@ -89,6 +89,8 @@ class Reads:
         self.read_committed: set[str] = set()  # the consumers that fetch with this isolation level
         self.groups: dict[str, dict[int, str | None]] = defaultdict(dict)
         """The group of each real client, by the moment from which it applies. None if unclear."""
+        self.listed: dict[tuple[str, Key, int], int] = {}
+        """The moment at which ListOffsets first told a client an offset of a partition."""
         self._outside = entries.outside
         self._returns: dict[str, int] = defaultdict(int)  # the moment after the latest hang-up
         self._history = entries.history
@@ -110,9 +112,13 @@ class Reads:
             if isinstance(entry, Call):
                 self._on_poll(entry)
             elif entry.kind == "sent" and isinstance(entry.what, Request):
-                self._on_request(entry.node, entry.what)
+                if not entries.is_from_non_consumer(entry.what):
+                    self._on_request(entry.node, entry.what)
             elif entry.kind == "delivered" and isinstance(entry.what.body, FetchResponse):
                 self._on_response(moment, entry)
+            elif entry.kind == "delivered" and isinstance(entry.what.body, ListOffsetsResponse):
+                for key, result in partitions_of(entry.what.body).items():
+                    self.listed.setdefault((entry.node, key, result.offset), moment)
             elif moment in entries.hang_ups:
                 self._on_hang_up(entry.node, moment)
             elif entry.kind == "closed":
@@ -190,7 +196,8 @@ class Reads:
         elif isinstance(body, OffsetFetchRequest):
             for group in body.groups or [request.body]:  # newer versions list their groups
                 library.groups[request.channel] = group.group_id
-                library.looked_up.update((group.group_id, key) for key in partitions_of(group))
+                keys = self._history.offsets_in(group)
+                library.looked_up.update((group.group_id, key) for key in keys)
         elif hasattr(body, "group_id"):
             library.groups[request.channel] = body.group_id
         if isinstance(body, JoinGroupRequest):
@@ -272,20 +279,15 @@ def is_consumer_fetch(body: object) -> bool:
     return body.replica_id < 0 and body.replica_state.replica_id < 0
 
 
-def name_of(history: History, topic: Any) -> str:
-    """The name of a topic in a Fetch request or response. Newer versions carry only its id."""
-    return topic.topic or history.topics.get(uuid_text(topic.topic_id), "")
-
-
 def entries_of(history: History, request: FetchRequest) -> Iterator[tuple[Key, Any]]:
     """Each partition's key in a Fetch request, with the entry that asks for it."""
     for topic in request.topics:
         for entry in topic.partitions:
-            yield (name_of(history, topic), entry.partition), entry
+            yield (history.name_of(topic), entry.partition), entry
 
 
 def results_of(history: History, response: FetchResponse) -> Iterator[tuple[Key, Any]]:
     """Each partition's key in a Fetch response, with its result."""
     for topic in response.responses:
         for result in topic.partitions:
-            yield (name_of(history, topic), result.partition_index), result
+            yield (history.name_of(topic), result.partition_index), result

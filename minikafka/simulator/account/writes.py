@@ -29,7 +29,6 @@ from minikafka.trace import Event
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
-from minikafka.wire.types import uuid_text
 
 Carried = dict[Key, tuple[Write, Attempt]]
 """The batches in one produce request, by partition, each with its attempt."""
@@ -220,7 +219,7 @@ class Writes:
 
     def _read_response(self, moment: int, response: ProduceResponse, carried: Carried) -> None:
         for topic in response.responses:
-            name = topic.name or self._history.topics.get(uuid_text(topic.topic_id), "")
+            name = self._history.name_of(topic)
             for result in topic.partition_responses:
                 if (name, result.index) not in carried:
                     continue

@@ -319,6 +319,48 @@ def test_the_views_agree_on_what_was_skipped(seeks, skipped):
         assert (int(counts[counts.lastindex]) if counts else 0) == skipped
 
 
+@pytest.mark.parametrize(
+    ("start", "has_ended", "skipped"),
+    [(3, True, 0), (5, True, 0), (8, True, 3), (5, False, 5), ("latest", True, 20)],
+)
+def test_a_reader_that_continues_where_another_ended_skips_nothing(start, has_ended, skipped):
+    sim = filled()
+    first = sim.consumer(client_id="first", auto_offset_reset="earliest", max_poll_records=5)
+    first.assign([("clicks", 0)])
+    first.poll(1_000)
+    if has_ended:
+        first.close()
+    second = sim.consumer(client_id="second")
+    second.assign([("clicks", 0)])
+    if start != "latest":
+        second.seek(("clicks", 0), start)
+    second.poll(1_000)
+    for view in viz.Overview, viz.Offsets:
+        counts = re.search(r"(\d+) (?:records )?skipped|skipped (\d+)", view(sim).svg())
+        assert (int(counts[counts.lastindex]) if counts else 0) == skipped
+    assert "first and second read without joining a group" in viz.Groups(sim).text()
+
+
+def test_a_member_that_seeks_to_its_checkpoint_in_a_new_group_skips_nothing():
+    sim = filled()
+    with subscribed(sim, group="g", max_poll_records=5) as consumer:
+        consumer.poll(5_000)
+    consumer = sim.consumer(client_id="B", group_id="h")
+    consumer.subscribe("clicks", on_assign=lambda _: consumer.seek(("clicks", 0), 5))
+    assert consumer.poll(5_000)[0].offset == 5
+    for view in viz.Overview(sim), viz.Offsets(sim), viz.Groups(sim, group="h"):
+        assert not re.search("skipped|missed", view.svg() + view.text())
+
+
+def test_a_seek_far_beyond_the_log_can_be_drawn():
+    sim = filled()
+    consumer = sim.consumer(auto_offset_reset="earliest")
+    consumer.assign([("clicks", 0)])
+    consumer.seek(("clicks", 0), 10**15)
+    assert len(consumer.poll(1_000)) == 20
+    assert "skipped" not in viz.Overview(sim).text()
+
+
 def test_a_name_that_returns_in_another_group_is_another_reader():
     sim = filled()
     for group, count in ("g", 5), ("h", 20):

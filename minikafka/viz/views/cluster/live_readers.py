@@ -181,6 +181,8 @@ class Readers:
             return
         members = self._members[request.group_id]
         if client not in members:
+            if api == "SyncGroup" or getattr(request, "protocol_type", "consumer") != "consumer":
+                return  # it has not joined as a consumer
             members[client] = Member(
                 client, request.group_id, self._colour(client, request.group_id)
             )

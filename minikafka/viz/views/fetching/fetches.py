@@ -22,7 +22,6 @@ from minikafka.simulator.account.reads import (
     Read,
     entries_of,
     is_consumer_fetch,
-    name_of,
     offsets_in,
     results_of,
 )
@@ -256,7 +255,7 @@ class Fetches:
             session.clear()
         for topic in body.forgotten_topics_data:
             for index in topic.partitions:
-                session.pop((name_of(self._history, topic), index), None)
+                session.pop((self._history.name_of(topic), index), None)
         session.update(entries_of(self._history, body))
         return dict(session)
 

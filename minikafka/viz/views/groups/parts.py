@@ -22,7 +22,6 @@ from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.run import moment_of
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest
-from minikafka.wire.topics import partitions_of
 
 USUAL_MS = 29_900  # the longest replay, unless its causes need more
 LONGEST_MS = 38_000
@@ -250,9 +249,10 @@ class Parts:
             _, node, kind, _, what = self.plot.run.trace.events[moment]
             body = getattr(what, "body", None)
             if (node, kind) == (who, "sent") and isinstance(body, OffsetCommitRequest):
-                for (_, index), entry in partitions_of(body).items():
-                    if (index, entry.committed_offset) == (partition.index, offset):
-                        return moment
+                entries = self.plot.run.history.offsets_in(body)
+                entry = entries.get((partition.topic, partition.index))
+                if entry and entry.committed_offset == offset:
+                    return moment
         return None
 
 

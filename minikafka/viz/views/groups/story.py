@@ -13,6 +13,7 @@ from typing import Any, TypedDict
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.waits import Wait
+from minikafka.support.escaping import escaped
 from minikafka.viz.views.groups.pace import Pace, Part, Point
 from minikafka.viz.views.groups.parts import Parts
 from minikafka.viz.views.groups.plot import Plot
@@ -29,7 +30,7 @@ from minikafka.viz.views.offsets.logs import (
     stored_in,
 )
 from minikafka.viz.views.offsets.stripes import Look
-from minikafka.viz.views.run import Missing, Run, first_few, left_out, paragraph
+from minikafka.viz.views.run import Missing, Run, first_few, left_out, listed, paragraph
 from minikafka.viz.views.timing import starts_of
 from minikafka.viz.views.waiting import empty_text
 
@@ -78,6 +79,8 @@ class Story:
         self.chosen = sorted(choice.clients or ()) if client else []
         self.waits = [wait for wait in waits if not client or wait.client in self.chosen]
 
+        self.non_members = (choice.readers & (choice.clients or choice.readers)) - self.logs.members
+
         groups = self._candidates(choice, name)
         self.group = max(groups, key=self._count_changes)
         starts_of(run, "group_id", self.group.states)  # it refuses members that share a name
@@ -112,8 +115,18 @@ class Story:
         ]
         if not groups:
             who = f"member of group {name}" if name else "group member"
-            raise Missing(empty_text(self.run, "groups", f"No {who} has a partition yet."))
+            fact = paragraph(f"No {who} has a partition yet.", self._unjoined(self.run.partitions))
+            raise Missing(empty_text(self.run, "groups", fact))
         return groups
+
+    def _unjoined(self, partitions: list[Partition]) -> str:
+        """The sentence about the consumers that read these partitions outside any group, or ""."""
+        readers = {who for partition in partitions for who in self.logs.cursors[partition]}
+        names = sorted(escaped(self.logs.name(who)) for who in readers & self.non_members)
+        if not names:
+            return ""
+        verb = "read" if names[1:] else "reads"
+        return f"{listed(names, 'consumers')} {verb} without joining a group; see Offsets(sim)."
 
     def _note(self, groups: list[Group]) -> str:
         """The sentences about the groups, members and partitions that are left out."""
@@ -121,6 +134,7 @@ class Story:
             choices_text("group", (group.name for group in groups if group is not self.group)),
             choices_text("client", map(self.logs.name, self.hidden_members)),
             left_out(partition=len(self.plot.partitions) - len(self.lanes)),
+            self._unjoined(self.lanes),
             self.logs.note_on(self.group.states),
         )
 

@@ -26,7 +26,6 @@ from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.sends import Write
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
-from minikafka.wire.topics import partitions_of
 
 
 class Sent(NamedTuple):
@@ -131,7 +130,7 @@ def _commit_times(account: Account) -> dict[str, list[int]]:
         if isinstance(body, OffsetCommitRequest):
             asked[what.channel, what.correlation_id] = time
         elif isinstance(body, OffsetCommitResponse):
-            has_failed = any(result.error_code for result in partitions_of(body).values())
+            has_failed = any(it.error_code for it in account.history.offsets_in(body).values())
             if not has_failed:
                 times[what.channel.client].append(asked[what.channel, what.correlation_id])
     return times

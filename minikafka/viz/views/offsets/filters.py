@@ -22,7 +22,8 @@ class Choice:
         # Begin with everything that the run has.
         self.partitions = run.partitions
         self.readers = {name for cursors in logs.cursors.values() for name in cursors}
-        group_of = {name: logs.group_of(name, run.last) for name in {*logs.settings, *self.readers}}
+        clients = {*logs.settings, *self.readers, *logs.members}
+        group_of = {name: logs.group_of(name, run.last) for name in clients}
         self.groups = _all_groups(logs)
         check_choice("group", group, self.groups)
         writes = run.account.writes.all

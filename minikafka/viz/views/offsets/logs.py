@@ -76,6 +76,7 @@ class Logs:
 
         readers = {name for partition in run.partitions for name in partition.positions}
         self.unrecorded = readers - self.settings.keys()  # the consumers of other libraries
+        self.members = {who for each in run.account.groups.by_name.values() for who in each.states}
         self.cursors = Cursors(run, self.unrecorded)
         self.reads: dict[tuple[Partition, str, str], list[Read]] = defaultdict(list)
         """The reads, by (partition, group, "") if a group has polled them, and otherwise by

@@ -24,7 +24,6 @@ from minikafka.viz.views.replica_logs import amounts as amounts
 from minikafka.viz.views.replica_logs.moves import Move, decided_isrs, leaders_with
 from minikafka.viz.views.run import Texts, first_few, texts_of
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
-from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
     from minikafka.viz.views.replica_logs.partition import Replicas
@@ -588,7 +587,7 @@ class Excerpt:
         if not isinstance(body, FetchRequest):
             return -1
         for topic in body.topics:
-            name = topic.topic or self.history.topics.get(uuid_text(topic.topic_id))
+            name = self.history.name_of(topic)
             for entry in topic.partitions:
                 if name == self.partition.topic and entry.partition == self.partition.index:
                     return entry.fetch_offset
