@@ -468,6 +468,14 @@ if has_package("confluent-kafka"):
 # rebalance can end this loop, with the error `ILLEGAL_GENERATION`. So let a supervisor, such as
 # Kubernetes or systemd, restart the program.
 #
+# That supervisor should also notice a loop that makes no progress, because confluent-kafka can hang
+# in `send_offsets_to_transaction` after a clean shutdown of the group's coordinator. This is a bug
+# in librdkafka, the library inside it, which [keeps waiting for the old
+# coordinator](https://github.com/confluentinc/librdkafka/issues/5511) and [ignores the call's
+# timeout](https://github.com/confluentinc/librdkafka/issues/5456). The loop then ignores SIGTERM
+# too, so it must be killed. With librdkafka 2.16.0, the bug hit 3 of 16 producers on Apache Kafka,
+# and 13 of 16 with `sim.listen()`.
+#
 # At work, create the topics first. Give each instance its own `transactional.id`, and keep it
 # across restarts. With a new id, the transaction of a killed instance stays open until
 # `transaction.timeout.ms` is over. A busy service puts many orders into each transaction.

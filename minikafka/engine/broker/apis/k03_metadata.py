@@ -8,12 +8,14 @@ KIP-516 (topic ids, from 10; in requests from 12).
       []                      all topics           no topics, only brokers
       [names]                 these topics; created first if client and broker allow it
 
-When Kafka auto-creates a topic, it returns an error, creates the topic in the background, and the
-client retries. Here, a broker that is also the active controller creates the topic before it
-responds. If the creation fails, both report an unknown topic, and only the log says why.
+A broker of a cluster auto-creates a topic in the background, as Kafka does. It returns an error,
+and the client retries. If the creation fails, the topic stays unknown, and only the log says why.
 
 A list of all topics leaves out those that the client may not describe. If it names such a topic, it
 gets TOPIC_AUTHORIZATION_FAILED, whether the topic exists or not.
+
+Differs: a stand-alone broker auto-creates a missing topic before it answers Metadata. Kafka first
+answers UNKNOWN_TOPIC_OR_PARTITION, so the first write of a client that does not retry fails there.
 """
 
 from __future__ import annotations
