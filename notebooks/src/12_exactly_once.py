@@ -473,8 +473,8 @@ if has_package("confluent-kafka"):
 # in librdkafka, the library inside it, which [keeps waiting for the old
 # coordinator](https://github.com/confluentinc/librdkafka/issues/5511) and [ignores the call's
 # timeout](https://github.com/confluentinc/librdkafka/issues/5456). The loop then ignores SIGTERM
-# too, so it must be killed. With librdkafka 2.16.0, the bug hit 3 of 16 producers on Apache Kafka,
-# and 13 of 16 with `sim.listen()`.
+# too, so it must be killed. librdkafka 2.16.0 has this bug. In one test, it hit 3 of 16 producers
+# on Apache Kafka, and 13 of 16 with `sim.listen()`.
 #
 # At work, create the topics first. Give each instance its own `transactional.id`, and keep it
 # across restarts. With a new id, the transaction of a killed instance stays open until
