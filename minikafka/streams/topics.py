@@ -81,7 +81,7 @@ class Topics:
         for name in [name for name in wanted if name not in existing]:
             configs = EVENT_TIME | (CHANGELOG if name in self._changelogs else REPARTITION)
             try:
-                topic = NewTopic(name, wanted[name], self._config.replication_factor, configs)  # type: ignore[arg-type]
+                topic = NewTopic(name, wanted[name], self._config.replication_factor, configs)
                 await admin.create_topics(topic)
             except KafkaError as error:
                 if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
