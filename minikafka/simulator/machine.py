@@ -8,6 +8,7 @@ starts a new node on the remaining files.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -60,13 +61,17 @@ class SimulatedHost(HidesInternals):
 
     _INTERNAL = words_in(
         "arriving boot busy_until calling channels deliver due finish_sending guard is_engine "
-        "lock monotonic_us place process recording turn unlock"
+        "lock monotonic_us place process recording stop turn unlock"
     )
 
     process: str | None = None
     """The process to which this client belongs."""
     cluster = ""
     """The name of the cluster to which this server belongs."""
+    _closing: Node | None = None
+    """The node, while its clean shutdown is in progress."""
+    _after_close: Callable[[], None] | None = None
+    """A restart that waits for the end of that shutdown."""
 
     def __init__(
         self,
@@ -173,6 +178,7 @@ class SimulatedHost(HidesInternals):
         if self.alive and sim.recording.is_listening:
             sim._listener._on_killed(self)
         self.alive = self.is_paused = False
+        self._closing = None
         self._wake = NEVER
         self._arrived.clear()
         for channel in list(self.channels):
@@ -195,37 +201,64 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def restart(self) -> None:
-        """Start again after `kill`, `crash` or `close`, using the data on disk."""
-        if self.alive:
+        """Start again after `kill`, `crash` or `close`, using the data on disk.
+
+        During a clean shutdown, this returns at once, and the node starts when that has ended.
+        """
+        if self._closing:
+            self._after_close = self.boot
+        elif self.alive:
             raise ValueError(f"{self.name} is running")
-        self.boot()
+        else:
+            self.boot()
 
     @recorded
     def close(self) -> None:
-        """Stop cleanly: the node flushes and closes its files; peers see their connections
-        close."""
+        """Shut down cleanly: the node hands over its roles, and closes its files and connections.
+
+        This blocks until the node has stopped, except in a program, where no call may block. There,
+        a broker that hands over partitions stays `alive` until it has done so. Any other broker or
+        controller stops at once. The active controller then resigns only over connections that are
+        open, so the other voters may have to wait for their fetch timeout.
+        """
+        sim, node = self._sim, self.node
+        self._begin_close()
+        if self._closing is not node:
+            return
+        if sim.running is None or is_beside(sim):
+            sim.run_until(lambda: self._closing is not node or not node.is_leaving)
+            self._end_close(node)
+        elif getattr(node, "has_resigned", False):
+            self._end_close(node)
+
+    def _begin_close(self) -> None:
+        """Begin a clean shutdown, which ends by itself."""
         if not self.alive:
             return
-        sim = self._sim
-        self.is_paused = False
         node = self.node
-        node.prepare_stop(sim.now)
+        self.is_paused = False
+        self._after_close = None
+        if self._closing is None:
+            self._closing = node
+            node.prepare_stop(self._sim.now)
         self.turn()
-        if node.is_leaving:
-            sim.run_until(lambda: self._has_lost(node) or not node.is_leaving)
-        if not self._has_lost(node):
+        if not node.is_leaving:
+            self._end_close(node)
+
+    def _end_close(self, node: Node) -> None:
+        """Stop this node, unless it has ended already. A restart may have replaced it since."""
+        if self._closing is node:
             self._call(node.stop)
-        if self._has_lost(node):
+        if self._closing is not node:  # a disk fault can end it in `stop`
             return
-        sim.record(self.name, "stopped", {})
-        self.alive = False
+        self._sim.record(self.name, "stopped", {})
+        self.alive = self.is_paused = False
+        self._closing = None
         self._wake = NEVER
         for channel in list(self.channels):
-            sim.close(channel, by=self, reason="peer stopped")
-
-    def _has_lost(self, node: Node) -> bool:
-        """Whether this node has died, even if a restart has replaced it since."""
-        return not self.alive or self.node is not node
+            self._sim.close(channel, by=self, reason="peer stopped")
+        if self._after_close is not None:
+            self._after_close()
 
     # --- Host --------------------------------------------------------------------
     def entered(self, turn: bool = True) -> _Entered:
@@ -344,6 +377,8 @@ class SimulatedHost(HidesInternals):
             raise
         if self.node.calls and self.alive and not self._calling:
             self._make_calls()
+        if (node := self._closing) and not node.is_leaving:
+            self._sim.push(self._sim.now, partial(self._end_close, node), None, NO_CAUSE)
 
     def _turn(self) -> None:
         sim, node, leaving = self._sim, self.node, self._loop.leaving
@@ -443,6 +478,12 @@ class SimulatedBroker(SimulatedHost):
         has_run_on_this_disk = hasattr(self, "node") and self.files.list()
         self._earlier_metadata = newest_metadata([self]) if has_run_on_this_disk else NO_METADATA
         super().boot()
+
+    if not TYPE_CHECKING:  # type checkers must still report a name that does not exist
+
+        @property
+        def stop(self):
+            raise AttributeError(f"{self.name} has no method `stop`; `close` shuts it down cleanly")
 
     @property
     def node_id(self) -> int:

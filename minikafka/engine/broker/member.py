@@ -15,6 +15,10 @@ controller prefers the other replicas.
 
 A dedicated controller does not register as a broker, so it hosts no partitions and serves no
 clients. It has only controller listeners; api_table.py lists their APIs.
+
+Differs: an active controller that shuts down waits up to 5 s for a successor, as in Kafka, but
+stops sooner if it expects none: when the voters that accept connections are no majority, or 1 s
+after the last of them has answered its EndQuorumEpoch. A whole cluster therefore stops quickly.
 """
 
 from __future__ import annotations
@@ -83,6 +87,8 @@ from minikafka.wire.messages.metadata_records import (
 FORWARD_LANE = "forward"
 FORWARD_TIMEOUT_MS = 30_000
 PAUSE_MS = 20
+RESIGN_MS = 5_000
+"""The longest wait of a stopping controller for its successor, as in KafkaRaftClientDriver."""
 FIRST_SERVER = -2
 """The placeholder node id of the first of `controller.quorum.bootstrap.servers`, whose real id is
 unknown. The next server gets -3, and so on."""
@@ -93,7 +99,7 @@ class Member(Broker):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_deciding", "_deferred", "_envelopes", "_has_resigned", "_is_serving", "_was_replaced",
+        "_deciding", "_deferred", "_envelopes", "_is_serving", "_refusing", "_was_replaced",
         "active", "broker_peers", "directories", "is_leaving", "listeners", "membership",
         "quorum_peers", "registration",
     )  # fmt: skip
@@ -124,7 +130,7 @@ class Member(Broker):
         self._has_caught_up = False
         self._is_serving = False
         self.is_leaving = False
-        self._has_resigned = False  # in order to stop
+        self._refusing: set[str] = set()  # addresses that refused to connect since it resigned
         self._was_replaced = False  # as of the previous metadata
         self.directories = Directories(self, lambda: self.registration, self._ask_active)
         self._refused_topics: set[str] = set()  # only internal topics, so at most three
@@ -171,19 +177,28 @@ class Member(Broker):
             return
         voters = {each.node_id for each in self.quorum.voters.others(self.static.node_id)}
 
+        answered: set[int] = set()
+
         def give_up(now: int) -> None:
-            self.quorum.resign(now)  # it may have been elected again
             self.is_leaving = False
 
         def on_response(now: int, node_id: int, response: Any) -> None:
-            if isinstance(response, KafkaError):
-                voters.discard(node_id)
-            if len(voters) <= len(self.quorum.voters) // 2:  # no successor would have a majority
+            if not isinstance(response, KafkaError):
+                answered.add(node_id)
+            running = {it for it in voters if self.controller_address(it) not in self._refusing}
+            if len(running) < self.quorum.voters.majority:  # nobody can succeed it
                 give_up(now)
+            elif running <= answered:
+                self.timers.at(now + ELECTION_MS * MS, give_up)
 
-        self._has_resigned = True
+        self.quorum.is_stopping = True
         self.quorum.resign(now, on_response)
-        self.timers.at(now + ELECTION_MS * MS, give_up)
+        self.timers.at(now + RESIGN_MS * MS, give_up)
+
+    @property
+    def has_resigned(self) -> bool:
+        """Whether this node has given up the quorum in order to stop."""
+        return self.quorum.is_stopping
 
     def stop(self, now: int) -> None:
         self.quorum.resign(now)
@@ -216,7 +231,7 @@ class Member(Broker):
         elif leads and self.active is None:
             self._become_active(now)
         if leader_id >= 0:
-            if self._has_resigned and not leads:
+            if self.has_resigned and not leads:
                 self.is_leaving = False
             self.timers.at(now, self._abandon_former_controllers)
             self._maybe_open(now)
@@ -393,6 +408,8 @@ class Member(Broker):
             self.quorum_peers.receive(now, message)
             self.broker_peers.receive(now, message)
         elif type(message) is Closed:
+            if self.has_resigned and "refused" in message.reason:
+                self._refusing.add(message.channel.server)
             self.quorum_peers.receive(now, message)
             self.broker_peers.receive(now, message)
             self._deferred.pop(message.channel, None)

@@ -36,6 +36,9 @@ KIP-595 (quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
 Differs: a candidate that has lost tries again after a random backoff. In Kafka 4.3, it waits until
 its election timeout ends.
 
+Differs: a leader of the quorum repeats EndQuorumEpoch only if it has resigned in order to shut
+down. Kafka's also does so after it has resigned for another reason, such as a lost majority.
+
 Not done: the quorum's responses always give the address of the leader's first listener, whichever
 listener the request used.
 """
@@ -43,6 +46,7 @@ listener the request used.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
@@ -118,6 +122,8 @@ class Raft(State):
         self.follower: Follower | None = None  # set while it follows, or looks for a leader
         self._votes: dict[int, bool] = {}
         self._lost_elections = 0
+        self.is_stopping = False
+        """Whether this leader resigns in order to shut down. It then begins no more epochs."""
 
     # --- lifecycle ------------------------------------------------------------------------
     def start(self, now: int) -> None:
@@ -148,7 +154,8 @@ class Raft(State):
     def resign(self, now: int, then: Then = lambda now, node_id, response: None) -> None:
         """Stop leading. The voter with the longest log is asked to stand for election first.
 
-        `then` gets each voter's response.
+        `then` gets each voter's response or error. A stopping leader repeats a failed request until
+        its role changes.
         """
         if self.leader is None:
             return
@@ -164,12 +171,21 @@ class Raft(State):
                 for voter in successors
             ],
         )
+        topics = [messages.end_quorum_epoch.TopicData(METADATA_TOPIC, [data])]
+        request = messages.end_quorum_epoch.EndQuorumEpochRequest(None, topics, self.me.endpoints)
+
+        def tell(node_id: int, now: int) -> None:
+            if self.role is Role.RESIGNED:
+                self.ask(now, node_id, request, on_response)
+
+        def on_response(now: int, node_id: int, response: Any) -> None:
+            if self.is_stopping and isinstance(response, KafkaError):
+                retry_at = now + self.config.controller_quorum_retry_backoff_ms * MS
+                self.context.timers.at(retry_at, partial(tell, node_id))
+            then(now, node_id, response)
+
         for voter in successors:
-            topics = [messages.end_quorum_epoch.TopicData(METADATA_TOPIC, [data])]
-            request = messages.end_quorum_epoch.EndQuorumEpochRequest(
-                None, topics, self.me.endpoints
-            )
-            self.ask(now, voter.node_id, request, then)
+            tell(voter.node_id, now)
 
     def close(self, now: int) -> None:
         """Flush and close the log."""
@@ -232,10 +248,12 @@ class Raft(State):
             self.wait(self.max_silence_us(), self.miss_leader, now)
 
     def miss_leader(self, now: int) -> None:
-        self._ask_for_votes(Role.PROSPECTIVE, now)
+        if not self.is_stopping:
+            self._ask_for_votes(Role.PROSPECTIVE, now)
 
     def _leave_resigned(self, now: int) -> None:
-        self._follow(self.epoch + 1, NOBODY, now)
+        if not self.is_stopping:
+            self._follow(self.epoch + 1, NOBODY, now)
 
     # --- elections ----------------------------------------------------------------------------
     def _ask_for_votes(self, role: Role, now: int) -> None:

@@ -40,7 +40,7 @@ The search has these limits:
 - A voter loses its disk only at `kraft.version` 1, and only if two other voters have theirs.
 - It rarely or never reaches these: an event while a coordinator loads its log or a voter installs a
   snapshot; a late first batch or verification; several changes in one metadata update; the
-  truncation of compacted records; and a timer that outlives its coordinator.
+  truncation of compacted records; a timer that outlives its coordinator; and a lost EndQuorumEpoch.
 """
 
 from __future__ import annotations

@@ -12,7 +12,8 @@
       StrongElr                so have the eligible leader replicas
       SingleVote               a vote never changes within its epoch, even after a restart
       VotersInLog              a node forgets a voter change whose record it has truncated
-      LeaderResigns            the quorum's leader resigns before it stops cleanly
+      LeaderResigns            the quorum's leader resigns before it stops cleanly, and keeps
+                               telling the voters for 5 s
       SingleOwner              a coordinator gives a partition to one member at a time (KIP-848)
       CurrentOffsets           a new coordinator tells offsets only when it knows of every commit
       LossIsReported           a broker that has lost committed records of an in-sync or eligible
@@ -49,10 +50,13 @@ from minikafka.engine.raft.quorum_state import NOBODY
 from minikafka.engine.raft.raft import Raft, Role
 from minikafka.engine.raft.voters import VoterSet
 from minikafka.engine.replica.partition import Partition
+from minikafka.node import Request
 from minikafka.record.batch import BatchHeader, batches
 from minikafka.simulator.machine import SimulatedBroker
+from minikafka.wire.messages.end_quorum_epoch import EndQuorumEpochRequest
 
 READ_BYTES = 1 << 20
+RESIGNATION_US = 5_000_000
 QUORUM = ("the quorum", 0, b"")
 
 Key = tuple[str, int, bytes]
@@ -354,31 +358,52 @@ class Promises(Invariants):
     def __init__(self, hosts: Sequence[SimulatedBroker]) -> None:
         super().__init__(hosts)
         self._votes: dict[tuple[bytes, int], int] = {}  # by directory id and epoch
-        self._stopping: set[object] = set()  # nodes
+        self._stopping: dict[object, int] = {}  # nodes, and when each began to stop
+        self._told: dict[SimulatedBroker, int] = {}  # the epoch of the last EndQuorumEpoch to each
 
     def watch(self, host: SimulatedBroker, is_rival: bool = False) -> None:
         super().watch(host, is_rival)
-        close = host.close
+        close, deliver = host.close, host.deliver
 
         def watched_close() -> None:
-            self._stopping.add(host.node)
+            self._stopping.setdefault(host.node, host._sim.now)
             close()
 
+        def watched_deliver(message: Any, cause: int) -> None:
+            if type(message) is Request and type(message.body) is EndQuorumEpochRequest:
+                self._told[host] = message.body.topics[0].partitions[0].leader_epoch
+            deliver(message, cause)
+
         host.close = watched_close  # type: ignore[method-assign]
+        host.deliver = watched_deliver  # type: ignore[method-assign]
 
     def check(self, host: SimulatedBroker) -> None:
         super().check(host)
         quorum = host.node.quorum
         if host.node in self._stopping and not host.node.is_leaving:
-            self._stopping.remove(host.node)
-            if quorum.role is Role.LEADER and not quorum.is_alone:
-                raise Violation(f"LeaderResigns: {host.name} stops, and has named no successor")
+            self._check_resignation(host, self._stopping.pop(host.node))
         log = quorum.log
         if (offset := log.history.latest.offset) >= log.end_offset:
             raise Violation(
                 f"VotersInLog: {host.name} uses the voters of offset {offset}, but its metadata "
                 f"log ends at {log.end_offset}"
             )
+
+    def _check_resignation(self, host: SimulatedBroker, began: int) -> None:
+        """A leader may stop early only if the voters know of it, or if one of them is missing."""
+        quorum, now = host.node.quorum, host._sim.now
+        if quorum.role is Role.LEADER and not quorum.is_alone:
+            raise Violation(f"LeaderResigns: {host.name} stops, and has named no successor")
+        others = [self.hosts[each.node_id] for each in quorum.voters.others(quorum.me.node_id)]
+        is_waiting = quorum.is_stopping and quorum.role is Role.RESIGNED and len(others) > 1
+        is_early = now < began + RESIGNATION_US
+        if not (is_waiting and is_early and all(each.alive for each in others)):
+            return
+        for other in others:
+            voter = other.node.quorum
+            trusts = voter.follower is not None and voter.follower.trusts_until > now
+            if trusts and self._told.get(other, -1) < voter.epoch == quorum.epoch:
+                raise Violation(f"LeaderResigns: {host.name} stops, and has not told {other.name}")
 
     def _check_quorum(self, name: str, quorum: Raft) -> None:
         super()._check_quorum(name, quorum)

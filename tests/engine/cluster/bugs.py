@@ -236,7 +236,24 @@ def silent_stop(patch):
     patch.setattr(Member, "_resign", lambda self, now: setattr(self, "is_leaving", False))
 
 
+def single_resignation(patch):
+    """A stopping controller leaves when one EndQuorumEpoch has failed, or after 1 s."""
+    resign = Raft.resign
+
+    def resign_once(self, now, then=lambda now, node_id, response: None):
+        def on_response(now, node_id, response):
+            then(now, node_id, response)
+            if isinstance(response, KafkaError):
+                self.context.is_leaving = False
+
+        resign(self, now, on_response)
+
+    patch.setattr(Raft, "resign", resign_once)
+    patch.setattr("minikafka.engine.broker.member.RESIGN_MS", 1_000)
+
+
 FOUND_AS = {
+    "single_resignation": "LeaderResigns",
     "silent_stop": "LeaderResigns",
     "truncated_voters": "VotersInLog",
     "late_commit": "lost-commit",

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 import minikafka as mk
+from minikafka.engine.raft.raft import Role
 from minikafka.simulator.machine import SimulatedBroker
+from minikafka.wire.messages.end_quorum_epoch import EndQuorumEpochRequest
 
 
 def cluster(seed: int = 4) -> tuple[mk.Simulator, list[SimulatedBroker]]:
@@ -52,7 +56,124 @@ def test_a_controller_stops_although_no_voter_answers():
         sim.cut(leaver.name, host.name)
     began = sim.now
     leaver.close()
-    assert sim.now - began == 1_000_000
+    assert sim.now - began == 5_000_000
+    assert leaver.node.quorum.role is Role.RESIGNED  # it has not begun another epoch
+
+
+def quorum(controllers=3):
+    """A simulator with Apache Kafka's failover, its active controller, and the other voters."""
+    sim = mk.Simulator(7)
+    voters = sim.cluster(1, controllers, fast_failover_enable=False)[1:]
+    sim.run(3_000)
+    leader = sim.active_controller()
+    return sim, leader, [host for host in voters if host is not leader]
+
+
+def resignations(sim):
+    sent = (getattr(event.what, "body", None) for event in sim.trace.of("sent"))
+    return sum(isinstance(body, EndQuorumEpochRequest) for body in sent)
+
+
+@pytest.mark.parametrize("controllers", [3, 5])
+def test_a_resignation_that_is_answered_is_sent_once(controllers):
+    sim, leader, followers = quorum(controllers)
+    leader.close()
+    assert resignations(sim) == len(followers)
+
+
+@pytest.mark.parametrize("lossy_ms", [2, 100])
+@pytest.mark.parametrize("lossy_count", [1, 2])
+def test_a_resignation_is_repeated_until_it_is_answered(lossy_ms, lossy_count):
+    """Otherwise the followers wait for their fetch timeout of 2 s."""
+    sim, leader, followers = quorum()
+    for host in followers[:lossy_count]:
+        sim.network.set_link(leader, host, mk.Link(loss=1))
+        sim.call_later(lossy_ms, partial(sim.network.set_link, leader, host, mk.Link()))
+    began = sim.now
+    leader.close()
+    assert any(host.node.quorum.role is Role.LEADER for host in followers)
+    assert sim.now - began < 700_000
+
+
+@pytest.mark.parametrize("how", ["kill", "close"])
+def test_a_controller_does_not_wait_for_voters_that_are_gone(how):
+    sim, leader, followers = quorum()
+    getattr(followers[0], how)()
+    began = sim.now
+    leader.close()
+    assert sim.now - began < 100_000
+
+
+def test_a_controller_waits_a_second_for_voters_that_have_answered():
+    sim, leader, followers = quorum()
+    for host in followers:
+        sim.call_later(1, host.close)
+    began = sim.now
+    leader.close()
+    assert 1_000_000 < sim.now - began < 1_100_000
+
+
+def test_a_program_closes_each_controller_at_once():
+    sim, leader, followers = quorum()
+    seen, successors = [], []
+
+    async def roll(app):
+        for host in leader, *followers:
+            host.close()
+            seen.append(host.alive)
+            await app.sleep(200)
+            if host is leader:
+                successors.append(sim.active_controller())
+            host.restart()
+            await app.sleep(3_000)
+
+    process = sim.process(roll)
+    sim.run(10_000)
+    assert (process.error, seen) == (None, [False] * 3)
+    assert successors[0] in followers
+
+
+@pytest.mark.parametrize("controllers", [0, 3])
+@pytest.mark.parametrize("caller", ["program", "callbacks"])
+def test_a_restart_may_follow_a_close_at_once(caller, controllers):
+    sim = mk.Simulator(4)
+    hosts = sim.cluster(3, controllers, fast_failover_enable=False)
+    sim.admin().create_topics([mk.NewTopic("t", partitions=3, replication_factor=3)])
+
+    async def bounce(app, host):
+        host.close()
+        host.restart()
+
+    for host in hosts:
+        if caller == "program":
+            sim.process(partial(bounce, host=host))
+        else:
+            sim.call_later(0, host.close)
+            sim.call_later(0, host.restart)
+        sim.run(3_000)
+        life = [it.kind for it in sim.trace.of("started", "stopped") if it.node == host.name]
+        assert life == ["started", "stopped", "started"]
+        partitions = sim.admin().describe_topics(["t"])["t"].partitions
+        assert [len(each.in_sync_replicas) for each in partitions] == [3, 3, 3]
+    assert not any(process.error for process in sim.processes.values())
+
+
+def test_a_broker_that_a_program_closes_hands_over_first():
+    sim, (leaver, other, _) = cluster()
+
+    async def close(app):
+        leaver.close()
+
+    sim.process(close)
+    assert sim.run_until(lambda: not leaver.alive, 200)
+    assert all(1 not in each.isr for _, _, each in other.node.image.partitions())
+
+
+def test_the_error_for_stop_names_close():
+    _, (host, *_) = cluster()
+    with pytest.raises(AttributeError, match="`close` shuts it down cleanly"):
+        host.stop()
+    assert "stop" not in dir(host)
 
 
 def test_a_killed_broker_is_told_to_wait_for_its_earlier_session():
