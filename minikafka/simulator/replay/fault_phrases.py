@@ -53,11 +53,13 @@ ACTS = {
 }
 """The acts and their letters in a token. An act applies to a node, a link, a rack, a message in
 flight, the topics, or the election timers of all controllers."""
-LETTERS = ACTS | {"stop": "x", "widen": "y"}
-"""A theatre has no button for these two, which the search of a script uses."""
+LETTERS = ACTS | {"stop": "x", "widen": "y", "close": "q"}
+"""A theatre has no button for these. "close" is a node's clean shutdown, and "stop" is a program's
+SIGTERM. The search of a script uses "stop" and "widen"."""
 WORDS = {
     "kill": ["kill {one}"],
     "power": ["power off {one}"],
+    "close": ["stop {one}"],
     "pause": ["pause {one}"],
     "isolate": ["isolate {one}", "cut off {one}"],
     "cut": ["cut the link between {one} and {two}"],
@@ -92,14 +94,14 @@ FOR_MESSAGES = ("lose", "delay", "repeat")
 FOR_TOPICS = ("send", "min-isr")
 FOR_PROGRAMS = ("kill", "stop", "pause", "isolate", "mend")
 WITHOUT_NODES = (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS, "widen")
-FOR_LEADERS = ("kill", "power", "pause", "isolate", "slow", "mend")
+FOR_LEADERS = ("kill", "power", "close", "pause", "isolate", "slow", "mend")
 FOR_RACKS = ("cut-rack", "mend-rack")
 FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
 """These reach into a node, so they do not work on one from `sim.server`."""
 _WHAT = {letter: what for what, letter in LETTERS.items()}
 _ACT = re.compile(r"(\d{1,12})([a-z])(\d{0,12})(?:-(\d{1,12}))?")
 _PROGRAM_ACT = re.compile(r"(\d{1,12})([kx][1-9]\d{0,11}|[kxzim])@([\w%-]+)")
-_LEADER_ACT = re.compile(r"(\d{1,12})([kpzism])=([\w%-]+-\d{1,9})")
+_LEADER_ACT = re.compile(r"(\d{1,12})([kpqzism])=([\w%-]+-\d{1,9})")
 _PARTITION = r"([\w.-]+-\d{1,9})"
 _PROGRAM = r"(?:(?:program|process) (.+?)|(?!(?:broker|controller|node)-)(\w+-\d+))"
 """A name that a program has by default, such as shout-1, needs no word before it."""
@@ -150,7 +152,10 @@ class Act(NamedTuple):
         else:
             raise ValueError(f"{text!r} is not an act; 11000k3 kills broker 3 at 11000 ms")
         if act.what == "stop" and not act.program:
-            raise ValueError(f"{text!r} is not an act; only a program can get SIGTERM")
+            raise ValueError(
+                f"{text!r} is not an act; only a program can get SIGTERM, so write "
+                f"'stop broker-{act.broker}'"
+            )
         if act.what == "widen" and (act.at_ms or not 0 < act.broker <= 100):
             raise ValueError(f"{text!r} is not an act; it needs 0 s, and 1 to 100 partitions")
         if act.what == "delay" and not act.delay_ms:
@@ -246,8 +251,8 @@ def _parse_words(text: str) -> Act:
                 return Act(at_ms, what, int(found[3] or 0), program=found[1] or found[2])
     nearest = get_close_matches(words.strip(), examples, 1, cutoff=0.5)
     hint = f"the nearest is {nearest[0]!r}" if nearest else f"there are: {'; '.join(examples)}"
-    programs = "for a program, write 'kill program NAME'"
-    raise ValueError(f"{text!r} is not an act; {hint}; {programs}")
+    verb = "send SIGTERM to" if words.split()[:1] == ["stop"] else "kill"
+    raise ValueError(f"{text!r} is not an act; {hint}; for a program, write '{verb} program NAME'")
 
 
 def _wordings_for_one(what: str) -> list[str]:

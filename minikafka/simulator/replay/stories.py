@@ -174,6 +174,9 @@ def begin(sim: Simulator, act: Act) -> None:
             set_timeouts(sim, is_spread=act.what == "spread")
         case "kill" | "power" | "pause":
             harm(sim, act.what, hosts[act.broker])
+        case "close":
+            hosts[act.broker].resume()
+            hosts[act.broker]._begin_close()
         case "isolate":
             for name in others:
                 sim.cut(names[0], name)
@@ -197,11 +200,17 @@ def begin(sim: Simulator, act: Act) -> None:
         case "mend":
             for name in others:
                 _mend_link(sim, names[0], name)
-            host = hosts[act.broker]
-            host.resume()
-            if not host.alive:
-                host.restart()
-                keep_timeouts(sim, host)
+            hosts[act.broker].resume()
+            _restart_node(sim, hosts[act.broker])
+
+
+def _restart_node(sim: Simulator, host: SimulatedBroker) -> None:
+    """Restart a node that is down, or that is shutting down once it has stopped."""
+    if host._closing:
+        host._after_close = partial(_restart_node, sim, host)
+    elif not host.alive:
+        host.restart()
+        keep_timeouts(sim, host)
 
 
 def _begin_on_leader(sim: Simulator, act: Act) -> None:
