@@ -24,7 +24,7 @@ from __future__ import annotations
 
 import socket
 import struct
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from difflib import get_close_matches
 from threading import Timer
@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING
 import click
 
 from minikafka.cli.common import Server, warn
+from minikafka.engine.runtime.system import command_line
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def reach(cluster: Server, option: str = "-b") -> None:
         except OSError as error:
             problems.append(f"no broker at {server} ({error.strerror or 'no response'})")
             if isinstance(error, ConnectionRefusedError):
-                start = f"minikafka broker --listen {server} --data DIR"
+                start = command_line(["minikafka", "broker", "--listen", server, "--data", "DIR"])
                 hint = f"start one with `{start}` or specify another with {option}"
             continue
         if uses_tls or response[4:] == _CORRELATION_ID:
@@ -126,6 +127,23 @@ def administer(
             elif error.code is ErrorCode.GROUP_ID_NOT_FOUND:
                 require("group", groups, admin.list_consumer_groups())
             raise
+
+
+def change_each(verb: str, names: Iterable[str], change: Callable[[str], object]) -> None:
+    """Change each name once, in turn. After a failure, the error lists those that were changed."""
+    from minikafka.engine.runtime.journal import word
+
+    changed: list[str] = []
+    for name in dict.fromkeys(names):
+        try:
+            change(name)
+        except KafkaError as error:
+            if not changed:
+                raise
+            raise click.ClickException(
+                f"{verb} {', '.join(changed)}, and stopped at {word(name)}: {error}"
+            ) from error
+        changed.append(word(name))
 
 
 def leaderless(admin: Admin, topics: Iterable[str]) -> list[TopicPartition]:

@@ -22,7 +22,7 @@ from minikafka.cli.common import (
 )
 from minikafka.cli.connection_check import administer, leaderless, no_leader, require_leaders
 from minikafka.cli.offset_option import BEGINNING, Position, PositionType
-from minikafka.engine.runtime.system import has_lost_reader
+from minikafka.engine.runtime.system import command_line, has_lost_reader
 from minikafka.support.escaping import escaped
 
 if TYPE_CHECKING:
@@ -149,11 +149,10 @@ def check_group_options(
             "--group and --partition cannot be combined: the group assigns the partitions"
         )
     if start is not None:
-        from minikafka.engine.runtime.journal import word
-
+        reset = escaped(command_line(["minikafka", "groups", "reset", group, "--to", "POSITION"]))
         raise click.UsageError(
             "--group and --from cannot be combined: the group has its own offsets, and "
-            f"`minikafka groups reset {word(group)} --to POSITION` changes them"
+            f"`{reset}` changes them"
         )
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 import click
 
 from minikafka.cli.common import Server, as_json, bootstrap, require_partitions, show, warn
 from minikafka.cli.connection_check import administer
+from minikafka.wire.errors import KafkaError
 
 if TYPE_CHECKING:
     from minikafka.engine.admin import Admin
@@ -49,17 +51,25 @@ def elect(names: tuple[str, ...], unclean: bool, server: Server, json_: bool) ->
     """Make the first replica of each partition its leader again.
 
     Prints the partitions whose leader has changed. Without a TOPIC, this applies to all topics.
+    If the election fails for one partition, the others still get their leaders.
     """
     with administer(server, names) as admin:
-        chosen = None
-        if names:
-            chosen = [
-                (name, partition.partition)
-                for name, topic in admin.describe_topics(names).items()
-                for partition in topic.partitions
-            ]
-        changed = admin.elect_leaders(chosen, unclean=unclean)
-    show([{"topic": topic, "partition": partition} for topic, partition in changed], json_)
+
+        def leaders() -> dict[tuple[str, int], int]:
+            found = admin.describe_topics(names or admin.list_topics(internal=True)).items()
+            return {
+                (name, it.partition): it.leader for name, rows in found for it in rows.partitions
+            }
+
+        def show_partitions(changed: Iterable[tuple[str, int]]) -> None:
+            show([{"topic": topic, "partition": partition} for topic, partition in changed], json_)
+
+        before = leaders()
+        try:
+            show_partitions(admin.elect_leaders(before.keys() if names else None, unclean=unclean))
+        except KafkaError:
+            show_partitions(tp for tp, leader in leaders().items() if leader != before.get(tp))
+            raise
 
 
 @click.command()

@@ -32,6 +32,7 @@ from minikafka.cli.common import (
 )
 from minikafka.cli.connection_check import (
     administer,
+    change_each,
     leaderless,
     no_leader,
     require_leaders,
@@ -39,6 +40,7 @@ from minikafka.cli.connection_check import (
 )
 from minikafka.cli.offset_option import Position, PositionType
 from minikafka.engine.runtime.journal import word
+from minikafka.wire.errors import ErrorCode
 
 if TYPE_CHECKING:
     from minikafka.engine.admin import Admin
@@ -210,8 +212,9 @@ def reset_group(
         committed = admin.list_consumer_group_offsets(group)
         before = {tp: found.offset for tp, found in committed.items()}
         chosen = partitions_to_reset(admin, topics, numbers, sorted(before))
-        if not chosen:
-            which = f" for partition {numbers[0]}" if before and numbers else ""
+        missing = sorted({*numbers} - {tp.partition for tp in chosen})
+        if missing or not chosen:
+            which = f" for partition {missing[0]}" if before and missing else ""
             hint = suggestion(group, admin.list_consumer_groups())
             raise click.ClickException(
                 f"group {word(group)} has no committed offsets{which}; "
@@ -220,8 +223,14 @@ def reset_group(
         require_leaders(admin, chosen)
         after = new_offsets(consumer, chosen, position, before)
         check_is_empty(admin, group)
+
+        def commit(topic: str) -> None:  # the broker may refuse one topic, and accept another
+            admin.alter_consumer_group_offsets(
+                group, {tp: offset for tp, offset in after.items() if tp.topic == topic}
+            )
+
         if not dry_run:
-            admin.alter_consumer_group_offsets(group, after)
+            change_each("reset", (tp.topic for tp in chosen), commit)
     show([{**tp._asdict(), "before": before.get(tp), "after": after[tp]} for tp in chosen], json_)
 
 
@@ -264,7 +273,6 @@ def new_offsets(
 def check_is_empty(admin: Admin, group: str) -> None:
     """Reject a group with members, as the coordinator would, even in a dry run."""
     from minikafka.engine.admin.groups import check
-    from minikafka.wire.errors import ErrorCode
 
     listed = admin.list_consumer_groups().get(group)
     if listed is not None and listed.state not in ("Empty", ""):
@@ -278,7 +286,13 @@ def check_is_empty(admin: Admin, group: str) -> None:
 def delete_groups(names: tuple[str, ...], server: Server) -> None:
     """Delete groups and their committed offsets.
 
-    The groups must have no members.
+    If one of the groups does not exist or has members, none is deleted.
     """
+    from minikafka.engine.admin.groups import check
+
     with administer(server, groups=names) as admin:
-        admin.delete_consumer_groups(names)
+        if len(names) > 1:
+            for name, group in admin.describe_consumer_groups(names).items():
+                if group.members:
+                    check(name, ErrorCode.NON_EMPTY_GROUP)
+        change_each("deleted", names, lambda name: admin.delete_consumer_groups([name]))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from minikafka.cli.common import Group, Server, as_json, bootstrap, show
+from minikafka.cli.common import Group, Server, as_json, bootstrap, in_words, show, warn
 from minikafka.cli.connection_check import administer, require
 
 if TYPE_CHECKING:
@@ -94,6 +94,8 @@ def named_acls(options: dict[str, Any]) -> list[Acl]:
     for principal, (kind, name) in product(options["principal"], resources(options)):
         if ":" not in principal:
             raise click.UsageError(f"a principal has a type: write User:{principal}")
+        if not name and kind != "cluster":
+            raise click.UsageError(f'--{kind.replace("_", "-")} needs a name, or "*" for all')
         words = [*options["operation"], *(word for role in roles for word in role.get(kind, ()))]
         if not words:
             raise click.UsageError(f"specify an --operation for the {kind.replace('_', ' ')}")
@@ -145,6 +147,8 @@ def remove_acls(server: Server, json_: bool, **options: Any) -> None:
     if not removed:
         raise click.ClickException("there is no such ACL; `minikafka acls list` lists them")
     show([asdict(acl) for acl in removed], json_)
+    for acl in sorted({*wanted} - {*removed}):
+        warn(f"there was no such ACL: {in_words(asdict(acl))}")
 
 
 @click.group(cls=Group)

@@ -45,15 +45,17 @@ def sim(
     from minikafka.lab.experiments import scenarios
 
     if at is not None:
+        if json_:
+            raise click.UsageError("--at prints a diagram; for JSON, use --trace FILE")
         show_moment(at, trace, story)
         return
     if story is not None:
         raise click.UsageError("--story needs --at TOKEN")
     if list_:
         for name in scenarios.SCENARIOS:
-            # A script gets only the names; a terminal also gets the descriptions.
-            about = f"  {scenarios.describe(name)}" if sys.stdout.isatty() else ""
-            click.echo(f"{name:12}{about}" if about else name)
+            about = scenarios.describe(name)
+            text = f"{name:12}  {about}" if sys.stdout.isatty() else name  # a script gets the names
+            click.echo(json.dumps({"scenario": name, "description": about}) if json_ else text)
         return
     if scenario not in scenarios.SCENARIOS:
         names = ", ".join(scenarios.SCENARIOS)
@@ -63,7 +65,8 @@ def sim(
         world = scenarios.run(scenario, seed)
     except AssertionError as error:
         replay = f"minikafka sim {scenario} --seed {seed}"
-        raise click.ClickException(f"{error or 'a check failed'}; replay with: {replay}") from error
+        why = f": {error}" if str(error) else ""
+        raise click.ClickException(f"a check failed{why}; replay with: {replay}") from error
     if trace is not None and world.trace is not None:
         trace.writelines(f"{line}\n" for line in world.trace.lines())
     row = {"scenario": scenario, "seed": seed, "virtual_ms": world.now / 1000}

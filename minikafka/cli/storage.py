@@ -16,6 +16,7 @@ from typing import IO
 import click
 
 from minikafka.cli.common import Group
+from minikafka.engine.runtime.system import command_line
 
 
 @click.group(cls=Group)
@@ -186,7 +187,8 @@ def convert_storage(file: IO[bytes]) -> None:
     (me,) = lone_voter(config.node_id, membership, Random(os.urandom(16)))
     convert(files, me, time.time_ns() // 1_000)
     at = me.listeners[0]
+    start = command_line(["minikafka", "broker", "--config", file.name])
     click.echo(
-        f"{data} now belongs to a cluster; start it with `minikafka broker --config {file.name}`, "
+        f"{data} now belongs to a cluster; start it with `{start}`, "
         f"and others with {SERVERS}={at.host}:{at.port}"
     )

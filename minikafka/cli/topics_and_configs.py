@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from minikafka.cli.common import Group, Server, as_json, bootstrap, settings, show, warn
-from minikafka.cli.connection_check import administer, no_leader, require_leaders
+from minikafka.cli.connection_check import administer, change_each, no_leader, require_leaders
 
 
 @click.group(cls=Group)
@@ -59,9 +59,14 @@ def create_topic(
 @click.argument("names", metavar="TOPIC...", nargs=-1, required=True)
 @bootstrap
 def delete_topics(names: tuple[str, ...], server: Server) -> None:
-    """Delete topics and all their records."""
+    """Delete topics and all their records.
+
+    If one of the topics does not exist, none is deleted.
+    """
     with administer(server, names) as admin:
-        admin.delete_topics(list(names))
+        if len(names) > 1:
+            admin.describe_topics(names)
+        change_each("deleted", names, lambda name: admin.delete_topics([name]))
 
 
 @topics.command("describe")
@@ -84,7 +89,7 @@ def describe_topics(
     from dataclasses import asdict
 
     with administer(server, names) as admin:
-        wanted = list(names) or sorted(admin.list_topics())
+        wanted = list(dict.fromkeys(names)) or sorted(admin.list_topics())
         described = admin.describe_topics(wanted)
     rows = [
         {"topic": name, **asdict(partition)}

@@ -17,6 +17,8 @@ from minikafka.cli.common import Group, Server, as_json, bootstrap, require_part
 from minikafka.cli.connection_check import administer, require, require_leaders
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.runtime.journal import word
+from minikafka.engine.runtime.system import command_line
+from minikafka.support.escaping import escaped
 
 if TYPE_CHECKING:
     from minikafka.engine.admin import Admin
@@ -93,9 +95,9 @@ def abort_hanging(admin: Admin, topic: str, partition: int, start_offset: int) -
     for tp, producer in open_in(admin, topic, partition):
         if producer.start_offset == start_offset:
             if name := transactional_id(admin, tp, producer):
+                abort = escaped(command_line(["minikafka", "transactions", "abort", name]))
                 raise click.ClickException(
-                    f"this transaction does not hang; `minikafka transactions abort {word(name)}` "
-                    "aborts it in all its partitions"
+                    f"this transaction does not hang; `{abort}` aborts it in all its partitions"
                 )
             epochs = producer.producer_epoch, producer.coordinator_epoch
             admin.abort_transaction(tp, producer.producer_id, *epochs)

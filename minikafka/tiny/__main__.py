@@ -21,7 +21,7 @@ import click
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.launch.child import start_child
 from minikafka.engine.runtime.journal import as_text, show_on_stderr
-from minikafka.engine.runtime.system import on_stop_signals, raise_descriptor_limit
+from minikafka.engine.runtime.system import command_line, on_stop_signals, raise_descriptor_limit
 from minikafka.engine.runtime.tcp import Driver
 from minikafka.record.errors import CorruptBatch
 from minikafka.tiny import PARTS, Broker, Config
@@ -109,7 +109,7 @@ def run_cluster(addresses: list[str], port: int, data: Path | None) -> None:
             child = stack.enter_context(broker_process(node, options))
             click.echo(f"broker {node} is process {child.pid}, at {address}")
             children.append(child)
-        click.echo(f"To restart one: python -m {__package__} {' '.join(options)} --node=N")
+        click.echo(f"To restart one: python -m {__package__} {command_line(options)} --node=N")
         click.echo(f"bootstrap.servers={','.join(addresses)}")
         # In this loop, a signal must not raise an exception, which could leave `poll` locked.
         signals: list[int] = []

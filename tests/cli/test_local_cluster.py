@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -122,6 +123,52 @@ def test_one_broker_can_be_the_only_controller_and_offline_partitions_are_shown(
                 wait_until(lambda: len(admin.describe_cluster().brokers) <= 1)
             rows = call("offsets", "t", "-b", first[4], "--json").output.splitlines()
             assert {json.loads(row)["end"] for row in rows} == {0, None}
+        finally:
+            running.terminate()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="needs /proc")
+@pytest.mark.parametrize("silent", ["SIGKILL", "SIGSTOP"])
+def test_a_stopping_controller_waits_only_for_voters_that_may_answer(silent, tmp_path):
+    size = ("--brokers", "1", "--controllers", "3", "--dedicated", "--base-port", str(BASE + 10))
+    command = [sys.executable, "-m", "minikafka", "cluster", "--data", str(tmp_path), *size]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as running:
+        broker, *voters, _ = (running.stdout.readline().split() for _ in range(5))
+        pids = {int(line[1]): int(line[3]) for line in voters}
+        try:
+            with Admin(broker[4]) as admin:
+                leader = pids.pop(admin.describe_quorum().leader)
+            for pid in pids.values():
+                os.kill(pid, getattr(signal, silent))
+            began = time.monotonic()
+            os.kill(leader, signal.SIGTERM)
+            wait_until(lambda: not is_running(leader))
+            assert (time.monotonic() - began >= 5) == (silent == "SIGSTOP")
+        finally:
+            for pid in pids.values() if silent == "SIGSTOP" else ():
+                os.kill(pid, signal.SIGCONT)
+            running.terminate()
+
+
+@pytest.mark.slow
+def test_an_election_that_fails_in_part_shows_the_new_leaders(tmp_path, call):
+    size = ("--brokers", "3", "--controllers", "1", "--base-port", str(BASE + 10))
+    command = [sys.executable, "-m", "minikafka", "cluster", "--data", str(tmp_path), *size]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as running:
+        try:
+            first, _, third, _ = (running.stdout.readline().split() for _ in range(4))
+            with Admin(first[4]) as admin:
+                admin.create_topics([NewTopic("t", 2, 3)])
+                os.kill(int(third[3]), signal.SIGKILL)
+                wait_until(lambda: len(admin.describe_cluster().brokers) == 2)
+                follower = 3 - admin.describe_topics(["t"])["t"].partitions[0].leader
+                admin.reassign_partitions(
+                    {("t", 0): [follower, 3 - follower, 3], ("t", 1): [3, 1, 2]}
+                )
+            done = call("elect", "t", "-b", first[4])
+            assert (done.code, done.output) == (1, "topic t  partition 0\n")
+            assert "PREFERRED_LEADER_NOT_AVAILABLE: t-1" in done.errors
         finally:
             running.terminate()
 

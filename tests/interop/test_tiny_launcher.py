@@ -1,6 +1,7 @@
 """`python -m minikafka.tiny` spares other brokers' folders, and shows what its brokers say."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -138,6 +139,13 @@ def test_brokers_start_with_an_empty_folder_and_with_none(tmp_path):
             "broker 3",
         ]
         assert hint.startswith("To restart one: ")
+
+
+def test_the_restart_command_quotes_its_folder(tmp_path):
+    option = f"--data={tmp_path / 'my data'}"
+    with launched(tmp_path, option, "--brokers=1") as (launcher, _):
+        *_, hint, _ = read_until(launcher, "bootstrap.servers=").splitlines()
+    assert option in shlex.split(hint)
 
 
 @pytest.mark.parametrize(("encoding", "tea"), [("utf-8", "é 차"), ("cp1252", r"é \ucc28")])

@@ -78,9 +78,9 @@ def segments(stage: Stage) -> None:
         days = TopicPartition("days", 0)
         consumer.assign([days])
         found = consumer.offsets_for_times({days: 1_500_000})[days]
-        assert found is not None and found.offset == 500
+        assert found is not None and found.offset == 500, f"the time lookup found {found}"
         consumer.seek(days, found.offset)
-        assert consumer.poll(timeout_ms=1_000)[0].offset == 500
+        assert consumer.poll(timeout_ms=1_000)[0].offset == 500, "the seek went to another offset"
 
 
 def linger(sim: Simulator) -> None:
@@ -110,9 +110,15 @@ def crash(sim: Simulator) -> None:
         if n == 150:
             broker.restart()
     producer.flush()
-    assert [future.result().offset for future in futures] == list(range(300))
+    offsets = [future.result().offset for future in futures]
+    assert offsets == list(range(300)), "the acknowledged offsets are not consecutive"
     producer.close()
-    assert read_all(sim, "orders") == [f"order {n}".encode() for n in range(300)]
+    _check_orders(sim)
+
+
+def _check_orders(sim: Simulator) -> None:
+    sent = [f"order {n}".encode() for n in range(300)]
+    assert read_all(sim, "orders") == sent, "the log does not have each order once and in order"
 
 
 def lossy(sim: Simulator) -> None:
@@ -125,7 +131,7 @@ def lossy(sim: Simulator) -> None:
         producer.send("orders", f"order {n}".encode())
         sim.run(2)
     producer.flush()
-    assert read_all(sim, "orders") == [f"order {n}".encode() for n in range(300)]
+    _check_orders(sim)
 
 
 def retention(sim: Simulator) -> None:
