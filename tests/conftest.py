@@ -17,6 +17,7 @@ import inspect
 import logging
 import os
 import signal
+import sys
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -38,6 +39,10 @@ pytest_plugins = ["pytester"]
 # A shell starts what runs in its background with Ctrl-C ignored, and children inherit that. Tests
 # interrupt theirs.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+# `nohup` does the same with SIGHUP. Children do not inherit a handler, so this one lets pytest
+# survive a hangup, while they get the default action.
+if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+    signal.signal(signal.SIGHUP, lambda number, frame: None)
 
 SLOW_TO_START = "tests/engine/broker/", "tests/browser/", "tests/interop/", "tests/engine/security/"
 
