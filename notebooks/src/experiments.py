@@ -234,6 +234,9 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 # shorter session has a price: the controller then also replaces a broker that has only paused. And
 # it must be well above the 2 s between two heartbeats.
 #
+# **A leader that hangs costs more than a dead one** (`.pause()` instead of `.kill()`, and a longer
+# run). Its connections stay open, so the producer also waits for `request.timeout.ms`, which is 30 s.
+#
 # **How far to believe it:** Apache Kafka takes a little longer. Its controller looks for silent
 # brokers only eight times per session, and ours notices them at once. These are the medians and the
 # ranges, in seconds:
@@ -275,18 +278,25 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
         sim.call_later(at_ms, lambda n=n: shop.send("orders", b"tea", partition=n % 3))
     sim.run(5 * slow_ms + 15_000)
     reader = {"stays": "quick", "moves": "new"}[partition]
-    waits_ms = [row["latency_ms"] for row in sim.reads() if row["consumer"].startswith(reader)]
+    first_reads = {row["record"]: row for row in reversed(sim.reads())}.values()
+    waits_ms = [row["latency_ms"] for row in first_reads if row["consumer"].startswith(reader)]
     return {"longest wait, s": max(waits_ms) / 1_000}
 
 
 settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}
 rows = sweep(rebalance, settings, seeds=5, network="one region")
-rows.figure("longest wait, s", title="How long does the reading stop?")
+chart = rows.figure("longest wait, s", against="protocol", title="How long does the reading stop?")
+for curve in chart.data:  # protocols have no order, so replace each curve with bars
+    fill = {"color": curve.marker.color, "opacity": 0.5}
+    spread = {"color": curve.marker.color, **curve.error_y.to_plotly_json()}
+    chart.add_bar(x=curve.x, y=curve.y, name=curve.name, marker=fill, error_y=spread)
+chart.data = [each for each in chart.data if each.type == "bar"]
+chart
 
 # %% [markdown]
 # **Only an eager rebalance stops the partition that stays.** Every member gives up all its
 # partitions, and gets new ones only when the slow member has polled again. That takes up to 10 s,
-# so it differs between the five runs.
+# so it differs between the five runs. Each bar is their median, and its line shows their range.
 #
 # **A cooperative rebalance stops only the partition that moves, but that pause is the longest.**
 # That partition has no owner during a second round, which waits for the slow member too. With
@@ -297,22 +307,26 @@ rows.figure("longest wait, s", title="How long does the reading stop?")
 # **With quick members, eager pauses least** (`slow_ms=0`). Its one round takes milliseconds, while
 # the other protocols wait for a heartbeat.
 #
-# **How far to believe it:** all three points hold on Apache Kafka too. But its cooperative
-# rebalance takes longer, because Java's consumer handles the coordinator's answer only in its next
-# poll, and ours also between polls. These are the medians and the ranges, in seconds. A wait of 0.1
-# s is no pause, because a new producer needs that long to start.
+# **How far to believe it:** all three points hold on Apache Kafka too. The table has the longest
+# wait until an order was read for the first time, as medians and ranges in seconds. A wait of 0.1 or
+# 0.2 s is no pause, because a new producer needs that long to start.
 #
 # | `slow_ms` | protocol | partition | simulator | Apache Kafka |
 # |--:|---|---|--:|--:|
-# | 10,000 | eager | stays | 8.4 (0.1 to 9.6) | 6.0 (0.0 to 9.7) |
-# | 10,000 | eager | moves | 8.5 (0.0 to 9.7) | 6.0 (0.0 to 9.7) |
-# | 10,000 | cooperative | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.1) |
-# | 10,000 | cooperative | moves | 19.8 (19.7 to 20.0) | 33.0 (25.9 to 39.0) |
-# | 10,000 | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.1 (0.0 to 0.4) |
-# | 10,000 | KIP-848 | moves | 2.8 (1.6 to 4.6) | 2.2 (0.4 to 3.5) |
-# | 0 | eager | moves | 0.0 (0.0 to 0.0) | 0.0 (0.0 to 0.0) |
-# | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 3.0 (2.9 to 3.0) |
-# | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 3.6 (1.4 to 4.4) |
+# | 10,000 | eager | stays | 8.4 (0.1 to 9.6) | 6.0 (0.1 to 9.6) |
+# | 10,000 | eager | moves | 8.5 (0.0 to 9.7) | 6.0 (0.1 to 9.6) |
+# | 10,000 | cooperative | stays | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.1) |
+# | 10,000 | cooperative | moves | 19.8 (19.7 to 20.0) | 19.9 (19.8 to 20.0) |
+# | 10,000 | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.5) |
+# | 10,000 | KIP-848 | moves | 2.8 (1.6 to 4.6) | 4.0 (1.0 to 6.0) |
+# | 0 | eager | moves | 0.0 (0.0 to 0.0) | 0.2 (0.1 to 0.5) |
+# | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 3.1 (3.0 to 3.3) |
+# | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 2.6 (1.3 to 5.8) |
+#
+# **Java's cooperative rebalance also repeats orders, and ours does not.** Java's consumer cannot
+# commit while it waits for the slow member, but it keeps reading. It then gives up the partition
+# without a commit, so the new member reads those orders again. The oldest of them had been sent 26 s
+# earlier (23 to 39 s).
 
 # %% [markdown]
 # ## How we measured Apache Kafka

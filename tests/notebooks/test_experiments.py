@@ -25,7 +25,8 @@ def run(story, old="", new=""):
     exec(f"{statements}\nchart = {last}", names := {"__name__": "cell"})
     layout = names["chart"].layout
     assert layout.title.text.endswith("?")
-    assert all(note.text.count("•") == 1 and story == "shop" for note in layout.annotations)
+    notes = sum(note.text.count("•") for note in layout.annotations)
+    assert notes <= (story in ("shop", "rebalance"))
     return names
 
 
@@ -99,10 +100,18 @@ def test_a_failover_takes_about_one_session():
         assert f"\n| {session_s} | {summary(values)} |" in TEXT, "copy this into the table"
 
 
+def test_a_hung_leader_costs_the_request_timeout():
+    old = ".kill()\n    sim.run(session_s * 1_000 + 8_000)"
+    (waits_s,) = curves("failover", old, ".pause()\n    sim.run(35_000)")
+    assert [*waits_s.values()] == pytest.approx([30] * 3, abs=1)
+
+
 def rebalances(slow_ms):
     """The median wait by protocol and partition. The table must have the same figures."""
     waits_s = defaultdict(list)
-    for row in run("rebalance", "slow_ms=10_000", f"slow_ms={slow_ms}")["rows"]:
+    names = run("rebalance", "slow_ms=10_000", f"slow_ms={slow_ms}")
+    assert [each.type for each in names["chart"].data] == ["bar", "bar"]
+    for row in names["rows"]:
         waits_s[row["protocol"], row["partition"]].append(row["longest wait, s"])
     for (protocol, partition), values in waits_s.items():
         line = f"\n| {slow_ms:,} | {protocol} | {partition} | {summary(values)} |"
@@ -132,6 +141,7 @@ def test_the_new_member_takes_one_of_the_quick_members_two_partitions(protocol):
     (code,) = (each for each in CODE if "def rebalance(" in each)
     exec(code.partition("\nsettings =")[0], names := {})
     names["rebalance"](sim := mk.Simulator(network="one region"), protocol, "moves")
+    assert len({row["record"] for row in sim.reads()}) == len(sim.reads())  # none is repeated
     readers = defaultdict(set)
     for row in sim.reads():
         readers[row["partition"]].add(row["consumer"].partition("-")[0])

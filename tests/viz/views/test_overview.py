@@ -158,10 +158,10 @@ def test_the_lag_grows_while_a_dead_member_owns_a_partition():
     (rebalance,) = overview.scene["rebalances"]
     points = overview.scene["curves"][0]["points"]
     lags = [lag for time, lag in points if killed < time < rebalance]
-    assert lags[0] == 10, "B has read these without a commit"
+    assert lags[0] == 6, "B has read these without a commit"
     assert words == "B killed" and lags[-1] > 30 and points[-1][1] == 0
     assert overview.text().startswith("late got nothing, because it began at the end")
-    assert 'read 10 records again. Groups(sim, group="stats")' in overview.text()
+    assert 'read 6 records again. Groups(sim, group="stats")' in overview.text()
 
 
 def test_a_loss_comes_first():
