@@ -8,8 +8,8 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 import tarfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
