@@ -213,12 +213,16 @@ def reset_group(
         before = {tp: found.offset for tp, found in committed.items()}
         chosen = partitions_to_reset(admin, topics, numbers, sorted(before))
         missing = sorted({*numbers} - {tp.partition for tp in chosen})
-        if missing or not chosen:
+        if not chosen:
             which = f" for partition {missing[0]}" if before and missing else ""
             hint = suggestion(group, admin.list_consumer_groups())
             raise click.ClickException(
                 f"group {word(group)} has no committed offsets{which}; "
                 f"{hint or 'specify the topics to reset'}"
+            )
+        for number in missing:
+            warn(
+                f"group {word(group)} has no committed offsets for partition {number}; skipping it"
             )
         require_leaders(admin, chosen)
         after = new_offsets(consumer, chosen, position, before)

@@ -182,8 +182,8 @@ LiveChart(cut_off, acks=Dropdown(options=[1, "all"]))
 # %% [markdown]
 # With `acks=1`, broker 2 acknowledges two orders that nobody can copy. The shop forgets them, the
 # new leader has never heard of them, and no error appears anywhere. With `acks=all`, broker 2 can
-# promise nothing, so the shop keeps both orders. When its request times out after 30 s, it sends them
-# again to the new leader. They are late, but they are there.
+# promise nothing, so the shop keeps both orders. When its request times out after 30 s, it sends
+# them again to the new leader. They are late, but they are there.
 #
 # Why does broker 2 not drop its silent followers from the ISR, and commit alone? Because it cannot
 # know whether the followers are cut off, or whether it is. So **only the controller changes the
@@ -413,9 +413,9 @@ with real_brokers(3) as address:
 # |---|---|---|---|---|
 # | `acks` | all | all | all | **1** |
 #
-# Clients also differ in how soon they give up on a leader that is cut off. Java's producer waits for
-# 30 s (`request.timeout.ms`), and so does ours in this chapter's simulations. On real sockets, or
-# without `fast_failover_enable=False`, ours looks for a new leader when an answer is 4 s late.
+# Clients also differ in how soon they give up on a leader that is cut off. Java's producer waits
+# for 30 s (`request.timeout.ms`), and so does ours in this chapter's simulations. On real sockets,
+# or without `fast_failover_enable=False`, ours looks for a new leader when an answer is 4 s late.
 #
 # ## Summary
 #

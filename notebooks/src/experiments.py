@@ -235,7 +235,8 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 # it must be well above the 2 s between two heartbeats.
 #
 # **A leader that hangs costs more than a dead one** (`.pause()` instead of `.kill()`, and a longer
-# run). Its connections stay open, so the producer also waits for `request.timeout.ms`, which is 30 s.
+# run). Its connections stay open, so the producer also waits for `request.timeout.ms`, which is 30
+# s.
 #
 # **How far to believe it:** Apache Kafka takes a little longer. Its controller looks for silent
 # brokers only eight times per session, and ours notices them at once. These are the medians and the
@@ -308,8 +309,8 @@ chart
 # the other protocols wait for a heartbeat.
 #
 # **How far to believe it:** all three points hold on Apache Kafka too. The table has the longest
-# wait until an order was read for the first time, as medians and ranges in seconds. A wait of 0.1 or
-# 0.2 s is no pause, because a new producer needs that long to start.
+# wait until an order was read for the first time, as medians and ranges in seconds. A wait of 0.1
+# or 0.2 s is no pause, because a new producer needs that long to start.
 #
 # | `slow_ms` | protocol | partition | simulator | Apache Kafka |
 # |--:|---|---|--:|--:|
@@ -325,8 +326,8 @@ chart
 #
 # **Java's cooperative rebalance also repeats orders, and ours does not.** Java's consumer cannot
 # commit while it waits for the slow member, but it keeps reading. It then gives up the partition
-# without a commit, so the new member reads those orders again. The oldest of them had been sent 26 s
-# earlier (23 to 39 s).
+# without a commit, so the new member reads those orders again. The oldest of them had been sent 26
+# s earlier (23 to 39 s).
 
 # %% [markdown]
 # ## How we measured Apache Kafka

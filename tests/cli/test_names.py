@@ -79,13 +79,13 @@ def test_a_name_may_be_given_twice(address: str, call: Call) -> None:
         assert "twice" not in call(kind, "list", "-b", address).output
 
 
-def test_no_offset_is_reset_if_a_partition_is_missing(address: str, call: Call) -> None:
+def test_a_reset_names_a_partition_that_it_skips(address: str, call: Call) -> None:
     with Admin(address) as admin:
         admin.alter_consumer_group_offsets("ahead", {("orders", 0): 5})
         options = "--partition=0", "--partition=9", "--to=beginning"
         done = call("groups", "reset", "ahead", *options, "-b", address)
-        assert done.code == 1 and "no committed offsets for partition 9" in done.errors
-        assert admin.list_consumer_group_offsets("ahead")["orders", 0].offset == 5
+        assert done.code == 0 and "no committed offsets for partition 9" in done.errors
+        assert admin.list_consumer_group_offsets("ahead")["orders", 0].offset == 0
 
 
 @pytest.fixture
