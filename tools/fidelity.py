@@ -131,7 +131,7 @@ def apis() -> Iterator[str]:
             handled = f"`{handlers[key].relative_to(ROOT / 'minikafka').as_posix()}`"
             text += "\n\n" + docstring(handlers[key])
         kips = sorted(set(re.findall(r"KIP-(\d+)", text)), key=int)
-        cells = [str(key), name, what.rstrip("."), versions[1], handled, ", ".join(kips)]
+        cells = [str(key), name, what.rstrip("."), versions[1], ", ".join(kips), handled]
         yield f"| {' | '.join(cells)} | {gaps(text)} |"
 
 
@@ -172,7 +172,7 @@ def page() -> str:
     parts = [
         HEAD,
         *differences(),
-        "## APIs\n\n| key | API | purpose | versions | handled by | KIPs | difference |",
+        "## APIs\n\n| key | API | purpose | versions | KIPs | handled by | difference |",
         "|---|---|---|---|---|---|---|",
         *apis(),
         "\n## Tests with Apache Kafka and other clients\n\n| file | what it compares |",

@@ -8,7 +8,7 @@ starts a new node on the remaining files.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -481,7 +481,7 @@ class SimulatedBroker(SimulatedHost):
 
     if not TYPE_CHECKING:  # type checkers must still report a name that does not exist
 
-        @property
+        @cached_property  # unlike a property, it lets the user set an attribute of this name
         def stop(self):
             raise AttributeError(f"{self.name} has no method `stop`; `close` shuts it down cleanly")
 

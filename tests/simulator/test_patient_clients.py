@@ -6,6 +6,7 @@ tests/soak/test_experiments_beside_kafka.py measures a hung leader on Apache Kaf
 import pytest
 
 import minikafka as mk
+from minikafka.lab import feed, verify
 
 
 def cluster(seed=1, is_fast=False, **configs):
@@ -78,3 +79,20 @@ def test_a_classic_member_waits_for_its_coordinator_at_most_one_session(session_
     consumer.commit()
     assert (sim.now - began) / 1e6 == pytest.approx(expected_s, abs=3)
     assert not sim.trace.of("member_left")
+
+
+@pytest.mark.slow
+def test_a_verdict_says_why_a_consumer_has_not_left_an_isolated_leader():
+    def story(sim):
+        async def bill(app):
+            consumer = app.consumer(group_id="billing", auto_offset_reset="earliest")
+            consumer.subscribe("orders")
+            while True:
+                billed.extend(record.value for record in await consumer.poll(500))
+
+        sim.cluster(3, 1, default_replication_factor=3, fast_failover_enable=False)
+        billed = []
+        feed(sim, bill, "orders", [b"%d" % n for n in range(20)], done=billed, may_repeat=True)
+
+    with pytest.raises(AssertionError, match=r"still cut\. As on Apache Kafka, a consumer can"):
+        verify(story, acts=["5 s: isolate the leader of orders-0"])

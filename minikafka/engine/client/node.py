@@ -56,6 +56,9 @@ from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTop
 
 T = TypeVar("T")
 
+DEPARTED = "it has left the cluster"
+"""The reason with which a client closes its connection to a silent broker that was fenced."""
+
 
 class Pending(Generic[T]):
     """The future result of an operation. The facade waits until it is `done`."""
@@ -163,7 +166,7 @@ class ClientNode(Node):
                     connection.is_silent(now) or connection.waits_long(now)
                 ):
                     self.trouble.left(connection.address)
-                    self.connections.give_up(now, connection, "it has left the cluster")
+                    self.connections.give_up(now, connection, DEPARTED)
 
     # --- sending ---------------------------------------------------------------------
     def ready(self, now: int, broker: int, lane: str = "") -> Connection | None:

@@ -91,6 +91,7 @@ class Reads:
         """The group of each real client, by the moment from which it applies. None if unclear."""
         self.listed: dict[tuple[str, Key, int], int] = {}
         """The moment at which ListOffsets first told a client an offset of a partition."""
+        self.looked_up: set[tuple[str, Key]] = set()  # other libraries that asked for a commit
         self._outside = entries.outside
         self._returns: dict[str, int] = defaultdict(int)  # the moment after the latest hang-up
         self._history = entries.history
@@ -198,6 +199,7 @@ class Reads:
                 library.groups[request.channel] = group.group_id
                 keys = self._history.offsets_in(group)
                 library.looked_up.update((group.group_id, key) for key in keys)
+                self.looked_up.update((node, key) for key in keys)
         elif hasattr(body, "group_id"):
             library.groups[request.channel] = body.group_id
         if isinstance(body, JoinGroupRequest):

@@ -7,7 +7,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
 
-from confluent_kafka import OFFSET_END, OFFSET_STORED, Consumer, TopicPartition
+from confluent_kafka import Consumer, TopicPartition
 
 from minikafka import viz
 from minikafka.simulator.account import account_of
@@ -65,14 +65,40 @@ def test_a_reader_that_resumes_skips_only_what_nobody_has_fetched(name, checkpoi
     assert skipped(sim) == unread
 
 
-@pytest.mark.parametrize("start", [OFFSET_END, OFFSET_STORED], ids=["latest", "commit"])
-def test_a_reset_or_a_commit_skips_records_that_another_reader_has_fetched(start):
+def test_a_reader_that_has_asked_for_its_lag_resumes_at_the_end():
     sim = shop()
-    sim.admin().alter_consumer_group_offsets("billing", {("orders", 0): 4})
+    with sim.listen() as kafka:
+        with Wire(kafka.bootstrap_servers, "first") as wire:
+            fetch(wire, 0)
+        with Consumer(configs(kafka, "second", **{"group.id": "query"})) as reader:
+            assert reader.get_watermark_offsets(TopicPartition("orders", 0)) == (0, 4)
+            reader.assign([TopicPartition("orders", 0, 4)])
+            write(sim, 1)
+            assert reader.poll(PATIENCE_S).offset() == 4
+    assert not skipped(sim)
+
+
+def test_a_group_that_jumps_skips_what_only_another_group_has_read():
+    sim = shop()
+    for group, offset, count in ("billing", 0, 1), ("audit", 0, 4), ("billing", 3, 1):
+        with sim.consumer(group_id=group, max_poll_records=count) as reader:
+            reader.assign([("orders", 0)])
+            reader.seek(("orders", 0), offset)
+            assert len(reader.poll(1_000)) == count
+    assert skipped(sim) == 2
+
+
+@pytest.mark.parametrize("is_committed", [False, True], ids=["latest", "commit"])
+def test_a_reset_or_a_commit_skips_records_that_another_reader_has_fetched(is_committed):
+    sim = shop()
+    if is_committed:
+        sim.admin().alter_consumer_group_offsets("billing", {("orders", 0): 4})
     with sim.listen() as kafka:
         with Wire(kafka.bootstrap_servers, "audit") as wire:
             fetch(wire, 0)
-        with assigned(kafka, "till", "billing", start):
+        latest = {"group.id": "billing", "auto.offset.reset": "latest"}
+        with Consumer(configs(kafka, "till", **latest)) as reader:
+            reader.assign([TopicPartition("orders", 0)])
             wait(sim, lambda: any(event.node == "till" for event in sim.trace.of("position")))
     assert skipped(sim) == 4
 

@@ -24,6 +24,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
+from minikafka.engine.broker.member import Member
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.lab.experiments.findings.traffic import events_of
 from minikafka.node import MS
@@ -44,6 +45,9 @@ from minikafka.wire.topics import partitions_of
 STALE_METADATA = (
     "The program kept asking a former leader. aiokafka does so until its metadata is five minutes "
     "old; set metadata_max_age_ms=10_000 on the consumer."
+)
+SILENT_BROKER = (
+    " As on Apache Kafka, a consumer can stay with a paused or isolated broker for five minutes."
 )
 AUDIT: dict[str, Any] = {
     "client_id": "audit",
@@ -70,10 +74,15 @@ def obstacle(sim: Simulator) -> str:
     for process in sim.processes.values():
         if process.state not in ("running", "ended") or process.is_stopped:
             return f"The program {process.name} is not running."
-    for host in sim.cluster_hosts():
+    hosts = sim.cluster_hosts()
+    is_slow = any(
+        isinstance(it.node, Member) and not it.node.static.fast_failover_enable for it in hosts
+    )
+    hint = SILENT_BROKER * is_slow
+    for host in hosts:
         if host.is_paused or not host.alive:
-            return f"{host.name} is not running."
-    return "A link is still cut." if sim.network.held else failed_login(sim)
+            return f"{host.name} is not running.{hint * host.is_paused}"
+    return f"A link is still cut.{hint}" if sim.network.held else failed_login(sim)
 
 
 def failed_login(sim: Simulator) -> str:

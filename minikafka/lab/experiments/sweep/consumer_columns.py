@@ -96,7 +96,8 @@ class Group:
             began, ended = (account.history.time_of(changes[at].moment) for at in (0, -1))
             names = {change.who for change in changes if change.kind in ("revoke", "assign")}
             busy = {name for name, since, until in self.busy if since < ended and began < until}
-            if names if is_cooperative else names & busy:
+            is_late = any(change.kind == "slow" for change in changes)  # max.poll.interval.ms
+            if is_late or (names if is_cooperative else names & busy):
                 return True
         return False
 

@@ -114,6 +114,7 @@ class Surroundings:
         command, main = self._command, self._modules["__main__"]
         main.__file__ = str(command.file)
         os.environ.update(command.env)
+        _read_time_zone()
         first = command.module.partition(".")[0]
         self._sort_imports({first} if first else packages.imported_by(command.source))
         for name, stand_in in self._stand_ins.items():
@@ -273,8 +274,14 @@ class Surroundings:
             del environ[os.fsdecode(name)]
         for name, value in wanted.items() - present.items():
             environ[os.fsdecode(name)] = os.fsdecode(value)
-        if environ.get("TZ") != zone and sys.platform != "win32":
-            time.tzset()  # the C library remembers the zone, which Django sets
+        if environ.get("TZ") != zone:
+            _read_time_zone()
+
+
+def _read_time_zone() -> None:
+    """The C library remembers the zone, which a script may have of its own, as under Django."""
+    if sys.platform != "win32":
+        time.tzset()
 
 
 def _variables_in(environ: Mapping[str, str]) -> dict[Any, Any]:

@@ -12,11 +12,12 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Iterable
+from functools import cached_property
 from typing import Any, NamedTuple, TypedDict
 
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.history import ABSENT, Batch, Log, Partition
-from minikafka.simulator.account.reads import Read
+from minikafka.simulator.account.reads import Place, Read, by_record
 from minikafka.support.escaping import escaped
 from minikafka.trace import Call
 from minikafka.viz.views.offsets.cursors import Cursors
@@ -77,6 +78,7 @@ class Logs:
         readers = {name for partition in run.partitions for name in partition.positions}
         self.unrecorded = readers - self.settings.keys()  # the consumers of other libraries
         self.members = {who for each in run.account.groups.by_name.values() for who in each.states}
+        self.executors = self.unrecorded - self.members  # these assign their partitions themselves
         self.cursors = Cursors(run, self.unrecorded)
         self.reads: dict[tuple[Partition, str, str], list[Read]] = defaultdict(list)
         """The reads, by (partition, group, "") if a group has polled them, and otherwise by
@@ -84,6 +86,10 @@ class Logs:
         self._groups: dict[str, set[str]] = defaultdict(set)  # of the unrecorded consumers
         self._collect_reads_and_groups()
         self.unfinished = {each.read: each for each in unfinished_in(run.account)}
+
+    @cached_property
+    def reads_by_record(self) -> dict[Place, list[Read]]:
+        return by_record(self.run.account.reads.all)
 
     def _collect_reads_and_groups(self) -> None:
         for read in self.run.account.reads.all:

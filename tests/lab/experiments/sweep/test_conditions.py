@@ -162,3 +162,16 @@ def test_a_quorum_fetch_timeout_of_500_ms_or_less_causes_needless_elections(time
     sim.run(5_000)
     epoch = max(host.node.quorum.epoch for host in sim.cluster_hosts())
     assert epoch > 5 if timeout_ms <= 500 else epoch == 1
+
+
+@pytest.mark.parametrize(("is_fast", "has_note"), [(True, True), (False, False)])
+def test_a_note_says_if_a_client_has_left_a_silent_broker_sooner_than_javas(is_fast, has_note):
+    def shop(sim, acks):
+        sim.cluster(3, 1, default_replication_factor=3, fast_failover_enable=is_fast)
+        producer = sim.producer(acks=acks)
+        sim.arrivals(0.002, lambda: producer.send("orders", b"tea"))
+        sim.run(15_000)
+
+    acts = ["2 s: pause the leader of orders-0"]
+    rows = sweep(shop, {"acks": [1]}, seeds=1, acts=acts, workers=1)
+    assert any("request.timeout.ms" in note for note in rows.notes) == has_note

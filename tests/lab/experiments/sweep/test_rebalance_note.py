@@ -14,7 +14,9 @@ PROTOCOLS = {
 
 def billing(sim, protocol, work_ms, members, work_until_s):
     async def member(app):
-        consumer = app.consumer(group_id="billing", **PROTOCOLS[protocol])
+        consumer = app.consumer(
+            group_id="billing", max_poll_interval_ms=20_000, **PROTOCOLS[protocol]
+        )
         consumer.subscribe("orders")
         while True:
             await consumer.poll(2_000)
@@ -33,6 +35,7 @@ def billing(sim, protocol, work_ms, members, work_until_s):
         ("cooperative", 0, 2, 99, True),
         ("eager", 7_000, 2, 99, True),
         ("KIP-848", 7_000, 2, 99, True),
+        ("KIP-848", 99_000, 1, 99, True),  # it exceeds max.poll.interval.ms
         ("eager", 50, 2, 99, False),
         ("KIP-848", 50, 2, 99, False),
         ("eager", 7_000, 2, 15, False),  # it was busy only before the rebalance

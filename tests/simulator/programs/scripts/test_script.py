@@ -121,6 +121,7 @@ def test_a_scripts_time_zone_is_its_own(run):
     """
     before = time.tzname, time.localtime(0)
     assert notes_of(run(text)) == [7]
+    assert notes_of(run("notes.add(time.localtime(0).tm_hour)", env={"TZ": "ABC-5"})) == [5]
     assert (time.tzname, time.localtime(0)) == before
 
 
