@@ -49,6 +49,7 @@ class Shop:
             sim.process(partial(self.bill, reading, choose([0, 30])), name)
         sim.run_until(lambda: any(each.assignment() for each in self.consumers.values()))
         self.tick()
+        sim.trace.listeners.append(self.on_event)
         for broker in self.brokers:
             broker.turn = partial(self.look_after, broker.turn)
         sim.run(1_000)
@@ -120,6 +121,10 @@ class Shop:
     def look_after(self, turn):
         turn()
         self.look(0)
+
+    def on_event(self, _, event):
+        if event.kind == "position":  # a new owner's rewind need not send anything
+            self.sim.call_later(0, partial(self.look, 0))
 
     def tick(self):
         self.sim.call_later(1, self.tick)
