@@ -310,7 +310,7 @@ chart
 #
 # **How far to believe it:** all three points hold on Apache Kafka too. The table has the longest
 # wait until an order was read for the first time, as medians and ranges in seconds. A wait of 0.1
-# or 0.2 s is no pause, because a new producer needs that long to start.
+# s is no pause, because a new producer needs that long to start.
 #
 # | `slow_ms` | protocol | partition | simulator | Apache Kafka |
 # |--:|---|---|--:|--:|
@@ -320,9 +320,9 @@ chart
 # | 10,000 | cooperative | moves | 19.8 (19.7 to 20.0) | 19.9 (19.8 to 20.0) |
 # | 10,000 | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.5) |
 # | 10,000 | KIP-848 | moves | 2.8 (1.6 to 4.6) | 4.0 (1.0 to 6.0) |
-# | 0 | eager | moves | 0.0 (0.0 to 0.0) | 0.2 (0.1 to 0.5) |
-# | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 3.1 (3.0 to 3.3) |
-# | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 2.6 (1.3 to 5.8) |
+# | 0 | eager | moves | 0.0 (0.0 to 0.0) | 0.0 (0.0 to 0.1) |
+# | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 2.9 (2.8 to 3.0) |
+# | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 4.0 (0.7 to 5.2) |
 #
 # **Java's cooperative rebalance also repeats orders, and ours does not.** Java's consumer cannot
 # commit while it waits for the slow member, but it keeps reading. It then gives up the partition
