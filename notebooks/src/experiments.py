@@ -286,8 +286,14 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
 
 settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}
 rows = sweep(rebalance, settings, seeds=5, network="one region")
+
+# %% [markdown]
+# `rows.figure("longest wait, s")` would draw a box for each combination. But some results vary so
+# little that their boxes would be thin lines, so a second cell draws bars.
+
+# %%
 chart = rows.figure("longest wait, s", against="protocol", title="How long does the reading stop?")
-for curve in chart.data:  # protocols have no order, so replace each curve with bars
+for curve in chart.data:
     fill = {"color": curve.marker.color, "opacity": 0.5}
     spread = {"color": curve.marker.color, **curve.error_y.to_plotly_json()}
     chart.add_bar(x=curve.x, y=curve.y, name=curve.name, marker=fill, error_y=spread)

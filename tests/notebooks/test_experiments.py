@@ -20,6 +20,8 @@ TEXT = "".join(line for cell in CELLS if cell["cell_type"] == "markdown" for lin
 def run(story, old="", new=""):
     """Run the cell of this story alone, and return its variables. `chart` is its last line."""
     (code,) = (each for each in CODE if f"def {story}(" in each)
+    if story == "rebalance":  # the next cell draws its chart
+        code += f"\n{CODE[CODE.index(code) + 1]}"
     assert old in code
     statements, _, last = code.replace(old, new).rpartition("\n")
     exec(f"{statements}\nchart = {last}", names := {"__name__": "cell"})
