@@ -5,11 +5,16 @@
     python tools/soak.py --full          every case, and the seeds that the tests list: hours
     python tools/soak.py -k chaos        a selection; the other arguments are pytest's
 
-A *part* is a test file: one in tests/soak, or any other that has tests marked `soak`. Every part
-runs, and soak_lane.py shares the time between them. Each result is stored in build/soak at once, so
-the next run continues with the cases that have not passed, and with new seeds. A search that has
-failed repeats the failure's seeds instead. A change of a source file, an installed package or a
-MINIKAFKA_ variable starts the soak again. A test that skips, as for a missing tool, fails the run.
+The soak runs the files in tests/soak, and the tests marked `soak` in other files. Each file is
+called a *part*, and soak_lane.py divides the time between the parts. Every test runs at least once,
+and further cases run while time remains. A skipped test, as for a missing tool, fails the run.
+
+The final table shows how many cases were left out. The soak also prints the seeds that each search
+ran, and a command to reproduce each failure.
+
+Results are saved in build/soak as they arrive. The next run continues with the cases that have not
+passed, and uses new seeds, except that a failed search repeats its seeds until they pass. Changing
+a source file, an installed package or a MINIKAFKA_ variable starts the soak from the beginning.
 """
 
 from __future__ import annotations

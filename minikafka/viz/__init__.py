@@ -1,4 +1,4 @@
-"""Pictures of a run, drawn from its trace and from `statistics()`, never from private fields.
+"""Pictures of a run, drawn mostly from its trace, its files and `statistics()`.
 
     views/        the overview, and the nine views with one idea each; a folder for each
     instruments/  the detailed widgets, which a view opens with **more**; a folder for each
@@ -13,7 +13,8 @@
     twins.py      two settings under the same faults, over many seeds
 
 The pictures take logs, leaders and the fates of records from simulator/account/, so they agree. A
-picture reads the trace itself for the details that only it draws.
+picture reads the trace itself for the details that only it draws. Some views also read the configs
+and logs of live nodes, and `Cluster` reads the simulator's private `_hosts` and `_listener`.
 CONTRIBUTING.md has the recipe for adding a view, and LANGUAGE.md the visual conventions.
 
 This package imports quickly. The widgets need the `lab` extra and are imported on first use.
