@@ -212,7 +212,7 @@ class Store:
         return [self.get(f"connector-{name}") for name in self.names()]
 
     def all_offsets(self) -> list[tuple[Any, Any]]:
-        return [each for name in self.names() for each in self.offsets_of(name)]
+        return [stored for name in self.names() for stored in self.offsets_of(name)]
 
     def names(self) -> list[str]:
         keys = [key for key in self.configs if key.startswith("connector-")]

@@ -62,7 +62,7 @@ class Task:
 
     def details(self) -> str:
         """The `trace` of its status: the reason why it does not run, or else its warnings."""
-        return self.trace or "\n".join(f"warning: {each}" for each in self.warnings[:20])
+        return self.trace or "\n".join(f"warning: {warning}" for warning in self.warnings[:20])
 
     def __str__(self) -> str:
         return f"{self.name}-{self.number}"
@@ -120,7 +120,7 @@ class Loop:
 
     def __init__(self, task: Task, app: App) -> None:
         self.task, self.app, self.setup, self.store = task, app, task.setup, task.store
-        directories = [Path(each) for each in self.store.config.allowed_paths]
+        directories = [Path(path) for path in self.store.config.allowed_paths]
         offsets = self.store.offsets_of(task.name)
         share = task.number, self.setup.task_count
         self.context = Context(task.name, *share, offsets, directories, self.store.all_offsets)

@@ -92,7 +92,9 @@ class Worker:
         """The worker's name in statuses. By default, that of its process."""
         self.is_standalone = False
         """Whether the worker deletes all other connectors of its group when it starts."""
-        self._initial = {name: checked(name, each) for name, each in (connectors or {}).items()}
+        self._initial = {
+            name: checked(name, settings) for name, settings in (connectors or {}).items()
+        }
         for name, config in self._initial.items():
             try:
                 Setup(config, self.plugins, self.settings).check()
@@ -219,7 +221,7 @@ class Member:
     # --- slots ---
     async def _on_assign(self, partitions: list[Any]) -> None:
         self._group.pause(*partitions)
-        self._slots, self._renewed_ms = [each.partition for each in partitions], -inf
+        self._slots, self._renewed_ms = [tp.partition for tp in partitions], -inf
         self._maybe_renew_lease()
         self._start_and_stop()
 

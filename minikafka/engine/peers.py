@@ -11,18 +11,25 @@ therefore stand in for the network and respond immediately, late, or never.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Protocol, TypeVar
 
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.schema import Message
+from minikafka.wire.schema import R, RequestFor
 
-Answered = Callable[[int, Any], None]
+T = TypeVar("T")
+Answered = Callable[[int, T | KafkaError], None]
 """Called with `now` and the response body, or with a KafkaError."""
 
 
 class Peers(Protocol):
     def send(
-        self, now: int, node_id: int, body: Message, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
         """Send a request to a node, in the newest version that both support.
 
@@ -38,7 +45,13 @@ class Peers(Protocol):
 
 class _NoPeers:
     def send(
-        self, now: int, node_id: int, body: Message, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
         then(now, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has no peers"))
 

@@ -159,7 +159,7 @@ class Snapshot:
         longer: dict[Any, Sequence[int]] = {}
         for name, topic in self.topics.items():
             count = min(map(len, topic.replicas))
-            replicas = [each[:count] for each in topic.replicas]
+            replicas = [replicas[:count] for replicas in topic.replicas]
             new.append(NewTopic(name, configs=topic.configs, replicas=replicas))
             longer |= {(name, n): it for n, it in enumerate(topic.replicas) if len(it) > count}
         admin.create_topics(new)
@@ -226,8 +226,11 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
         for name, topic in found.items()
     }
     entries = admin.describe_configs([("broker", str(id)) for id in sorted(cluster.brokers)])
-    first, *others = (_values(each, BROKER_CONFIGS, True) for each in entries.values())
-    if all(any(it.documentation == NO_EFFECT for it in each.values()) for each in entries.values()):
+    first, *others = (_values(configs, BROKER_CONFIGS, True) for configs in entries.values())
+    if all(
+        any(it.documentation == NO_EFFECT for it in configs.values())
+        for configs in entries.values()
+    ):
         for configs in first, *others:  # minikafka reports this config only if it was set
             configs.setdefault(FAST_FAILOVER, "true")
     else:
@@ -277,9 +280,11 @@ def _notes(
     if apart := [node.id for node in nodes if not node.is_broker]:
         notes.append(f"the racks and configs of the controllers {apart}, which no broker reports")
     partitions = [partition for topic in topics for partition in topic.partitions]
-    if count := sum(len(each.in_sync_replicas) < len(each.replicas) for each in partitions):
+    if count := sum(
+        len(partition.in_sync_replicas) < len(partition.replicas) for partition in partitions
+    ):
         notes.append(f"that {count} partitions are under-replicated; the copy is healthy")
-    if count := sum(each.leader != each.replicas[0] for each in partitions):
+    if count := sum(partition.leader != partition.replicas[0] for partition in partitions):
         notes.append(
             f"the current leaders of {count} partitions; their first replicas lead the copy"
         )

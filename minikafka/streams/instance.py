@@ -128,7 +128,7 @@ class StreamsProgram:
         """A store's parts in all running instances of this Python process."""
         self.topology.require_queryable(name)
         return ReadOnlyStore(
-            lambda: [part for each in self._instances.values() for part in each.parts(name)]
+            lambda: [part for instance in self._instances.values() for part in instance.parts(name)]
         )
 
     def close(self) -> None:

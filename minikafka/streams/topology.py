@@ -180,7 +180,9 @@ class Topology:
         for number, part in enumerate(self.parts):
             lines.append(f"sub-topology {number}")
             for node in part:
-                sources = [node.reads.name] if node.reads else [each.name for each in node.parents]
+                sources = (
+                    [node.reads.name] if node.reads else [parent.name for parent in node.parents]
+                )
                 line = f"  {node.name} <- {', '.join(sources)}"
                 if node.writes:
                     line += f", writes {node.writes.name}"
@@ -192,5 +194,7 @@ class Topology:
 
 def _require_equal(facts: Mapping[str, object], what: str, advice: str) -> None:
     if len(set(facts.values())) > 1:
-        each = ", ".join(f"{name} has {fact}" for name, fact in facts.items())
-        raise StreamsError(f"inputs are not co-partitioned: their {what} differ ({each}); {advice}")
+        listed = ", ".join(f"{name} has {fact}" for name, fact in facts.items())
+        raise StreamsError(
+            f"inputs are not co-partitioned: their {what} differ ({listed}); {advice}"
+        )

@@ -24,7 +24,7 @@ These are not dataclasses, because importing all 477 would take 0.2 s. A small m
 from __future__ import annotations
 
 import struct as struct_module
-from typing import Any, ClassVar, Generic, TypeVar, dataclass_transform
+from typing import Any, ClassVar, Generic, Protocol, TypeVar, dataclass_transform
 
 from minikafka.support.loggers import hidden
 from minikafka.wire.compiler import (
@@ -34,11 +34,12 @@ from minikafka.wire.compiler import (
     compile_decoder,
     compile_encoder,
 )
-from minikafka.wire.errors import ErrorCode, MalformedFrame, UnsupportedVersion
+from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame, UnsupportedVersion
 from minikafka.wire.types import Field, Part, Versions, versions
 
 F = TypeVar("F")
 M = TypeVar("M", bound="Message")
+R = TypeVar("R", bound="Message", covariant=True)
 
 
 class _Declared(type):
@@ -133,7 +134,7 @@ class Message(Struct):
     REQUEST: ClassVar[type[Message]]
     """The request that this response belongs to."""
     RESPONSE: ClassVar[type[Message]]
-    """The response to this request."""
+    """The response to this request. A request that we send repeats this for `RequestFor`."""
     ENCODERS: ClassVar[dict[int, Encode]]
     DECODERS: ClassVar[dict[int, Decode]]
 
@@ -161,7 +162,29 @@ class Message(Struct):
         cls.DECODERS = _Compiled(cls, compile_decoder)
 
 
+class RequestFor(Protocol[R]):
+    """A request whose response is an `R`.
+
+    With this type, mypy checks that a callback takes the response that belongs to its request.
+    """
+
+    API_KEY: ClassVar[int]
+    NAME: ClassVar[str]
+    VERSIONS: ClassVar[Versions]
+
+    @property
+    def RESPONSE(self) -> type[R]: ...
+
+
 _range = versions  # `versions` is also the name of an option above
+
+
+def error_response(request: Message, error: KafkaError) -> Message:
+    """The response that rejects a request whose response has a top-level error code."""
+    fields = {"error_code": error.code, "error_message": error.message}
+    return request.RESPONSE(
+        **{name: value for name, value in fields.items() if hasattr(request.RESPONSE, name)}
+    )
 
 
 def encode(message: Message, version: int) -> list[Part]:

@@ -7,10 +7,12 @@ sample below covers the rest, so future messages can rely on it.
 import inspect
 import linecache
 from random import Random
+from typing import ClassVar, get_type_hints
 
 import pytest
 
 from minikafka.wire.errors import MalformedFrame, UnsupportedVersion
+from minikafka.wire.messages import API_KEYS, NODE_API_KEYS, REQUESTS
 from minikafka.wire.messages.fetch import (
     EpochEndOffset,
     FetchPartition,
@@ -334,3 +336,11 @@ def test_random_ids_are_of_version_4_and_never_begin_with_a_dash():
     assert {i[6] >> 4 for i in ids} == {4}
     assert {i[8] >> 6 for i in ids} == {2}
     assert random_uuid(Random(7)) == ids[0]
+
+
+def test_the_response_that_a_request_declares_for_mypy_is_its_real_one():
+    requests = [REQUESTS[key] for key in (*API_KEYS, *NODE_API_KEYS)]
+    declaring = [request for request in requests if "RESPONSE" in request.__annotations__]
+    assert FetchRequest in declaring
+    for request in declaring:
+        assert get_type_hints(request)["RESPONSE"] == ClassVar[type[request.RESPONSE]]

@@ -37,7 +37,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import starmap
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from minikafka.engine.admin import answers, groups, quorum
 from minikafka.engine.admin.answers import (
@@ -155,6 +155,7 @@ from minikafka.wire.messages.offset_delete import (
     OffsetDeleteRequestTopic,
 )
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
+from minikafka.wire.schema import R, RequestFor
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
@@ -162,6 +163,8 @@ if TYPE_CHECKING:
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
 UPGRADE, SAFE_DOWNGRADE = 1, 2  # upgrade types of UpdateFeatures
 INT16_MAX = (1 << 15) - 1
+Topic = TypeVar("Topic", bound="str | CreatableTopic | CreatePartitionsTopic")
+
 LAST_DELETE_WITH_NAMES = 5  # DeleteTopics 6 has a different format, for topic ids
 LAST_COMMIT_WITH_NAMES = 9  # OffsetCommit 10 also uses topic ids
 LAST_FETCH_OF_ONE_GROUP = 7  # OffsetFetch 8 takes several groups
@@ -585,16 +588,16 @@ class Admin(TransactionCalls, SecurityCalls):
 
     async def _change(
         self,
-        topics: list[Any],
-        request: Callable[[list[Any]], Any],
-        results: Callable[[Any], list[Any]],
+        topics: list[Topic],
+        request: Callable[[list[Topic]], RequestFor[R]],
+        results: Callable[[R], list[answers.Changed]],
         at_most: int | None = None,
-    ) -> list[Any]:
+    ) -> list[answers.Changed]:
         """Ask the controller to change topics. Returns the result for each topic.
 
         Only throttled topics are retried (KIP-599).
         """
-        done: list[Any] = []
+        done: list[answers.Changed] = []
         names = {_name_of(topic) for topic in topics}
         with self._quietly() as now:
             deadline = self._deadline(now)
@@ -609,7 +612,9 @@ class Admin(TransactionCalls, SecurityCalls):
                 )
             outcomes = await self._ask(call)
             done += [topic for topic in outcomes if topic.error_code != answers.THROTTLED]
-            names = {topic.name for topic in outcomes if topic.error_code == answers.THROTTLED}
+            names = {
+                topic.name or "" for topic in outcomes if topic.error_code == answers.THROTTLED
+            }
             if not names:
                 answers.check_all(done)
                 return done
@@ -622,5 +627,5 @@ class Admin(TransactionCalls, SecurityCalls):
 
 
 # --- making requests -------------------------------------------------------------------------
-def _name_of(topic: Any) -> str:
-    return topic if isinstance(topic, str) else str(topic.name)
+def _name_of(topic: Topic) -> str:
+    return topic if isinstance(topic, str) else topic.name

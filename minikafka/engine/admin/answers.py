@@ -5,12 +5,25 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.config import ConfigType
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.alter_client_quotas import AlterClientQuotasResponse
+    from minikafka.wire.messages.create_partitions import CreatePartitionsTopicResult
+    from minikafka.wire.messages.create_topics import CreatableTopicResult
+    from minikafka.wire.messages.delete_records import DeleteRecordsResponse
+    from minikafka.wire.messages.delete_topics import DeletableTopicResult
+    from minikafka.wire.messages.describe_client_quotas import DescribeClientQuotasResponse
+    from minikafka.wire.messages.describe_cluster import DescribeClusterResponse
+    from minikafka.wire.messages.describe_configs import DescribeConfigsResponse
+    from minikafka.wire.messages.describe_log_dirs import DescribeLogDirsResponse
+    from minikafka.wire.messages.incremental_alter_configs import IncrementalAlterConfigsResponse
+    from minikafka.wire.messages.metadata import MetadataResponse, MetadataResponseTopic
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,10 +135,14 @@ def _check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
+Changed = TypeVar(
+    "Changed", bound="CreatableTopicResult | DeletableTopicResult | CreatePartitionsTopicResult"
+)
+
 THROTTLED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
 
-def changed(results: list[Any]) -> list[Any]:
+def changed(results: list[Changed]) -> list[Changed]:
     """The result for each topic. Raises temporary errors that affect the whole request."""
     codes = {topic.error_code for topic in results}
     if ErrorCode.NOT_CONTROLLER in codes or codes == {THROTTLED}:
@@ -133,12 +150,12 @@ def changed(results: list[Any]) -> list[Any]:
     return results
 
 
-def check_all(results: list[Any]) -> None:
+def check_all(results: list[Changed]) -> None:
     for topic in results:
         _check(f"topic {topic.name}", topic.error_code, topic.error_message)
 
 
-def created(topic: Any) -> CreatedTopic:
+def created(topic: CreatableTopicResult) -> CreatedTopic:
     return CreatedTopic(
         topic.name,
         uuid_text(topic.topic_id),
@@ -148,7 +165,7 @@ def created(topic: Any) -> CreatedTopic:
     )
 
 
-def trimmed(response: Any) -> dict[TopicPartition, int]:
+def trimmed(response: DeleteRecordsResponse) -> dict[TopicPartition, int]:
     start_offsets = {}
     for topic in response.topics:
         for partition in topic.partitions:
@@ -158,7 +175,7 @@ def trimmed(response: Any) -> dict[TopicPartition, int]:
     return start_offsets
 
 
-def cluster(response: Any) -> ClusterDescription:
+def cluster(response: DescribeClusterResponse) -> ClusterDescription:
     _check("cluster", response.error_code, response.error_message)
     return ClusterDescription(
         response.cluster_id,
@@ -168,7 +185,7 @@ def cluster(response: Any) -> ClusterDescription:
     )
 
 
-def log_dirs(broker: int, response: Any) -> list[LogDirDescription]:
+def log_dirs(broker: int, response: DescribeLogDirsResponse) -> list[LogDirDescription]:
     _check(f"broker {broker}", response.error_code)
     for each in response.results:
         _check(f"{each.log_dir} of broker {broker}", each.error_code)
@@ -188,21 +205,21 @@ def log_dirs(broker: int, response: Any) -> list[LogDirDescription]:
     ]
 
 
-def altered(response: Any) -> None:
+def altered(response: IncrementalAlterConfigsResponse) -> None:
     for each in response.responses:
         _check(each.resource_name or "all brokers", each.error_code, each.error_message)
 
 
-def described(response: Any) -> dict[str, TopicDescription]:
+def described(response: MetadataResponse) -> dict[str, TopicDescription]:
     for topic in response.topics:
         _check(f"topic {topic.name}", topic.error_code)
-    return {topic.name: _description(topic) for topic in response.topics}
+    return {topic.name or "": _description(topic) for topic in response.topics}
 
 
-def _description(topic: Any) -> TopicDescription:
-    partitions = sorted(topic.partitions, key=lambda partition: int(partition.partition_index))
+def _description(topic: MetadataResponseTopic) -> TopicDescription:
+    partitions = sorted(topic.partitions, key=lambda partition: partition.partition_index)
     return TopicDescription(
-        topic.name,
+        topic.name or "",
         uuid_text(topic.topic_id),
         topic.is_internal,
         tuple(
@@ -219,7 +236,7 @@ def _description(topic: Any) -> TopicDescription:
     )
 
 
-def configs(response: Any) -> dict[str, ConfigEntry]:
+def configs(response: DescribeConfigsResponse) -> dict[str, ConfigEntry]:
     (result,) = response.results
     _check(result.resource_name, result.error_code, result.error_message)
     return {
@@ -238,18 +255,18 @@ def configs(response: Any) -> dict[str, ConfigEntry]:
     }
 
 
-def quotas(response: Any) -> list[Quotas]:
+def quotas(response: DescribeClientQuotasResponse) -> list[Quotas]:
     _check("quotas", response.error_code, response.error_message)
     return [
         Quotas(
             {each.entity_type: each.entity_name for each in entry.entity},
             {value.key: value.value for value in entry.values},
         )
-        for entry in response.entries
+        for entry in response.entries or ()
     ]
 
 
-def quotas_altered(response: Any) -> None:
+def quotas_altered(response: AlterClientQuotasResponse) -> None:
     for entry in response.entries:
         named = ", ".join(f"{each.entity_type} {each.entity_name}" for each in entry.entity)
         _check(named or "quotas", entry.error_code, entry.error_message)

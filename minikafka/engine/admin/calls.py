@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from minikafka.engine.admin.machine import AdminConfig, AdminNode, Place
 from minikafka.engine.client.facade import Facade
 from minikafka.node import MS
+from minikafka.wire.schema import R, RequestFor
 
 T = TypeVar("T")
 
@@ -29,8 +30,8 @@ class Calls(Facade):
     async def _call(
         self,
         broker: Place,
-        body: Any,
-        read: Callable[[Any], T],
+        body: RequestFor[R],
+        read: Callable[[R], T],
         topics: Iterable[str] = (),
         at_most: int | None = None,
     ) -> T:
@@ -38,7 +39,7 @@ class Calls(Facade):
 
     async def _call_all(
         self,
-        requests: Iterable[tuple[Place, Any, Callable[[Any], T], Iterable[str]]],
+        requests: Iterable[tuple[Place, RequestFor[R], Callable[[R], T], Iterable[str]]],
         at_most: int | None = None,
     ) -> list[T]:
         """Run several calls concurrently. Raises the first error after all have finished."""

@@ -20,11 +20,21 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages import consumer_group_describe
+    from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescribeResponse
+    from minikafka.wire.messages.delete_groups import DeleteGroupsResponse
+    from minikafka.wire.messages.describe_groups import DescribedGroupMember, DescribeGroupsResponse
+    from minikafka.wire.messages.list_groups import ListGroupsResponse
+    from minikafka.wire.messages.offset_commit import OffsetCommitResponse
+    from minikafka.wire.messages.offset_delete import OffsetDeleteResponse
+    from minikafka.wire.messages.offset_fetch import OffsetFetchResponse, OffsetFetchResponseGroup
 
 V = TypeVar("V")
 
@@ -88,7 +98,7 @@ def check(group: str, error_code: int, why: str | None = None) -> None:
     raise KafkaError(code, f"group {group}: {why or code.description}")
 
 
-def listed(response: Any) -> list[GroupListing]:
+def listed(response: ListGroupsResponse) -> list[GroupListing]:
     """The consumer groups that a broker coordinates.
 
     A group without a protocol type has never had members, and only stores committed offsets.
@@ -102,7 +112,7 @@ def listed(response: Any) -> list[GroupListing]:
     ]
 
 
-def described_classic(response: Any) -> ConsumerGroupDescription | None:
+def described_classic(response: DescribeGroupsResponse) -> ConsumerGroupDescription | None:
     """None if there is no such classic group. Versions before 6 report that as "Dead"."""
     (group,) = response.groups
     if group.error_code == ErrorCode.GROUP_ID_NOT_FOUND or group.group_state == "Dead":
@@ -126,7 +136,7 @@ def described_classic(response: Any) -> ConsumerGroupDescription | None:
     )
 
 
-def described(response: Any) -> ConsumerGroupDescription:
+def described(response: ConsumerGroupDescribeResponse) -> ConsumerGroupDescription:
     """A group that uses the consumer protocol."""
     (group,) = response.groups
     check(group.group_id, group.error_code, group.error_message)
@@ -154,14 +164,16 @@ def described(response: Any) -> ConsumerGroupDescription:
     )
 
 
-def _partitions(assignment: Any) -> tuple[TopicPartition, ...]:
+def _partitions(assignment: consumer_group_describe.Assignment) -> tuple[TopicPartition, ...]:
     topics = assignment.topic_partitions
     return tuple(
         sorted(TopicPartition(t.topic_name, index) for t in topics for index in t.partitions)
     )
 
 
-def committed(group: str, response: Any) -> dict[TopicPartition, OffsetAndMetadata]:
+def committed(
+    group: str, response: OffsetFetchResponse | OffsetFetchResponseGroup
+) -> dict[TopicPartition, OffsetAndMetadata]:
     """A group's committed offsets. In the response, -1 means no offset."""
     check(group, response.error_code)
     offsets = {}
@@ -177,7 +189,7 @@ def committed(group: str, response: Any) -> dict[TopicPartition, OffsetAndMetada
     return offsets
 
 
-def changed(group: str, response: Any) -> None:
+def changed(group: str, response: OffsetCommitResponse | OffsetDeleteResponse) -> None:
     """Raise KafkaError unless every partition of an OffsetCommit or OffsetDelete was accepted."""
     check(group, getattr(response, "error_code", ErrorCode.NONE))
     for topic in response.topics:
@@ -189,7 +201,7 @@ def changed(group: str, response: Any) -> None:
             check(group, code, f"{tp}: {code.description}")
 
 
-def deleted(response: Any) -> None:
+def deleted(response: DeleteGroupsResponse) -> None:
     (result,) = response.results
     check(result.group_id, result.error_code)
 
@@ -202,7 +214,7 @@ def by_topic(partitions: Mapping[TopicPartition, V]) -> dict[str, dict[int, V]]:
     return topics
 
 
-def _assigned(member: Any) -> tuple[TopicPartition, ...]:
+def _assigned(member: DescribedGroupMember) -> tuple[TopicPartition, ...]:
     """A member's partitions. Empty while the group is rebalancing."""
     data = bytes(member.member_assignment)
     if not data:

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from copy import copy
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.config import AdminConfig as AdminConfig
@@ -32,7 +32,8 @@ from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import CreateTopicsRequest
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
-from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
+from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
+from minikafka.wire.schema import R, RequestFor
 
 T = TypeVar("T")
 
@@ -73,7 +74,7 @@ Place = int | TopicPartition | Group | TransactionalId
 """Where a request goes: a broker id, ANY_BROKER, CONTROLLER, a leader or a coordinator."""
 
 
-class _Task:
+class _Task(Generic[R, T]):
     """A request that is retried until it has a result or times out."""
 
     __slots__ = (
@@ -95,8 +96,8 @@ class _Task:
     def __init__(
         self,
         broker: Place,
-        body: Any,
-        read: Callable[[Any], Any],
+        body: RequestFor[R],
+        read: Callable[[R], T],
         deadline: int,
         at_most: int | None,
     ) -> None:
@@ -106,7 +107,7 @@ class _Task:
         self.read = read  # converts the response, or raises KafkaError
         self.deadline = deadline
         self.at_most = at_most
-        self.result: Pending[Any] = Pending()
+        self.result: Pending[T] = Pending()
         self.is_in_flight = False
         self.attempts = 0
         self.retry_at = 0
@@ -121,7 +122,7 @@ class AdminNode(ClientNode):
     def __init__(self, config: AdminConfig) -> None:
         super().__init__(config)
         self.allow_auto_topic_creation = False
-        self._tasks: list[_Task] = []
+        self._tasks: list[_Task[Any, Any]] = []
         self._new_until: dict[str, int] = {}  # topics that this client has just created
         self.connections.on_refused = self._on_refused
 
@@ -134,8 +135,8 @@ class AdminNode(ClientNode):
     def add(
         self,
         broker: Place,
-        body: Any,
-        read: Callable[[Any], T],
+        body: RequestFor[R],
+        read: Callable[[R], T],
         deadline: int,
         at_most: int | None = None,
         topics: Iterable[str] = (),
@@ -168,7 +169,7 @@ class AdminNode(ClientNode):
             if not task.is_in_flight:
                 self._maybe_send(now, task)
 
-    def _maybe_send(self, now: int, task: _Task) -> None:
+    def _maybe_send(self, now: int, task: _Task[R, T]) -> None:
         if task.retry_at > now:
             self.wake_at(task.retry_at)
             return
@@ -178,7 +179,7 @@ class AdminNode(ClientNode):
             body = _for_old_brokers(task.body, connection)
             self.send(now, connection, body, partial(self._on_task_response, task), task.at_most)
 
-    def _connection_for(self, now: int, task: _Task) -> Connection | None:
+    def _connection_for(self, now: int, task: _Task[R, T]) -> Connection | None:
         """The connection for a task, or None if it is not ready or the task has failed."""
         if task.broker == ANY_BROKER:
             return self.any_ready(now, task.attempts)
@@ -205,7 +206,7 @@ class AdminNode(ClientNode):
                 return None
         return self.ready(now, broker)
 
-    def _on_unknown_broker(self, task: _Task) -> None:
+    def _on_unknown_broker(self, task: _Task[R, T]) -> None:
         """The broker is unknown. Fail the task if fresh metadata does not list it either."""
         if self.metadata.updates == task.known_updates:
             self.metadata.request_update()
@@ -215,7 +216,7 @@ class AdminNode(ClientNode):
         self._finish(task, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
 
     def _coordinator_connection(
-        self, now: int, task: _Task, key: Group | TransactionalId
+        self, now: int, task: _Task[R, T], key: Group | TransactionalId
     ) -> Connection | None:
         """Like `_connection_for`, but looks up an unreachable coordinator again, as it may be gone.
 
@@ -233,7 +234,9 @@ class AdminNode(ClientNode):
             self.send(now, any_broker, body, then, LAST_WITH_ONE_KEY)
         return None
 
-    def _found_coordinator(self, task: _Task, key: str, now: int, response: Any) -> None:
+    def _found_coordinator(
+        self, task: _Task[R, T], key: str, now: int, response: FindCoordinatorResponse | KafkaError
+    ) -> None:
         task.is_in_flight = False
         if task.result.done:
             return
@@ -248,7 +251,7 @@ class AdminNode(ClientNode):
             task.coordinator = response.node_id
             task.known_updates = self.metadata.updates
 
-    def _on_task_response(self, task: _Task, now: int, response: Any) -> None:
+    def _on_task_response(self, task: _Task[R, T], now: int, response: R | KafkaError) -> None:
         task.is_in_flight = False
         if task.result.done:
             return
@@ -262,7 +265,7 @@ class AdminNode(ClientNode):
             self._remove(task)
             task.result.succeed(value)
 
-    def _on_error(self, now: int, task: _Task, error: KafkaError) -> None:
+    def _on_error(self, now: int, task: _Task[R, T], error: KafkaError) -> None:
         is_new = any(self._new_until.get(topic, 0) > now for topic in task.topics)
         if error.code in FINAL_ERRORS and not (error.code is NO_SUCH_TOPIC and is_new):
             self._finish(task, error)
@@ -277,17 +280,17 @@ class AdminNode(ClientNode):
         else:
             self._finish(task, error)
 
-    def _finish(self, task: _Task, error: KafkaError) -> None:
+    def _finish(self, task: _Task[R, T], error: KafkaError) -> None:
         self._remove(task)
         task.result.fail(error)
 
-    def _remove(self, task: _Task) -> None:
+    def _remove(self, task: _Task[R, T]) -> None:
         self._tasks.remove(task)
         for topic in task.topics.difference(*(other.topics for other in self._tasks)):
             self.metadata.forget(topic)
 
 
-def _for_old_brokers(body: Any, connection: Connection) -> Any:
+def _for_old_brokers(body: RequestFor[R], connection: Connection) -> RequestFor[Any]:
     """Replace -1 with one partition or one replica, for brokers that do not accept -1.
 
     Do not ask for fenced brokers if the broker cannot list them.

@@ -3,11 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Protocol
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.alter_partition_reassignments import (
+        AlterPartitionReassignmentsResponse,
+    )
+    from minikafka.wire.messages.api_versions import ApiVersionsResponse
+    from minikafka.wire.messages.describe_quorum import DescribeQuorumResponse
+    from minikafka.wire.messages.elect_leaders import ElectLeadersResponse
+    from minikafka.wire.messages.list_partition_reassignments import (
+        ListPartitionReassignmentsResponse,
+    )
+    from minikafka.wire.messages.update_features import UpdateFeaturesResponse
 
 METADATA_TOPIC = "__cluster_metadata"
 
@@ -47,23 +59,30 @@ def check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
-def succeeded(what: str, response: Any) -> None:
+class Outcome(Protocol):
+    """A response, or a part of one, that has an error code and a message."""
+
+    error_code: int
+    error_message: str | None
+
+
+def succeeded(what: str, response: Outcome) -> None:
     check(what, response.error_code, response.error_message)
 
 
-def features(response: Any) -> dict[str, int]:
+def features(response: ApiVersionsResponse) -> dict[str, int]:
     check("features", response.error_code)
     levels = {each.name: 0 for each in response.supported_features}
     return levels | {each.name: each.max_version_level for each in response.finalized_features}
 
 
-def features_updated(response: Any) -> None:
+def features_updated(response: UpdateFeaturesResponse) -> None:
     succeeded("features", response)
     for each in response.results:  # only old brokers report errors per feature
         succeeded(each.feature, each)
 
 
-def described(response: Any) -> QuorumDescription:
+def described(response: DescribeQuorumResponse) -> QuorumDescription:
     check("quorum", response.error_code, response.error_message)
     ((found,),) = (topic.partitions for topic in response.topics)
     check("quorum", found.error_code, found.error_message)
@@ -81,7 +100,7 @@ def described(response: Any) -> QuorumDescription:
     )
 
 
-def elected(response: Any) -> list[TopicPartition]:
+def elected(response: ElectLeadersResponse) -> list[TopicPartition]:
     """The partitions whose leader has changed. The others needed no election."""
     check("election", response.error_code)
     done = []
@@ -94,7 +113,7 @@ def elected(response: Any) -> list[TopicPartition]:
     return done
 
 
-def reassigned(response: Any) -> None:
+def reassigned(response: AlterPartitionReassignmentsResponse) -> None:
     check("reassignment", response.error_code, response.error_message)
     for topic in response.responses:
         for each in topic.partitions:
@@ -102,7 +121,9 @@ def reassigned(response: Any) -> None:
             check(str(tp), each.error_code, each.error_message)
 
 
-def reassignments(response: Any) -> dict[TopicPartition, Reassignment]:
+def reassignments(
+    response: ListPartitionReassignmentsResponse,
+) -> dict[TopicPartition, Reassignment]:
     check("reassignments", response.error_code, response.error_message)
     return {
         TopicPartition(topic.name, each.partition_index): Reassignment(

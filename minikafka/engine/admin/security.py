@@ -16,12 +16,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from minikafka.engine.admin.arguments import strings
 from minikafka.engine.admin.calls import Calls
 from minikafka.engine.admin.machine import ANY_BROKER, CONTROLLER
-from minikafka.engine.admin.quorum import succeeded
+from minikafka.engine.admin.quorum import Outcome, succeeded
 from minikafka.engine.client.arguments import several, whole_number
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.security.acls import (
@@ -38,6 +38,23 @@ from minikafka.engine.security.scram import (
     salted_password,
 )
 from minikafka.wire import messages
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.alter_user_scram_credentials import (
+        AlterUserScramCredentialsResponse,
+    )
+    from minikafka.wire.messages.delete_acls import DeleteAclsMatchingAcl, DeleteAclsResponse
+    from minikafka.wire.messages.describe_acls import (
+        AclDescription,
+        DescribeAclsResource,
+        DescribeAclsResponse,
+    )
+    from minikafka.wire.messages.describe_user_scram_credentials import (
+        DescribeUserScramCredentialsResponse,
+        DescribeUserScramCredentialsResult,
+    )
+
+Result = TypeVar("Result", bound=Outcome)
 
 SALT_BYTES = 24
 
@@ -154,9 +171,12 @@ class SecurityCalls(Calls):
         Without `users`, all are listed. An unknown user raises RESOURCE_NOT_FOUND.
         """
 
-        def read(response: Any) -> list[Any]:
+        def read(
+            response: DescribeUserScramCredentialsResponse,
+        ) -> list[DescribeUserScramCredentialsResult]:
             succeeded("users", response)
-            return _users(response)
+            _users(response)
+            return response.results
 
         api = messages.describe_user_scram_credentials
         # An empty list means all. With null, Apache Kafka never answers a user without the right.
@@ -204,29 +224,40 @@ def _fields(acl: Acl) -> tuple[Any, ...]:
     return kind, acl.name, pattern, acl.principal, acl.host, operation, permission
 
 
-def _acl(resource: Any, entry: Any) -> Acl:
-    what = resource.resource_type, resource.resource_name, resource.pattern_type
-    return Acl(entry.principal, entry.operation, *what, entry.permission_type, entry.host)
+def _acl(
+    resource: DescribeAclsResource | DeleteAclsMatchingAcl,
+    entry: AclDescription | DeleteAclsMatchingAcl,
+) -> Acl:
+    return Acl(
+        entry.principal,
+        _term("operation", entry.operation).name,
+        _term("resource_type", resource.resource_type).name,
+        resource.resource_name,
+        _term("pattern", resource.pattern_type).name,
+        _term("permission", entry.permission_type).name,
+        entry.host,
+    )
 
 
-def _all(results: list[Any]) -> list[Any]:
+def _all(results: list[Result]) -> list[Result]:
     """Raise the first error among the results."""
     for each in results:
         succeeded("ACLs", each)
     return results
 
 
-def _described(response: Any) -> list[Acl]:
+def _described(response: DescribeAclsResponse) -> list[Acl]:
     succeeded("ACLs", response)
     return sorted(_acl(each, entry) for each in response.resources for entry in each.acls)
 
 
-def _deleted(response: Any) -> list[Acl]:
+def _deleted(response: DeleteAclsResponse) -> list[Acl]:
     found = [acl for each in _all(response.filter_results) for acl in _all(each.matching_acls)]
     return sorted({_acl(each, each) for each in found})
 
 
-def _users(response: Any) -> list[Any]:
+def _users(
+    response: DescribeUserScramCredentialsResponse | AlterUserScramCredentialsResponse,
+) -> None:
     for each in response.results:
         succeeded(f"user {each.user}", each)
-    return list(response.results)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.engine.admin import answers
 from minikafka.engine.admin.arguments import strings
@@ -29,6 +29,12 @@ from minikafka.engine.client.arguments import (
 from minikafka.engine.client.waiting import waits
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.describe_producers import DescribeProducersResponse
+    from minikafka.wire.messages.describe_transactions import DescribeTransactionsResponse
+    from minikafka.wire.messages.list_transactions import ListTransactionsResponse
+    from minikafka.wire.messages.write_txn_markers import WriteTxnMarkersResponse
 
 
 class TransactionListing(NamedTuple):
@@ -78,7 +84,10 @@ class TransactionCalls(Calls):
         """
         body = messages.list_transactions.ListTransactionsRequest(
             strings("states", "a state", states),
-            [_producer_id(each) for each in several("producer_ids", producer_ids, int)],
+            [
+                _producer_id(producer_id)
+                for producer_id in several("producer_ids", producer_ids, int)
+            ],
         )
         if older_than_ms is not None:
             body.duration_filter = whole_number("older_than_ms", older_than_ms, INT64_MAX)
@@ -87,17 +96,18 @@ class TransactionCalls(Calls):
         describe = messages.describe_cluster.DescribeClusterRequest()
         brokers = (await self._call(ANY_BROKER, describe, answers.cluster)).brokers
         found = await self._call_all((id, body, _listed, ()) for id in brokers)
-        return {each.transactional_id: each for listed in found for each in listed}
+        return {listing.transactional_id: listing for listed in found for listing in listed}
 
     @waits
     async def describe_transactions(
         self, transactional_ids: Iterable[str]
     ) -> dict[str, TransactionDescription]:
         """Return the state of each transactional id, and the partitions in its transaction."""
-        request = messages.describe_transactions.DescribeTransactionsRequest
+        api = messages.describe_transactions
         ids = strings("transactional_ids", "a transactional id", transactional_ids)
         found = await self._call_all(
-            (TransactionalId(id), request([id]), _described, ()) for id in ids
+            (TransactionalId(id), api.DescribeTransactionsRequest([id]), _described, ())
+            for id in ids
         )
         return dict(zip(ids, found, strict=True))
 
@@ -146,27 +156,29 @@ def _producer_id(given: object) -> int:
     return whole_number("a producer id", given, INT64_MAX)
 
 
-def _check(subject: object, result: Any) -> None:
-    if result.error_code != ErrorCode.NONE:
-        code = ErrorCode.of(result.error_code)
+def _check(subject: object, error_code: int) -> None:
+    if error_code != ErrorCode.NONE:
+        code = ErrorCode.of(error_code)
         raise KafkaError(code, f"{subject}: {code.description}")
 
 
-def _listed(response: Any) -> list[TransactionListing]:
-    _check("cannot list transactions", response)
+def _listed(response: ListTransactionsResponse) -> list[TransactionListing]:
+    _check("cannot list transactions", response.error_code)
     if unknown := response.unknown_state_filters:
         why = f"there is no state {unknown[0]!r}; states have names such as 'Ongoing'"
         raise KafkaError(ErrorCode.INVALID_REQUEST, why)
     return [
-        TransactionListing(each.transactional_id, each.transaction_state, each.producer_id)
-        for each in response.transaction_states
+        TransactionListing(state.transactional_id, state.transaction_state, state.producer_id)
+        for state in response.transaction_states
     ]
 
 
-def _described(response: Any) -> TransactionDescription:
+def _described(response: DescribeTransactionsResponse) -> TransactionDescription:
     (found,) = response.transaction_states
-    _check(found.transactional_id, found)
-    partitions = (TopicPartition(each.topic, n) for each in found.topics for n in each.partitions)
+    _check(found.transactional_id, found.error_code)
+    partitions = (
+        TopicPartition(topic.topic, n) for topic in found.topics for n in topic.partitions
+    )
     return TransactionDescription(
         found.transactional_id,
         found.transaction_state,
@@ -178,21 +190,21 @@ def _described(response: Any) -> TransactionDescription:
     )
 
 
-def _producers(tp: TopicPartition, response: Any) -> list[ProducerState]:
+def _producers(tp: TopicPartition, response: DescribeProducersResponse) -> list[ProducerState]:
     (found,) = response.topics[0].partitions
-    _check(tp, found)
+    _check(tp, found.error_code)
     return [
         ProducerState(
-            each.producer_id,
-            each.producer_epoch,
-            each.last_sequence,
-            each.last_timestamp,
-            each.coordinator_epoch,
-            None if each.current_txn_start_offset < 0 else each.current_txn_start_offset,
+            producer.producer_id,
+            producer.producer_epoch,
+            producer.last_sequence,
+            producer.last_timestamp,
+            producer.coordinator_epoch,
+            None if producer.current_txn_start_offset < 0 else producer.current_txn_start_offset,
         )
-        for each in found.active_producers
+        for producer in found.active_producers
     ]
 
 
-def _aborted(tp: TopicPartition, response: Any) -> None:
-    _check(tp, response.markers[0].topics[0].partitions[0])
+def _aborted(tp: TopicPartition, response: WriteTxnMarkersResponse) -> None:
+    _check(tp, response.markers[0].topics[0].partitions[0].error_code)

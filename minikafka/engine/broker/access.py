@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from minikafka.engine.broker.api_table import APIS
 from minikafka.engine.broker.needs import CLUSTER, CONFIGURED, GROUP, TOPIC, TRANSACTION, Need
@@ -32,6 +32,7 @@ from minikafka.engine.security.acls import CLUSTER_NAME, Operation, ResourceType
 from minikafka.engine.security.authorizer import LONGEST_NAME, Authorizer
 from minikafka.node import MS, Channel, Closed, Request
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.schema import Message, Struct
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
@@ -62,6 +63,8 @@ KEYS = (NAMES, INDEXES, ("topic_id",), ("resource_type",), ("producer_id",), ("e
 CODES = ("error_code", "partition_error_code")
 MISSING = ("base_offset", "low_watermark", "high_watermark", "producer_epoch")
 """These are -1 in a refusal, although their default is 0."""
+
+S = TypeVar("S", bound=Struct)
 
 
 class Access:
@@ -132,11 +135,11 @@ class Access:
 
     def operations(self, request: Request, kind: ResourceType, name: str) -> int:
         """The allowed operations, as bits. Those of the cluster are secret without DESCRIBE."""
-        every = [Operation[each] for each in OPERATIONS[kind]]
-        allowed = [each for each in every if self.allows(request, each, kind, name)]
+        every = [Operation[operation_name] for operation_name in OPERATIONS[kind]]
+        allowed = [operation for operation in every if self.allows(request, operation, kind, name)]
         if kind == CLUSTER and Operation.DESCRIBE not in allowed:
             return 0
-        return sum(1 << each for each in allowed)
+        return sum(1 << operation for operation in allowed)
 
     # --- the way in, and the way out ---
     def admit(self, now: int, request: Request) -> Request | None:
@@ -212,13 +215,13 @@ class Access:
         topic = self.broker.image.topics_by_id.get(entry.topic_id)
         return kind, None if topic is None else topic.name
 
-    def _respond(self, now: int, request: Request, response: Any) -> None:
+    def _respond(self, now: int, request: Request, response: Message | None) -> None:
         if getattr(request.body, "acks", None) == 0:
             self._split.setdefault(request.channel, (request, []))
             response = None
         self.broker.respond(now, request, response)
 
-    def complete(self, request: Request, response: Any) -> Request:
+    def complete(self, request: Request, response: Message | None) -> Request:
         """Add the refused entries to a response, and hide others. Returns the original request."""
         for need in APIS[request.body.API_KEY].needs or ():
             if need.scope == "shown":
@@ -238,9 +241,9 @@ class Access:
         if need.or_cluster and self.allows(request, need.or_cluster, CLUSTER, CLUSTER_NAME):
             return entries
         return [
-            each
-            for each in entries
-            if self.allows(request, need.operation, *self._resource(each, need.kind, 0))
+            entry
+            for entry in entries
+            if self.allows(request, need.operation, *self._resource(entry, need.kind, 0))
         ]
 
     def forget(self, channel: Channel) -> None:
@@ -248,12 +251,13 @@ class Access:
         self._split.pop(channel, None)
 
 
-def refusal(request: Request, error: KafkaError) -> Any:
+def refusal(request: Request, error: KafkaError) -> Message:
     """The response that refuses a whole request."""
-    body, response = request.body, request.body.RESPONSE()
+    body = request.body
+    response: Message = body.RESPONSE()
     match body.NAME:
         case "AlterReplicaLogDirs":  # the response does not group the topics by directory
-            entries = [topic for each in body.dirs for topic in each.topics]
+            entries = [topic for directory in body.dirs for topic in directory.topics]
         case "DescribeLogDirs":  # in old versions, an empty response is the refusal
             entries = []
         case _:
@@ -261,13 +265,13 @@ def refusal(request: Request, error: KafkaError) -> Any:
     return _refuse(response, entries, error, request.version)
 
 
-def _refuse(result: Any, entries: list[Any], error: KafkaError, version: int) -> Any:
+def _refuse(result: S, entries: list[Any], error: KafkaError, version: int) -> S:
     """Set the error in a result or, if it has no field for that, in a result for each entry."""
     cls = type(result)
     if code := _field(cls, version, CODES):
         setattr(result, code, error.code)
-        if _field(cls, version, ("error_message",)):
-            result.error_message = error.message
+        if text := _field(cls, version, ("error_message",)):
+            setattr(result, text, error.message)
         if missing := _field(cls, version, MISSING):
             setattr(result, missing, -1)
     else:
@@ -290,21 +294,21 @@ def _refused_entry(entry: Any, cls: type, error: KafkaError, version: int) -> An
     return _refuse(result, _entries(entry, version), error, version)
 
 
-def _entries(part: Any, version: int) -> list[Any]:
+def _entries(part: Struct, version: int) -> list[Any]:
     """The entries of all lists in a part of a request."""
     values = [getattr(part, field.name) for field in part.FIELDS if version in field.versions]
     return [entry for value in values if isinstance(value, list) for entry in value]
 
 
-def _find_field(cls: Any, version: int, names: tuple[str, ...]) -> str:
+def _find_field(cls: type[Struct], version: int, names: tuple[str, ...]) -> str:
     """The first of these fields that a struct has in this version, or ""."""
     found = {field.name for field in cls.FIELDS if version in field.versions}
     return next((name for name in names if name in found), "")
 
 
-_field: Callable[[Any, int, tuple[str, ...]], str] = cache(_find_field)
+_field: Callable[[type, int, tuple[str, ...]], str] = cache(_find_field)
 
 
-def _results_field(cls: Any, version: int) -> Any:
+def _results_field(cls: type[Struct], version: int) -> Any:
     """The first list of a struct, in this version."""
     return next(f for f in cls.FIELDS if version in f.versions and hasattr(f.kind, "element"))

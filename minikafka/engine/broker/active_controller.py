@@ -13,7 +13,6 @@ a leader of the quorum at once. Kafka waits for a timeout, which is 9 s for a br
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from minikafka.engine.client.peers import ALIVE_LANE
 from minikafka.engine.controller.controller import Controller
@@ -21,9 +20,10 @@ from minikafka.engine.peers import Peers
 from minikafka.engine.replica.decisions import Decisions
 from minikafka.node import Channel, Request
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.api_versions import ApiVersionsRequest
+from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 from minikafka.wire.messages.broker_registration import BrokerRegistrationRequest
+from minikafka.wire.schema import Message
 
 NOT_ACTIVE = "another controller is active"
 ALIVE_MS = 5_000
@@ -33,7 +33,9 @@ GONE = (ErrorCode.BROKER_NOT_AVAILABLE,)
 class ActiveController:
     """Watches the brokers' connections, and reports brokers whose process is gone."""
 
-    def __init__(self, controller: Controller, decisions: Decisions[Any], brokers: Peers) -> None:
+    def __init__(
+        self, controller: Controller, decisions: Decisions[Message], brokers: Peers
+    ) -> None:
         self.controller = controller
         self.decisions = decisions
         self.brokers = brokers
@@ -45,7 +47,7 @@ class ActiveController:
         self.controller.resign()
         self.decisions.resign(now, KafkaError(ErrorCode.NOT_CONTROLLER, NOT_ACTIVE))
 
-    def decide(self, records: Sequence[Any], now: int) -> None:
+    def decide(self, records: Sequence[Message], now: int) -> None:
         """Propose records that are not tied to a request."""
         self.decisions.propose(records, now, lambda now, error: None)
 
@@ -68,7 +70,7 @@ class ActiveController:
     def probe(self, broker_id: int, now: int, *, is_retry: bool = False) -> None:
         """Tell the controller if a broker's address refuses connections: its process is gone."""
 
-        def then(now: int, response: Any) -> None:
+        def then(now: int, response: ApiVersionsResponse | KafkaError) -> None:
             is_suspect = not self._has_resigned and broker_id not in self._heartbeat_channels
             if not is_suspect or not isinstance(response, KafkaError):
                 return

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections import ChainMap, Counter
 from collections.abc import Callable, Mapping, Sequence, Set
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.levels import is_for_loggers, plan_levels, set_levels
 from minikafka.engine.broker.settings.config import BrokerConfig
@@ -41,6 +41,7 @@ from minikafka.engine.metadata.image import (
 from minikafka.node import Request
 from minikafka.support.loggers import Level
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.schema import Message
 from minikafka.wire.topics import check_topic_name
 
 if TYPE_CHECKING:
@@ -59,14 +60,14 @@ def alter(
     now: int,
     request: Request,
     wanted: Sequence[tuple[Resource, Sequence[Change]]],
-    response: Callable[[list[Outcome]], Any],
+    response: Callable[[list[Outcome]], Message],
     with_loggers: bool = False,
 ) -> None:
     """Change the configs for each resource. `response` builds the response from the outcomes."""
     validate_only = request.body.validate_only
     counts = Counter(resource for resource, _ in wanted)
     outcomes: list[Outcome] = []
-    records: list[Any] = []
+    records: list[Message] = []
     levels: dict[str, Level | None] = {}
     is_local = is_for_loggers(request.body)  # then this node may not be the controller
     planned = {} if is_local else dict(broker.controller.image.configs)  # plus accepted changes
@@ -98,7 +99,7 @@ def alter(
     else:
         set_levels(broker.loggers, broker.emit, levels)
 
-    def build_response(error: KafkaError | None) -> Any:
+    def build_response(error: KafkaError | None) -> Message:
         return response(
             [(resource, earlier_error or error) for resource, earlier_error in outcomes]
         )

@@ -8,8 +8,8 @@ A request that is not served on its listener closes the connection, as in Kafka.
 checks that for every request.
 
 A handler is named here, and imported when its first request arrives, so that a broker starts
-quickly. The name is a file in apis/, or a method of `Raft` or `Controller`. apis/raft.py and
-apis/controller.py call those methods. A handler that uses only one or two parts of the broker
+quickly. The name is a file in apis/, or `Raft.handle` or `Controller.handle`, which
+apis/raft.py and apis/controller.py call. A handler that uses only one or two parts of the broker
 `gets` just those, so its signature shows what it can touch.
 
 With an authorizer, a client must have the permissions that a row `needs` (needs.py, access.py).
@@ -60,6 +60,7 @@ class Api(NamedTuple):
 
 
 RAFT = "Raft.handle"
+CONTROLLER = "Controller.handle"
 TOKENS = "k38_delegation_tokens"
 SAME = "same"
 """A controller treats the request as a broker does: it waits for the metadata, and may forward the
@@ -147,13 +148,11 @@ APIS = {
     41: Api("DescribeDelegationToken", (1, 3), TOKENS, TOKENS, needs=ANYBODY),
     42: Api("DeleteGroups", (0, 2), "k42_delete_groups",
             needs=[each("DELETE", GROUP, "groups_names")], gets=for_groups),
-    43: Api("ElectLeaders", (0, 2), "Controller.elect_leaders", SAME, FORWARDED, needs=ADMINS),
+    43: Api("ElectLeaders", (0, 2), CONTROLLER, SAME, FORWARDED, needs=ADMINS),
     44: Api("IncrementalAlterConfigs", (0, 1), "k44_incremental_alter_configs", SAME, FORWARDED,
             needs=[ALTER_CONFIGS]),
-    45: Api("AlterPartitionReassignments", (0, 1), "Controller.alter_reassignments",
-            SAME, FORWARDED, needs=ADMINS),
-    46: Api("ListPartitionReassignments", (0, 0), "Controller.list_reassignments", SAME, FORWARDED,
-            needs=VIEWERS),
+    45: Api("AlterPartitionReassignments", (0, 1), CONTROLLER, SAME, FORWARDED, needs=ADMINS),
+    46: Api("ListPartitionReassignments", (0, 0), CONTROLLER, SAME, FORWARDED, needs=VIEWERS),
     47: Api("OffsetDelete", (0, 0), "k47_offset_delete",
             needs=[whole("DELETE", GROUP, "group_id"), READ_TOPICS]),
     48: Api("DescribeClientQuotas", (0, 1), "k48_describe_client_quotas",
@@ -168,34 +167,33 @@ APIS = {
     53: Api("BeginQuorumEpoch", (0, 1), None, RAFT, needs=NODES),
     54: Api("EndQuorumEpoch", (0, 1), None, RAFT, needs=NODES),
     55: Api("DescribeQuorum", (0, 2), RAFT, RAFT, FORWARDED, needs=VIEWERS),
-    56: Api("AlterPartition", (2, 3), None, "Controller.alter_partition", needs=NODES),
-    57: Api("UpdateFeatures", (0, 2), "Controller.update_features", SAME, FORWARDED, needs=ADMINS),
+    56: Api("AlterPartition", (2, 3), None, CONTROLLER, needs=NODES),
+    57: Api("UpdateFeatures", (0, 2), CONTROLLER, SAME, FORWARDED, needs=ADMINS),
     58: Api("Envelope", (0, 0), None, "k58_envelope", needs=NODES),
     59: Api("FetchSnapshot", (0, 1), None, RAFT, needs=NODES),
     60: Api("DescribeCluster", (0, 2), "k60_describe_cluster", "k60_describe_cluster",
             needs=ANYBODY, controller_needs=ADMINS),
     61: Api("DescribeProducers", (0, 0), "k61_describe_producers", needs=[READ_TOPICS],
             gets=lambda b: (b.replicas,)),
-    62: Api("BrokerRegistration", (0, 4), None, "Controller.register_broker", needs=NODES),
-    63: Api("BrokerHeartbeat", (0, 2), None, "Controller.heartbeat", needs=NODES),
-    64: Api("UnregisterBroker", (0, 0), "Controller.unregister_broker", SAME, FORWARDED,
-            needs=ADMINS),
+    62: Api("BrokerRegistration", (0, 4), None, CONTROLLER, needs=NODES),
+    63: Api("BrokerHeartbeat", (0, 2), None, CONTROLLER, needs=NODES),
+    64: Api("UnregisterBroker", (0, 0), CONTROLLER, SAME, FORWARDED, needs=ADMINS),
     65: Api("DescribeTransactions", (0, 0), "k65_describe_transactions",
             needs=[each("DESCRIBE", TRANSACTION, "transactional_ids")]),
     66: Api("ListTransactions", (0, 2), "k66_list_transactions",
             needs=[shown("DESCRIBE", TRANSACTION, "transaction_states")],
             gets=lambda b: (b.transactions, b.respond)),
-    67: Api("AllocateProducerIds", (0, 0), None, "Controller.allocate_producer_ids", needs=NODES),
+    67: Api("AllocateProducerIds", (0, 0), None, CONTROLLER, needs=NODES),
     68: Api("ConsumerGroupHeartbeat", (0, 1), "k68_consumer_group_heartbeat",
             needs=[*MEMBERS, whole("DESCRIBE", TOPIC, "subscribed_topic_names")]),
     69: Api("ConsumerGroupDescribe", (0, 1), "k69_consumer_group_describe",
             needs=[inside("DESCRIBE", TOPIC), each("DESCRIBE", GROUP, "group_ids")]),
-    70: Api("ControllerRegistration", (0, 0), None, "Controller.register_controller", needs=NODES),
+    70: Api("ControllerRegistration", (0, 0), None, CONTROLLER, needs=NODES),
     71: Api("GetTelemetrySubscriptions", (0, 0), "k71_get_telemetry_subscriptions", is_listed=False,
             needs=ANYBODY, gets=lambda b: (b.random,)),
     72: Api("PushTelemetry", (0, 0), "k72_push_telemetry", is_listed=False, needs=ANYBODY,
             gets=lambda b: ()),
-    73: Api("AssignReplicasToDirs", (0, 0), None, "Controller.assign_directories", needs=NODES),
+    73: Api("AssignReplicasToDirs", (0, 0), None, CONTROLLER, needs=NODES),
     74: Api("ListConfigResources", (0, 1), "k74_list_config_resources",
             needs=[cluster("DESCRIBE_CONFIGS")], gets=lambda b: (b.image, b.config)),
     75: Api("DescribeTopicPartitions", (0, 0), "k75_describe_topic_partitions",

@@ -22,6 +22,7 @@ from minikafka.node import MS, NEVER, Channel, Closed, Node, Request
 from minikafka.wire.errors import AuthenticationError, ErrorCode, cut
 from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
 from minikafka.wire.messages.sasl_handshake import SaslHandshakeResponse
+from minikafka.wire.schema import Message
 
 LINGER_MS = 10
 """The time for a refusal to leave before its connection closes."""
@@ -42,7 +43,7 @@ class Authenticator:
         self,
         broker: Node,
         timers: Timers,
-        respond: Callable[[int, Request, Any], None],
+        respond: Callable[[int, Request, Message | None], None],
         find_credential: Callable[[str, int], Any],
     ) -> None:
         self.broker = broker
@@ -113,7 +114,13 @@ class Authenticator:
             return None
         return SaslAuthenticateResponse(error_message=None, auth_bytes=token)
 
-    def _refuse(self, now: int, request: Request, response: Any, why: str) -> None:
+    def _refuse(
+        self,
+        now: int,
+        request: Request,
+        response: SaslHandshakeResponse | SaslAuthenticateResponse | None,
+        why: str,
+    ) -> None:
         """Send the response after the delay, and then close the connection."""
         channel = request.channel
         self._logins[channel] = None

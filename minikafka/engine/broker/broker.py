@@ -83,12 +83,13 @@ from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.messages.metadata import MetadataResponseBroker
 from minikafka.wire.messages.metadata_records import METADATA_VERSION, NodeListener
+from minikafka.wire.schema import Message as Body
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.authentication import Authenticator
 
 
-Handler = Callable[..., Any]
+Handler = Callable[..., Body | None]
 """See apis/__init__.py."""
 
 UNKNOWN_API = Api("", (0, -1), None)
@@ -122,7 +123,7 @@ class Committed:
         self.quorum = quorum
         self.image = image
 
-    def append(self, records: Sequence[Any], now: int) -> int:
+    def append(self, records: Sequence[Body], now: int) -> int:
         """See `Raft.append`."""
         level = self.image.features.get(METADATA_VERSION, METADATA_LEVEL)
         return self.quorum.append(records, now, level)
@@ -265,7 +266,7 @@ class Broker(Node):
         me = Voter(self.static.node_id, self.identity.directory_uuid)
         self._join_quorum(me, VoterSet([Voter(me.node_id)]), QuorumConfig.of(), now)
         if not self.quorum.leads:
-            others = [each.node_id for each in self.quorum.voters.others(me.node_id)]
+            others = [voter.node_id for voter in self.quorum.voters.others(me.node_id)]
             raise WrongDirectory(f"this directory belongs to a cluster with controllers {others}")
         for _ in self._open_partitions(now):
             pass  # nobody is connected yet
@@ -301,8 +302,8 @@ class Broker(Node):
         )
         self.layers, left_out = stored(self.image.configs, self.static)
         self.config = config = self.layers.effective
-        for each in (*left_out, *left_out_of_topics(self.image.configs)):
-            self.emit("config_left_out", **each._asdict())
+        for ignored_config in (*left_out, *left_out_of_topics(self.image.configs)):
+            self.emit("config_left_out", **ignored_config._asdict())
         traced = self.trace is not None
         self.replicas = ReplicaManager(
             logs, config, self.image, now, self.emit, traced, self.timers, self.changed,
@@ -348,7 +349,7 @@ class Broker(Node):
         records = [*records, *self._first_credentials()]
         self.decisions.propose(records, now, lambda now, error: None)
 
-    def _first_credentials(self) -> list[Any]:
+    def _first_credentials(self) -> list[Body]:
         """The records for the users that `storage format` has left for a new cluster.
 
         Once a broker has registered, the log has them, and may have changed or removed them.
@@ -535,7 +536,7 @@ class Broker(Node):
                 wake(reader)
 
     def respond(
-        self, now: int, request: Request, response: Any, mute_ms: int | None = None
+        self, now: int, request: Request, response: Body | None, mute_ms: int | None = None
     ) -> None:
         """Send a response, and mute the channel for `mute_ms`: by default, its throttle time."""
         if self.has_authorizer:
@@ -564,7 +565,7 @@ class Broker(Node):
         """The controller that decides this request. In a cluster, it may raise KafkaError."""
         return self.controller
 
-    def plan_topic(self, topic: NewTopic) -> list[Any]:
+    def plan_topic(self, topic: NewTopic) -> list[Body]:
         """The records that create this topic. Raises KafkaError."""
         config = self.config
         records = self.controller.plan_topic(
@@ -598,8 +599,8 @@ class Broker(Node):
         self,
         now: int,
         request: Request,
-        records: Sequence[Any],
-        build_response: Callable[[KafkaError | None], Any],
+        records: Sequence[Body],
+        build_response: Callable[[KafkaError | None], Body],
         timeout_ms: int | None = None,
     ) -> None:
         """Commit these metadata records atomically, and then respond to the request.
@@ -637,7 +638,9 @@ class Broker(Node):
         return BrokerStatistics(
             node_id=self.config.node_id,
             cluster_id=self.identity.cluster_id,
-            partitions=tuple(each.statistics() for each in self.replicas) if self.is_open else (),
+            partitions=tuple(replica.statistics() for replica in self.replicas)
+            if self.is_open
+            else (),
             parked_requests=len(self.purgatory),
             fetch_sessions=len(self.sessions) if self.is_open else 0,
             metadata_offset=self.image.offset,

@@ -13,14 +13,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from random import Random
-from typing import Any
 
 from minikafka.engine.broker.registration import LANE, Metadata
 from minikafka.engine.controller.features import supported_features
 from minikafka.engine.peers import Peers
 from minikafka.engine.timers import Timers
 from minikafka.node import MS
-from minikafka.wire.messages.controller_registration import ControllerRegistrationRequest
+from minikafka.wire.errors import KafkaError
+from minikafka.wire.messages.controller_registration import (
+    ControllerRegistrationRequest,
+    ControllerRegistrationResponse,
+)
 from minikafka.wire.messages.metadata_records import NodeListener
 from minikafka.wire.types import random_uuid
 
@@ -66,7 +69,7 @@ class ControllerRegistration:
             self._is_busy = True
             self.peers.send(now, leader, self._request, self._on_response, LANE, TIMEOUT_MS)
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _on_response(self, now: int, response: ControllerRegistrationResponse | KafkaError) -> None:
         """Check again later. Only the record in the log counts, not the response."""
 
         def check_again(now: int) -> None:

@@ -236,8 +236,8 @@ class DelayedFetch:
     def build_response(self, results: Results, now: int) -> FetchResponse:
         sending = self.broker.replicas.sending
         if self.is_follower and sending.topics:
-            for wanted, each in results:
-                sending.count(wanted.name or "", wanted.index, len(each.records or b""), now)
+            for wanted, result in results:
+                sending.count(wanted.name or "", wanted.index, len(result.records or b""), now)
         quotas, request = self.broker.quotas, self.request
         size_bytes = 0 if self.is_follower else self.size_bytes
         throttle_ms = 0
@@ -324,8 +324,8 @@ class DelayedFetch:
             )
             if read_committed and size_bytes:
                 result.aborted_transactions = [
-                    AbortedTransaction(each.producer_id, each.first_offset)
-                    for each in partition.log.aborted_transactions(wanted.offset, size_bytes)
+                    AbortedTransaction(transaction.producer_id, transaction.first_offset)
+                    for transaction in partition.log.aborted_transactions(wanted.offset, size_bytes)
                 ]
             if result.records and wanted.offset < partition.log.base_offsets[-1]:
                 self.in_old_segment = self.in_old_segment or wanted

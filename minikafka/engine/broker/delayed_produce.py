@@ -13,7 +13,7 @@ Kafka's DelayedProduce.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.replica.partition import ACKS_ALL, Partition
 from minikafka.node import MS, Request
@@ -21,6 +21,11 @@ from minikafka.wire.errors import ErrorCode
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
+    from minikafka.wire.messages.produce import PartitionProduceResponse, ProduceResponse
+    from minikafka.wire.messages.write_txn_markers import (
+        WritableTxnMarkerPartitionResult,
+        WriteTxnMarkersResponse,
+    )
 
 
 class Waiting:
@@ -28,7 +33,13 @@ class Waiting:
 
     __slots__ = ("acks", "end_offset", "leadership", "partition", "result")
 
-    def __init__(self, result: Any, partition: Partition, end_offset: int, acks: int) -> None:
+    def __init__(
+        self,
+        result: PartitionProduceResponse | WritableTxnMarkerPartitionResult,
+        partition: Partition,
+        end_offset: int,
+        acks: int,
+    ) -> None:
         """`result` is the partition's part of the response, which has an `error_code`."""
         self.acks = acks
         self.result = result
@@ -56,7 +67,7 @@ class DelayedProduce:
         self,
         broker: Broker,
         request: Request,
-        response: Any,
+        response: ProduceResponse | WriteTxnMarkersResponse,
         waiting: list[Waiting],
         now: int,
         timeout_ms: int | None = None,
@@ -70,9 +81,11 @@ class DelayedProduce:
         self.deadline = now + (timeout_ms or request.body.timeout_ms) * MS
 
     def park(self) -> None:
-        self.broker.purgatory.park(self, [each.partition for each in self.waiting])
+        self.broker.purgatory.park(self, [waiting.partition for waiting in self.waiting])
         if self.broker.trace is not None:
-            missing = ", ".join(f"{each.partition} {each.end_offset}" for each in self.waiting)
+            missing = ", ".join(
+                f"{waiting.partition} {waiting.end_offset}" for waiting in self.waiting
+            )
             self.broker.emit(
                 "parked",
                 api=self.request.body.NAME,
@@ -83,20 +96,20 @@ class DelayedProduce:
     # --- called by the purgatory (Delayed) ---
     def try_complete(self, now: int, keys: list[Partition]) -> bool:
         remaining = []
-        for each in self.waiting:
-            outcome = each.outcome()
+        for waiting in self.waiting:
+            outcome = waiting.outcome()
             if outcome is None:
-                remaining.append(each)
+                remaining.append(waiting)
             else:
-                each.result.error_code = outcome
+                waiting.result.error_code = outcome
         self.waiting = remaining
         if not remaining:
             self._complete(now, "committed")
         return not remaining
 
     def expire(self, now: int) -> None:
-        for each in self.waiting:
-            each.result.error_code = ErrorCode.REQUEST_TIMED_OUT
+        for waiting in self.waiting:
+            waiting.result.error_code = ErrorCode.REQUEST_TIMED_OUT
         self._complete(now, "timeout")
 
     def leave(self, now: int) -> None:

@@ -12,12 +12,13 @@ to the broker's directory. That has two uses:
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.metadata.image import LOST, MIGRATING, UNASSIGNED, PartitionImage
 from minikafka.node import MS
 from minikafka.wire.messages.assign_replicas_to_dirs import (
     AssignReplicasToDirsRequest,
+    AssignReplicasToDirsResponse,
     DirectoryData,
     PartitionData,
     TopicData,
@@ -38,7 +39,9 @@ class Directories:
         self,
         member: Broker,
         registration: Callable[[], Registration | None],
-        ask: Callable[[int, Any, Answered], bool],
+        ask: Callable[
+            [int, AssignReplicasToDirsRequest, Answered[AssignReplicasToDirsResponse]], bool
+        ],
     ) -> None:
         self.member = member
         self.registration = registration
@@ -73,10 +76,10 @@ class Directories:
         ]
         body = AssignReplicasToDirsRequest(node_id, registration.epoch, directories)
         self._is_busy = True
-        if not self.ask(now, body, self._on_response):
-            self._on_response(now, None)
+        if not self.ask(now, body, lambda now, response: self._pause(now)):
+            self._pause(now)
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _pause(self, now: int) -> None:
         self.member.timers.at(now + PAUSE_MS * MS, self._check_again)
 
     def _check_again(self, now: int) -> None:

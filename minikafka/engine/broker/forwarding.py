@@ -31,6 +31,7 @@ from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.raft.voters import Voter, VoterSet
 from minikafka.engine.security.acls import Operation
 from minikafka.node import Channel, Request, Response
+from minikafka.wire import messages
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
@@ -97,14 +98,14 @@ class Forwarded:
             client_host_address=_pack_host(self.request.channel.host),
         )
 
-    def response(self, envelope: EnvelopeResponse) -> Any:
+    def response(self, envelope: EnvelopeResponse) -> Message | None:
         """The response for the client; None if the request has to be sent again."""
         if envelope.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             why = "the controller refuses this broker, which needs CLUSTER_ACTION on the cluster"
             return refusal(self.request, KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, why))
         if envelope.error_code or envelope.response_data is None:
             return None
-        response = self._connection.decode_response(envelope.response_data).body
+        response: Message = self._connection.decode_response(envelope.response_data).body
         if is_from_deposed(response):
             return None
         if self.is_in_doubt and self._changes:
@@ -127,7 +128,7 @@ class Forwarded:
                 if (
                     (len(change.assignments) or change.num_partitions) not in (-1, count)
                     or change.replication_factor not in (-1, factor)
-                    or {each.name: each.value for each in change.configs} != configs
+                    or {config.name: config.value for config in change.configs} != configs
                 ):
                     return
                 result.topic_id = topic.topic_id
@@ -149,7 +150,7 @@ class Forwarded:
             result.error_message = None
 
 
-def is_from_deposed(response: Any) -> bool:
+def is_from_deposed(response: Message | None) -> bool:
     """Whether the controller was deposed before it knew the outcome."""
     return any(result.error_code in DEPOSED for _, result in _results(response))
 
@@ -157,19 +158,19 @@ def is_from_deposed(response: Any) -> bool:
 def _results(part: Any, key: Key = ()) -> Iterator[tuple[Key, Any]]:
     """The parts of a response that have an error code."""
     names = [getattr(part, name, None) for name in KEY_FIELDS]
-    key += tuple(each for each in names if each is not None)[:1]
+    key += tuple(name for name in names if name is not None)[:1]
     if hasattr(part, "error_code"):
         yield key, part
         if key:
             return
     for field in part.FIELDS:
         if isinstance(values := getattr(part, field.name), list):
-            for each in values:
-                if isinstance(each, Struct):
-                    yield from _results(each, key)
+            for value in values:
+                if isinstance(value, Struct):
+                    yield from _results(value, key)
 
 
-def _changes(body: Any, image: MetadataImage, voters: VoterSet) -> dict[Key, Any]:
+def _changes(body: Message, image: MetadataImage, voters: VoterSet) -> dict[Key, Any]:
     """The parts of a request that would change this metadata, with what `_maybe_succeed` needs."""
     topics = image.topics
 
@@ -178,31 +179,45 @@ def _changes(body: Any, image: MetadataImage, voters: VoterSet) -> dict[Key, Any
             if name in topics and index in topics[name].partitions:
                 yield (name, index), topics[name].partitions[index]
 
-    match body.NAME:
-        case "CreateTopics" if not body.validate_only:
-            return {(each.name,): each for each in body.topics if each.name not in topics}
-        case "DeleteTopics":
-            keys = [*body.topic_names, *(each.name or each.topic_id for each in body.topics)]
+    match body:
+        case messages.create_topics.CreateTopicsRequest() if not body.validate_only:
+            return {(topic.name,): topic for topic in body.topics if topic.name not in topics}
+        case messages.delete_topics.DeleteTopicsRequest():
+            keys = [*body.topic_names, *(topic.name or topic.topic_id for topic in body.topics)]
             found = ((key, topics.get(key) or image.topics_by_id.get(key)) for key in keys)
             return {(key,): topic for key, topic in found if topic is not None}
-        case "CreatePartitions" if not body.validate_only:
-            known = (each for each in body.topics if each.name in topics)
+        case messages.create_partitions.CreatePartitionsRequest() if not body.validate_only:
+            known = (topic for topic in body.topics if topic.name in topics)
             return {(e.name,): e for e in known if len(topics[e.name].partitions) < e.count}
-        case "ElectLeaders":
+        case messages.elect_leaders.ElectLeadersRequest():
             listed = body.topic_partitions or ()
             return {
-                key: each
-                for key, each in partitions((t.topic, i) for t in listed for i in t.partitions)
-                if (each.leader < 0 if body.election_type else each.leader != each.replicas[0])
+                key: partition
+                for key, partition in partitions((t.topic, i) for t in listed for i in t.partitions)
+                if (
+                    partition.leader < 0
+                    if body.election_type
+                    else partition.leader != partition.replicas[0]
+                )
             }
-        case "AlterPartitionReassignments":
-            moved = ((t.name, each.partition_index) for t in body.topics for each in t.partitions)
-            return {key: each for key, each in partitions(moved) if each.is_reassigning}
-        case "UnregisterBroker" if body.broker_id in image.brokers:
+        case messages.alter_partition_reassignments.AlterPartitionReassignmentsRequest():
+            moved = (
+                (t.name, partition.partition_index)
+                for t in body.topics
+                for partition in t.partitions
+            )
+            return {
+                key: partition for key, partition in partitions(moved) if partition.is_reassigning
+            }
+        case messages.unregister_broker.UnregisterBrokerRequest() if (
+            body.broker_id in image.brokers
+        ):
             return {(): body}
-        case "AddRaftVoter" if body.voter_id not in voters.by_id:
+        case messages.add_raft_voter.AddRaftVoterRequest() if body.voter_id not in voters.by_id:
             return {(): body}
-        case "RemoveRaftVoter" if voters.includes(Voter(body.voter_id, body.voter_directory_id)):
+        case messages.remove_raft_voter.RemoveRaftVoterRequest() if voters.includes(
+            Voter(body.voter_id, body.voter_directory_id)
+        ):
             return {(): body}
     return {}
 
@@ -240,7 +255,7 @@ def _unpack_host(packed: bytes) -> str:
         return bytes(packed).decode(errors="replace").rstrip()
 
 
-def wrap(inner: Request, body: Any) -> EnvelopeResponse:
+def wrap(inner: Request, body: Message | None) -> EnvelopeResponse:
     """Put the response to an unwrapped request into an envelope."""
     response = Response(inner.channel, body, inner.version, inner.correlation_id)
     frame = b"".join(encode_response(response))  # type: ignore[arg-type]  # all in memory

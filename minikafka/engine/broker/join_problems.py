@@ -9,13 +9,14 @@ and again if they recur.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.settings.cluster_file import SERVERS, VOTERS
 from minikafka.engine.peers import Answered
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchResponse
+from minikafka.wire.schema import R, RequestFor, Struct
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.member import Member
@@ -38,25 +39,31 @@ class JoinProblems:
         self._reported: dict[int | str, str] = {}
 
     def send(
-        self, now: int, node_id: int, body: Any, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
-        def on_response(now: int, response: Any) -> None:
+        def on_response(now: int, response: R | KafkaError) -> None:
             self._on_response(now, node_id, response)
             then(now, response)
 
         self.member.quorum_peers.send(now, node_id, body, on_response, lane, timeout_ms)
 
-    def _on_response(self, now: int, node_id: int, response: Any) -> None:
-        why = ""
+    def _on_response(self, now: int, node_id: int, response: Struct | KafkaError) -> None:
+        why, code = "", getattr(response, "error_code", None)
         if isinstance(response, KafkaError):
             if response.code not in UNREACHABLE:
                 return
             setting = VOTERS if self.member.membership.voters else SERVERS
             why = f"cannot reach {self._name(node_id)} ({setting})"
-        elif response.error_code == ErrorCode.INCONSISTENT_CLUSTER_ID:
+        elif code == ErrorCode.INCONSISTENT_CLUSTER_ID:
             why = f"{self._name(node_id)} is in a different cluster from this node (cluster.id = "
             why += f"{self.member.cluster_id} in meta.properties)"
-        elif response.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+        elif code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             why = f"{self._name(node_id)} {NOT_ALLOWED}"
         elif type(response) is FetchResponse and self._has_our_id(response):
             own = self.member.static.node_id

@@ -25,7 +25,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.active_controller import NOT_ACTIVE, ActiveController
 from minikafka.engine.broker.api_table import APIS, SAME, served_versions
@@ -68,7 +68,10 @@ from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.record.records import Record
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
-from minikafka.wire.messages.allocate_producer_ids import AllocateProducerIdsRequest
+from minikafka.wire.messages.allocate_producer_ids import (
+    AllocateProducerIdsRequest,
+    AllocateProducerIdsResponse,
+)
 from minikafka.wire.messages.broker_registration import BrokerRegistrationRequest
 from minikafka.wire.messages.create_topics import (
     CreatableTopic,
@@ -83,6 +86,11 @@ from minikafka.wire.messages.metadata_records import (
     RegisterBrokerRecord,
     decode_record,
 )
+from minikafka.wire.schema import Message as Body
+from minikafka.wire.schema import R, RequestFor
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages import end_quorum_epoch
 
 FORWARD_LANE = "forward"
 FORWARD_TIMEOUT_MS = 30_000
@@ -142,12 +150,12 @@ class Member(Broker):
     def listen(self, name: str, address: str, advertised: Endpoint) -> None:
         """Record that the driver listens on `address`, which is advertised as `advertised`."""
         self.listeners[address] = self.node_listener(name, advertised)
-        if name in [each.name for each in self.membership.listeners]:
+        if name in [listener.name for listener in self.membership.listeners]:
             self.controller_addresses.add(address)
 
     @property
     def advertised_addresses(self) -> list[str]:
-        return [f"{each.host}:{each.port}" for each in self.listeners.values()]
+        return [f"{listener.host}:{listener.port}" for listener in self.listeners.values()]
 
     # --- lifecycle ---
     def start(self, now: int) -> None:
@@ -155,7 +163,9 @@ class Member(Broker):
         self.identity = identify(files, node_id, self.random, membership.cluster_id)
         self.cluster_id = self.identity.cluster_id
         self.previous_epoch = read_previous_epoch(files)
-        own = [each for at, each in self.listeners.items() if at in self.controller_addresses]
+        own = [
+            listener for at, listener in self.listeners.items() if at in self.controller_addresses
+        ]
         me = membership.voters.by_id.get(node_id) or Voter(node_id, listeners=listeners_of(own))
         me = me._replace(directory_id=self.identity.directory_uuid)
         if own:
@@ -179,14 +189,16 @@ class Member(Broker):
         if self.quorum.leader is None or self.quorum.is_alone:
             self.is_leaving = False
             return
-        voters = {each.node_id for each in self.quorum.voters.others(self.static.node_id)}
+        voters = {voter.node_id for voter in self.quorum.voters.others(self.static.node_id)}
 
         answered: set[int] = set()
 
         def give_up(now: int) -> None:
             self.is_leaving = False
 
-        def on_response(now: int, node_id: int, response: Any) -> None:
+        def on_response(
+            now: int, node_id: int, response: end_quorum_epoch.PartitionResult | KafkaError
+        ) -> None:
             if not isinstance(response, KafkaError):
                 answered.add(node_id)
             running = {it for it in voters if self.controller_address(it) not in self._refusing}
@@ -320,7 +332,9 @@ class Member(Broker):
             cluster_id=self.cluster_id,
             incarnation_id=choose_incarnation_id(self.files, self.previous_epoch, self.random),
             listeners=[
-                each for at, each in self.listeners.items() if at not in self.controller_addresses
+                listener
+                for at, listener in self.listeners.items()
+                if at not in self.controller_addresses
             ],
             features=supported_features(),
             rack=config.broker_rack,
@@ -472,7 +486,7 @@ class Member(Broker):
         return None
 
     def respond(
-        self, now: int, request: Request, response: Any, mute_ms: int | None = None
+        self, now: int, request: Request, response: Body | None, mute_ms: int | None = None
     ) -> None:
         if self.has_authorizer:
             request = self.access.complete(request, response)
@@ -488,7 +502,7 @@ class Member(Broker):
         super().respond(now, request, response, mute_ms)
 
     # --- requests to the active controller ---
-    def _ask_active(self, now: int, body: Any, then: Answered) -> bool:
+    def _ask_active(self, now: int, body: RequestFor[R], then: Answered[R]) -> bool:
         """Send a request to the active controller, or return False if none is known."""
         if self.controller_id is not None:
             self.quorum_peers.send(
@@ -503,7 +517,7 @@ class Member(Broker):
             if not self._ask_active(now, forwarded.envelope(), on_response):
                 on_response(now, None)
 
-        def on_response(now: int, envelope: Any) -> None:
+        def on_response(now: int, envelope: EnvelopeResponse | KafkaError | None) -> None:
             response = None
             if isinstance(envelope, EnvelopeResponse):
                 response = forwarded.response(envelope)
@@ -564,7 +578,7 @@ class Member(Broker):
         self._ask_active(now, sent, lambda now, response: None)
 
     def _reserve_producer_ids(self, now: int, reserved: Reserved) -> None:
-        def then(now: int, response: Any) -> None:
+        def then(now: int, response: AllocateProducerIdsResponse | KafkaError) -> None:
             if isinstance(response, KafkaError) or response.error_code != ErrorCode.NONE:
                 reserved(range(0))
             else:
@@ -609,7 +623,13 @@ class _Routes:
         self.member = member
 
     def send(
-        self, now: int, node_id: int, body: Any, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
         member = self.member
         peers = member.quorum_peers if lane == ISR_LANE else member.broker_peers

@@ -7,7 +7,7 @@ serves from its old image until the whole snapshot is read. See Kafka's BrokerMe
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.settings.dynamic import stored
 from minikafka.engine.metadata.image import (
@@ -28,6 +28,7 @@ from minikafka.wire.messages.metadata_records import (
     TopicRecord,
     decode_record,
 )
+from minikafka.wire.schema import Message
 from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
@@ -66,7 +67,7 @@ class MetadataFollower:
         for offset, decided in _runs(records):
             self.apply(decided, offset, now)
 
-    def apply(self, records: Sequence[Any], offset: int, now: int) -> None:
+    def apply(self, records: Sequence[Message], offset: int, now: int) -> None:
         """Apply committed metadata records, and open or delete logs accordingly."""
         broker, image = self._broker, self._broker.image
         if not broker.is_open:
@@ -109,14 +110,14 @@ class MetadataFollower:
                 leader_epoch=topic.partitions[len(topic.partitions) - 1].leader_epoch,
             )
 
-    def _report_partitions(self, kind: str, records: Sequence[Any]) -> None:
+    def _report_partitions(self, kind: str, records: Sequence[Message]) -> None:
         """Report the new state of each partition that these records have changed.
 
         Every node does so, because the controller may die before it applies its decision.
         """
         broker, image = self._broker, self._broker.image
         for record in records if broker.trace is not None else ():
-            if type(record) not in (PartitionRecord, PartitionChangeRecord):
+            if not isinstance(record, PartitionRecord | PartitionChangeRecord):
                 continue
             topic = image.topics_by_id.get(record.topic_id)
             if topic is not None and record.partition_id in topic.partitions:
@@ -205,12 +206,12 @@ class MetadataFollower:
         broker.emit("quota_changed", entity=entity, quota=record.key, value=value)
 
 
-def _runs(records: Iterable[Record]) -> Iterator[tuple[int, list[Any]]]:
+def _runs(records: Iterable[Record]) -> Iterator[tuple[int, list[Message]]]:
     """Decode the records into runs of consecutive offsets, each with its first offset.
 
     The quorum's control records leave gaps between the runs.
     """
-    first, run = 0, list[Any]()
+    first, run = 0, list[Message]()
     for record in records:
         if record.offset != first + len(run):
             if run:

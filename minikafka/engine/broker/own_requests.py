@@ -13,6 +13,7 @@ from typing import Any
 
 from minikafka.engine.peers import NO_PEERS, Answered, Peers
 from minikafka.node import Channel, Node, Request
+from minikafka.wire.schema import R, RequestFor, Struct
 
 ITSELF = "this broker"
 """The server address in the channel of a request to itself."""
@@ -25,10 +26,16 @@ class OwnRequests:
         self.broker = broker
         self.node_id = node_id
         self.others: Peers = NO_PEERS
-        self._waiting: dict[Channel, Answered] = {}
+        self._waiting: dict[Channel, Answered[Any]] = {}
 
     def send(
-        self, now: int, node_id: int, body: Any, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
         if node_id != self.node_id:
             self.others.send(now, node_id, body, then, lane, timeout_ms)
@@ -38,7 +45,7 @@ class OwnRequests:
         self._write_out()
         self.broker.receive(now, Request(channel, body, body.VERSIONS.max, 0, self.broker.name))
 
-    def on_response(self, now: int, channel: Channel, response: Any) -> None:
+    def on_response(self, now: int, channel: Channel, response: Struct | None) -> None:
         self._write_out()
         self._waiting.pop(channel)(now, response)
 

@@ -32,7 +32,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
-from typing import Any, Protocol
+from typing import Protocol
 
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.log.checkpoint import clean_shutdown_epoch
@@ -42,8 +42,12 @@ from minikafka.engine.timers import Timer, Timers
 from minikafka.files import Files
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
-from minikafka.wire.messages.broker_registration import BrokerRegistrationRequest
+from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from minikafka.wire.messages.broker_registration import (
+    BrokerRegistrationRequest,
+    BrokerRegistrationResponse,
+)
+from minikafka.wire.schema import RequestFor
 from minikafka.wire.types import random_uuid
 
 LANE = "registration"
@@ -171,9 +175,9 @@ class Registration:
         if controller is None:
             self._schedule(now, RETRY_MS)
             return
-        body: Any = self.request
+        body: RequestFor[BrokerRegistrationResponse | BrokerHeartbeatResponse] = self.request
         if self.must_register and not self.is_replaced:
-            body.previous_broker_epoch = self.previous_epoch
+            self.request.previous_broker_epoch = self.previous_epoch
         else:
             self.must_register = False
             body = BrokerHeartbeatRequest(
@@ -230,7 +234,9 @@ class Registration:
     def _schedule(self, now: int, ms: int) -> None:
         self._next = self.timers.at(now + ms * MS, self.advance)
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _on_response(
+        self, now: int, response: BrokerRegistrationResponse | BrokerHeartbeatResponse | KafkaError
+    ) -> None:
         self._is_busy = False
         if not isinstance(response, KafkaError):
             self.on_result(now, response.error_code)
@@ -247,7 +253,7 @@ class Registration:
                 self.is_fenced = True
                 self.must_register |= self._is_unregistered
             self._schedule(now, self.heartbeat_ms if self.is_replaced else RETRY_MS)
-        elif self.must_register:
+        elif isinstance(response, BrokerRegistrationResponse):
             self.must_register = False
             self.epoch = self.previous_epoch = response.broker_epoch
             write_epoch(self.files, self.files.boot_id, self.epoch)

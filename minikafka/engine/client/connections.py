@@ -65,11 +65,14 @@ from minikafka.node import (
 )
 from minikafka.version import __version__
 from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
-from minikafka.wire.messages.api_versions import ApiVersionsRequest
+from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
+from minikafka.wire.schema import R, RequestFor
 
 if TYPE_CHECKING:
     from minikafka.engine.client.login import Login
     from minikafka.engine.client.trouble import Trouble
+    from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
+    from minikafka.wire.messages.sasl_handshake import SaslHandshakeResponse
 
 
 SILENCE_US = 4_000 * MS
@@ -87,7 +90,7 @@ class _Call(NamedTuple):
     what: str
     overdue_at: int
     deadline: int
-    then: Answered
+    then: Answered[Any]
 
 
 # Use tuple's constructor directly: _Call(...) would cost an extra call.
@@ -133,7 +136,7 @@ class Connection:
         """
         return bool(self.in_flight) and self.in_flight[0].overdue_at - SILENCE_US > now
 
-    def version_of(self, request: Any, at_most: int | None = None) -> int:
+    def version_of(self, request: RequestFor[R], at_most: int | None = None) -> int:
         """The newest version of a request that both sides support.
 
         Raises KafkaError(UNSUPPORTED_VERSION) if there is none.
@@ -321,8 +324,8 @@ class Connections:
         self,
         now: int,
         connection: Connection,
-        body: Any,
-        then: Answered,
+        body: RequestFor[R],
+        then: Answered[R],
         at_most: int | None = None,
         longer_ms: int = 0,
     ) -> None:
@@ -347,11 +350,11 @@ class Connections:
     def _send(
         self,
         connection: Connection,
-        body: Any,
+        body: RequestFor[R],
         version: int,
         expected_at: int,
         deadline: int,
-        then: Answered,
+        then: Answered[R],
     ) -> None:
         node, channel = self.node, connection.channel
         assert channel is not None, f"{connection} is closed"
@@ -383,7 +386,7 @@ class Connections:
         self._set_up(now, connection, body, version, partial(self._learn_versions, connection))
 
     def _set_up(
-        self, now: int, connection: Connection, body: Any, version: int, then: Answered
+        self, now: int, connection: Connection, body: RequestFor[R], version: int, then: Answered[R]
     ) -> None:
         attempts = connection.attempts
         if self.is_patient and connection.chosen:
@@ -393,7 +396,9 @@ class Connections:
             timeout_us = self._request_timeout_us
         self._send(connection, body, version, now, now + timeout_us, then)
 
-    def _learn_versions(self, connection: Connection, now: int, response: Any) -> None:
+    def _learn_versions(
+        self, connection: Connection, now: int, response: ApiVersionsResponse | KafkaError
+    ) -> None:
         if isinstance(response, KafkaError):
             return  # `_lose` handles it
         offered = {api.api_key: (api.min_version, api.max_version) for api in response.api_keys}
@@ -424,7 +429,7 @@ class Connections:
         login: Login,
         offered: dict[int, tuple[int, int]],
         now: int,
-        response: Any = None,
+        response: SaslHandshakeResponse | SaslAuthenticateResponse | KafkaError | None = None,
     ) -> None:
         """Send the next request of the login."""
         if isinstance(response, KafkaError):

@@ -17,13 +17,12 @@ Sources: `AbstractCoordinator`, `CoordinatorRequestManager`, KIP-699.
 
 from __future__ import annotations
 
-from typing import Any
-
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.node import ClientNode
 from minikafka.engine.peers import Answered
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
+from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
+from minikafka.wire.schema import R, RequestFor
 
 GROUP, TRANSACTION = 0, 1
 UNKNOWN = -1
@@ -65,14 +64,14 @@ class Coordinator:
         self,
         now: int,
         connection: Connection,
-        body: Any,
-        then: Answered,
+        body: RequestFor[R],
+        then: Answered[R],
         at_most: int | None = None,
         longer_ms: int = 0,
     ) -> None:
         """Like `ClientNode.send`. A broken connection triggers a new coordinator lookup."""
 
-        def answered(now: int, answer: Any) -> None:
+        def answered(now: int, answer: R | KafkaError) -> None:
             if isinstance(answer, KafkaError):
                 self.on_error(answer.code)
             then(now, answer)
@@ -110,7 +109,7 @@ class Coordinator:
         self._asking = True
         node.send(now, connection, body, self._on_response)
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _on_response(self, now: int, response: FindCoordinatorResponse | KafkaError) -> None:
         self._asking = False
         self._not_before = now + self.node.backoff.delay_us(self._attempts, self.node.random)
         self._attempts += 1

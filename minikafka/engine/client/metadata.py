@@ -10,10 +10,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from random import Random
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
+    from minikafka.wire.messages.metadata import (
+        MetadataResponse,
+        MetadataResponsePartition,
+        MetadataResponseTopic,
+    )
 
 NO_LEADER = -1
 
@@ -204,7 +212,9 @@ class Metadata:
         known = self._known(topic, partition)
         return known.leader_epoch if known is not None else -1
 
-    def learn_leader(self, topic: str, partition: int, hint: Any, endpoints: Sequence[Any]) -> None:
+    def learn_leader(
+        self, topic: str, partition: int, hint: LeaderIdAndEpoch, endpoints: Sequence[NodeEndpoint]
+    ) -> None:
         """Record the new leader named in an error response (KIP-951)."""
         known = self._known(topic, partition)
         brokers = self.brokers | {node.node_id: f"{node.host}:{node.port}" for node in endpoints}
@@ -263,7 +273,7 @@ class Metadata:
             self._due_since = NEVER
             self.brokers = dict(self._bootstrap)
 
-    def update(self, now: int, answer: Any, random: Random) -> None:
+    def update(self, now: int, answer: MetadataResponse, random: Random) -> None:
         """Apply a MetadataResponse."""
         self.in_flight_on = None
         self._due_since = NEVER
@@ -278,7 +288,7 @@ class Metadata:
         self.cluster_id = answer.cluster_id
         for topic in answer.topics:
             if topic.name in self.wanted:  # it may have been dropped since the request
-                self._update_topic(topic)
+                self._update_topic(topic.name, topic)
         self.names = {info.topic_id: info.name for info in self.topics.values()}
         for key in [key for key in self._missing if self._has(*key)]:
             del self._missing[key]
@@ -311,22 +321,22 @@ class Metadata:
         info = self.topics.get(topic)
         return info is None or info.error is not None
 
-    def _update_topic(self, topic: Any) -> None:
+    def _update_topic(self, name: str, topic: MetadataResponseTopic) -> None:
         error = None
         if topic.error_code != ErrorCode.NONE:
             code = ErrorCode.of(topic.error_code)
-            error = KafkaError(code, f"topic {topic.name}: {code.description}")
-        known = self.topics.get(topic.name)
+            error = KafkaError(code, f"topic {name}: {code.description}")
+        known = self.topics.get(name)
         same = known is not None and known.topic_id == topic.topic_id
         older = known.partitions if known is not None and same else {}
         partitions = {
             partition.partition_index: _newer(partition, older.get(partition.partition_index))
             for partition in topic.partitions
         }
-        self.topics[topic.name] = TopicInfo(topic.name, topic.topic_id, partitions, error)
+        self.topics[name] = TopicInfo(name, topic.topic_id, partitions, error)
 
 
-def _newer(partition: Any, known: PartitionInfo | None) -> PartitionInfo:
+def _newer(partition: MetadataResponsePartition, known: PartitionInfo | None) -> PartitionInfo:
     """Keep the state with the higher leader epoch, because a response may be stale (KIP-320)."""
     if known is not None and 0 <= partition.leader_epoch < known.leader_epoch:
         return known

@@ -42,7 +42,7 @@ next Metadata response, one round trip later.
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from minikafka.engine.client.config import REBOOTSTRAP, ClientConfig
 from minikafka.engine.client.connections import Connection, Connections
@@ -52,7 +52,7 @@ from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import Node
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
+from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 
 T = TypeVar("T")
 
@@ -214,7 +214,7 @@ class ClientNode(Node):
         self.metadata.asked(connection)
         self.send(now, connection, body, self._learn_metadata)
 
-    def _learn_metadata(self, now: int, answer: Any) -> None:
+    def _learn_metadata(self, now: int, answer: MetadataResponse | KafkaError) -> None:
         if isinstance(answer, KafkaError):
             self.metadata.failed(now, self.random)
         elif answer.error_code == ErrorCode.REBOOTSTRAP_REQUIRED:

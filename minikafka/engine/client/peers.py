@@ -25,6 +25,7 @@ from minikafka.engine.peers import Answered
 from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import MS, Message, Node
 from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.schema import R, RequestFor
 
 
 class _ImmediateFirstRetry(Backoff):
@@ -48,8 +49,8 @@ ALIVE_LANE = "alive"
 class _Waiting(NamedTuple):
     """A request that has no connection yet."""
 
-    body: Any
-    then: Answered
+    body: RequestFor[Any]
+    then: Answered[Any]
     deadline: int
     attempts: int  # failed connection attempts when it was queued
 
@@ -70,7 +71,13 @@ class ConnectedPeers:
         self._waiting: dict[tuple[int, str], deque[_Waiting]] = {}
 
     def send(
-        self, now: int, node_id: int, body: Any, then: Answered, lane: str, timeout_ms: int
+        self,
+        now: int,
+        node_id: int,
+        body: RequestFor[R],
+        then: Answered[R],
+        lane: str,
+        timeout_ms: int,
     ) -> None:
         address = self._address_of(node_id)
         attempts = self.connections.connection(address, lane).attempts if address else 0

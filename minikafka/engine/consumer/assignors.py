@@ -291,8 +291,8 @@ def assignment_bytes(partitions: Iterable[TopicPartition]) -> bytes:
 
 
 def by_topic(partitions: Iterable[TopicPartition]) -> list[TopicPartitions]:
-    return [TopicPartitions(*each) for each in common.by_topic(partitions)]
+    return [TopicPartitions(*topic) for topic in common.by_topic(partitions)]
 
 
 def flat(topics: Iterable[TopicPartitions]) -> list[TopicPartition]:
-    return [TopicPartition(each.topic, index) for each in topics for index in each.partitions]
+    return [TopicPartition(topic.topic, index) for topic in topics for index in topic.partitions]

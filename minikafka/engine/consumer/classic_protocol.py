@@ -27,7 +27,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -46,13 +46,20 @@ from minikafka.engine.consumer.member import CommitFailed, State
 from minikafka.engine.consumer.membership import MEMBERS, ListenerCall, Membership, Transitions
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.heartbeat import HeartbeatRequest
-from minikafka.wire.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
+from minikafka.wire.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
+from minikafka.wire.messages.join_group import (
+    JoinGroupRequest,
+    JoinGroupRequestProtocol,
+    JoinGroupResponse,
+)
 from minikafka.wire.messages.leave_group import LeaveGroupRequest, MemberIdentity
-from minikafka.wire.messages.sync_group import SyncGroupRequest
+from minikafka.wire.messages.sync_group import SyncGroupRequest, SyncGroupResponse
+from minikafka.wire.schema import RequestFor
 
 REBALANCE_LANE = "rebalance"
 PROTOCOL_TYPE = "consumer"
+Round = TypeVar("Round", bound="JoinGroupResponse | SyncGroupResponse")
+
 JOIN_GRACE_MS = 5_000
 """The coordinator responds to JoinGroup within max.poll.interval.ms. The client waits this much
 longer."""
@@ -149,17 +156,19 @@ class ClassicMembership(Membership):
         self,
         now: int,
         connection: Connection,
-        body: Any,
-        then: Callable[[int, ErrorCode, Any], None],
+        body: RequestFor[Round],
+        then: Callable[[int, ErrorCode, Round], None],
     ) -> None:
         """Send a JoinGroup or SyncGroup. The response arrives once all members have sent theirs."""
         request = self._request_in_flight = object()
 
-        def on_response(now: int, response: Any) -> None:
+        def on_response(now: int, response: Round | KafkaError) -> None:
             if request is self._request_in_flight:
                 self._request_in_flight = None
-                code = response.code if isinstance(response, KafkaError) else response.error_code
-                then(now, ErrorCode.of(code), response)
+                if isinstance(response, KafkaError):
+                    self._join_failed(now, response.code)
+                else:
+                    then(now, ErrorCode.of(response.error_code), response)
 
         timeout_ms = self.config.max_poll_interval_ms + JOIN_GRACE_MS
         longer_ms = max(0, timeout_ms - self.config.request_timeout_ms)
@@ -188,11 +197,11 @@ class ClassicMembership(Membership):
         self._check_at, self._is_explained = now + LONG_JOIN_MS * MS, False
         self._send(now, connection, body, self._on_join_response)
 
-    def _on_join_response(self, now: int, code: ErrorCode, response: Any) -> None:
+    def _on_join_response(self, now: int, code: ErrorCode, response: JoinGroupResponse) -> None:
         if code is ErrorCode.MEMBER_ID_REQUIRED:
             self.member_id = response.member_id  # rejoin with this id (KIP-394)
         elif code is not ErrorCode.NONE:
-            self._join_failed(now, code, response)
+            self._join_failed(now, code)
         elif response.protocol_name not in self._known:
             why = f"the group uses the assignor {response.protocol_name!r}"
             self._join_failed(now, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, why)
@@ -245,9 +254,9 @@ class ClassicMembership(Membership):
         )
         self._send(now, connection, body, self._on_sync_response)
 
-    def _on_sync_response(self, now: int, code: ErrorCode, response: Any) -> None:
+    def _on_sync_response(self, now: int, code: ErrorCode, response: SyncGroupResponse) -> None:
         if code is not ErrorCode.NONE:
-            self._join_failed(now, code, response)
+            self._join_failed(now, code)
             return
         self._attempts = 0
         assigned = assignment_of(bytes(response.assignment))
@@ -258,7 +267,7 @@ class ClassicMembership(Membership):
         if any(tp not in assigned for tp in self.node.partitions):
             self.rejoin_reason = "this member is releasing partitions to other members"
 
-    def _join_failed(self, now: int, code: ErrorCode, response: Any) -> None:
+    def _join_failed(self, now: int, code: ErrorCode, why: str = "") -> None:
         """Handle a JoinGroup or SyncGroup error."""
         self.coordinator.on_error(code)
         if code in NOT_A_MEMBER:
@@ -270,7 +279,7 @@ class ClassicMembership(Membership):
             self._retry_at = now + self.node.backoff.delay_us(self._attempts, self.node.random)
             self._attempts += 1
         else:
-            why = response if isinstance(response, str) else self._why_refused(code)
+            why = why or self._why_refused(code)
             self._error = KafkaError(code, f"cannot join group {self.group_id}: {why}")
             self.removals += 1
             self._on("removed")
@@ -346,7 +355,9 @@ class ClassicMembership(Membership):
         then = partial(self._on_heartbeat_response, self.generation)
         self.coordinator.send(now, connection, body, then)
 
-    def _on_heartbeat_response(self, generation: int, now: int, response: Any) -> None:
+    def _on_heartbeat_response(
+        self, generation: int, now: int, response: HeartbeatResponse | KafkaError
+    ) -> None:
         self._heartbeat_on = None
         if generation != self.generation or self.state not in MEMBERS:
             return  # the response belongs to an earlier membership

@@ -30,26 +30,33 @@ Sources: `ConsumerCoordinator`, `CommitRequestManager`, KIP-447, KIP-709.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
 from minikafka.engine.consumer.assignors import NO_GENERATION
 from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.engine.consumer.member import GroupMember
+from minikafka.engine.peers import Answered
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.offset_commit import (
     OffsetCommitRequest,
     OffsetCommitRequestPartition,
     OffsetCommitRequestTopic,
+    OffsetCommitResponse,
+    OffsetCommitResponsePartition,
 )
 from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequest,
     OffsetFetchRequestGroup,
     OffsetFetchRequestTopic,
     OffsetFetchRequestTopics,
+    OffsetFetchResponse,
+    OffsetFetchResponsePartition,
+    OffsetFetchResponsePartitions,
 )
+from minikafka.wire.schema import M, RequestFor
 
 LAST_VERSION_WITH_NAMES = 9  # since version 10, topics are identified by id, as in Fetch 13
 NOT_A_MEMBER = (
@@ -69,6 +76,9 @@ STABLE_ONLY = 7  # the first version that can wait for transactional offset comm
 
 Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 Found = dict[TopicPartition, OffsetAndMetadata | None]
+Fetched = OffsetFetchResponsePartition | OffsetFetchResponsePartitions
+Result = TypeVar("Result", bound=OffsetCommitResponsePartition | Fetched)
+"""One partition's part of a response."""
 
 
 class _Task(NamedTuple):
@@ -76,11 +86,11 @@ class _Task(NamedTuple):
 
     offsets: Mapping[TopicPartition, OffsetAndMetadata | None]
     deadline: int
-    then: Callable[[int, Any], None]
+    then: Answered[Any]
     removals: int  # how often the group had removed this member before
 
 
-class _Tasks:
+class _Tasks(Generic[M, Result]):
     """Coordinator tasks of one kind. A subclass builds the request and reads the response."""
 
     def __init__(self, node: FetcherNode, member: GroupMember) -> None:
@@ -93,11 +103,11 @@ class _Tasks:
         self._retry_at = 0
         self._last_error = ""
 
-    def request(self, version: int, partitions: Mapping[TopicPartition, Any]) -> Any:
+    def request(self, version: int, partitions: Mapping[TopicPartition, Any]) -> RequestFor[M]:
         """The request for these partitions."""
         raise NotImplementedError
 
-    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
+    def results(self, response: M) -> tuple[int, dict[TopicPartition, Result]]:
         """The response's top-level error code and per-partition results."""
         raise NotImplementedError
 
@@ -123,7 +133,10 @@ class _Tasks:
         return {tp.topic for task in (*self._waiting, *self._sent) for tp in task.offsets}
 
     def add(
-        self, offsets: Mapping[TopicPartition, Any], deadline: int, then: Callable[[int, Any], None]
+        self,
+        offsets: Mapping[TopicPartition, OffsetAndMetadata | None],
+        deadline: int,
+        then: Answered[dict[TopicPartition, Result]],
     ) -> None:
         self._waiting.append(_Task(offsets, deadline, then, self.member.removals))
 
@@ -167,10 +180,10 @@ class _Tasks:
             for task in tasks:
                 self.node.wake_at(task.deadline)
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _on_response(self, now: int, response: M | KafkaError) -> None:
         sent, self._sent = self._sent, []
         self._is_in_flight = False
-        code, results = int(ErrorCode.NONE), dict[TopicPartition, Any]()
+        code, results = int(ErrorCode.NONE), dict[TopicPartition, Result]()
         if isinstance(response, KafkaError):
             code = int(response.code)
         else:
@@ -199,14 +212,14 @@ class _Tasks:
         self._attempts = self._attempts + 1 if retries else 0
 
 
-def _code(whole: int, result: Any) -> ErrorCode:
+def _code(whole: int, result: Result | None) -> ErrorCode:
     """The error for one partition. A top-level error in the response takes precedence."""
     if whole != ErrorCode.NONE:
         return ErrorCode.of(whole)
     return ErrorCode.UNKNOWN_SERVER_ERROR if result is None else ErrorCode.of(result.error_code)
 
 
-class Commits(_Tasks):
+class Commits(_Tasks[OffsetCommitResponse, OffsetCommitResponsePartition]):
     """Sends OffsetCommit requests."""
 
     def __init__(
@@ -235,7 +248,9 @@ class Commits(_Tasks):
             then(error if offsets else None)
             return
 
-        def committed(now: int, response: Any) -> None:
+        def committed(
+            now: int, response: dict[TopicPartition, OffsetCommitResponsePartition] | KafkaError
+        ) -> None:
             self._answered.update({tp: each.offset for tp, each in offsets.items()})
             then(response if isinstance(response, KafkaError) else None)
 
@@ -327,7 +342,9 @@ class Commits(_Tasks):
             topics=list(topics.values()),
         )
 
-    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
+    def results(
+        self, response: OffsetCommitResponse
+    ) -> tuple[int, dict[TopicPartition, OffsetCommitResponsePartition]]:
         names = [topic.name or self._names.get(topic.topic_id, "") for topic in response.topics]
         return 0, {
             TopicPartition(name, partition.partition_index): partition
@@ -356,18 +373,18 @@ class Commits(_Tasks):
         return KafkaError(code, f"cannot commit the offset for {where}: {code.description}")
 
 
-class Committed(_Tasks):
+class Committed(_Tasks[OffsetFetchResponse, Fetched]):
     """Sends OffsetFetch requests."""
 
     def look_up(
         self,
         partitions: Iterable[TopicPartition],
         deadline: int,
-        then: Callable[[int, Found | KafkaError], None],
+        then: Answered[Found],
     ) -> None:
         """Look up committed offsets. Partitions without one map to None."""
 
-        def found(now: int, response: Any) -> None:
+        def found(now: int, response: dict[TopicPartition, Fetched] | KafkaError) -> None:
             then(now, response if isinstance(response, KafkaError) else _found(response))
 
         self.add(dict.fromkeys(partitions), deadline, found)
@@ -389,7 +406,7 @@ class Committed(_Tasks):
             body.groups = [OffsetFetchRequestGroup(group_id=group_id, topics=wanted)]
         return body
 
-    def results(self, response: Any) -> tuple[int, dict[TopicPartition, Any]]:
+    def results(self, response: OffsetFetchResponse) -> tuple[int, dict[TopicPartition, Fetched]]:
         group = response.groups[0] if response.groups else response
         return group.error_code, {
             TopicPartition(topic.name, partition.partition_index): partition
@@ -405,7 +422,7 @@ class Committed(_Tasks):
         return KafkaError(code, why)
 
 
-def _found(results: Mapping[TopicPartition, Any]) -> Found:
+def _found(results: Mapping[TopicPartition, Fetched]) -> Found:
     return {
         tp: OffsetAndMetadata(
             result.committed_offset, result.metadata or "", result.committed_leader_epoch

@@ -34,7 +34,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
@@ -46,9 +46,13 @@ from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
     TopicPartitions,
 )
 from minikafka.wire.types import uuid_text
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.metadata import MetadataResponseTopic
 
 JOIN, LEAVE, STATIC_LEAVE = 0, -1, -2
 """Special member epochs. After STATIC_LEAVE, the group reserves the partitions for one session."""
@@ -158,9 +162,11 @@ class ConsumerMembership(Membership):
             return len(self._wanted()) < len(self._assignment or ())
         return super().needs_all_topics()
 
-    def match_topics(self, topics: Iterable[Any]) -> None:
+    def match_topics(self, topics: Iterable[MetadataResponseTopic]) -> None:
         if self._regex:
-            self._follow_assignment(self._names() | {each.topic_id: each.name for each in topics})
+            self._follow_assignment(
+                self._names() | {topic.topic_id: topic.name or "" for topic in topics}
+            )
         else:
             super().match_topics(topics)
 
@@ -212,7 +218,12 @@ class ConsumerMembership(Membership):
             "topic_partitions": [TopicPartitions(*each) for each in topics.items()],
         }
 
-    def _on_response(self, request: ConsumerGroupHeartbeatRequest, now: int, response: Any) -> None:
+    def _on_response(
+        self,
+        request: ConsumerGroupHeartbeatRequest,
+        now: int,
+        response: ConsumerGroupHeartbeatResponse | KafkaError,
+    ) -> None:
         if request is not self._request_in_flight:
             return  # the member has since left
         self._request_in_flight = None

@@ -48,7 +48,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -74,8 +74,11 @@ from minikafka.record.errors import RecordError
 from minikafka.ruleset import Rules
 from minikafka.support.call_entries import record_poll
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.fetch import FetchRequest
-from minikafka.wire.types import ZERO_UUID
+from minikafka.wire.messages.fetch import FetchRequest, FetchResponse, PartitionData
+from minikafka.wire.types import ZERO_UUID, Buffer
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.metadata import MetadataResponse
 
 FETCH_LANE = "fetch"
 LAST_VERSION_WITH_NAMES = 12  # since Fetch 13, topics are identified by id (KIP-516)
@@ -243,7 +246,7 @@ class FetcherNode(ClientNode):
 
     def _rewind_paused(self) -> None:
         """Drop the unread records of paused partitions. They are fetched again after `resume`."""
-        for state in [each for each in self.partitions.values() if each.paused]:
+        for state in [state for state in self.partitions.values() if state.paused]:
             position = self.position_of(state)
             if position is not None and position != state.position:
                 self.seek(state.tp, position)
@@ -314,7 +317,7 @@ class FetcherNode(ClientNode):
             self._fetch(now)
         self.positions.epoch_ends.work(now)
 
-    def _learn_metadata(self, now: int, response: Any) -> None:
+    def _learn_metadata(self, now: int, response: MetadataResponse | KafkaError) -> None:
         super()._learn_metadata(now, response)
         self._find_recreated()
         for tp, state in self.partitions.items():
@@ -328,7 +331,7 @@ class FetcherNode(ClientNode):
     def topic_ids(self) -> dict[str, bytes]:
         """The known ids of the topics that the positions belong to."""
         states = self.partitions.values()
-        return {each.tp.topic: each.topic_id for each in states if each.topic_id != ZERO_UUID}
+        return {state.tp.topic: state.topic_id for state in states if state.topic_id != ZERO_UUID}
 
     def _find_recreated(self) -> None:
         topics = self.metadata.topics
@@ -339,7 +342,9 @@ class FetcherNode(ClientNode):
         }
 
     def _topics_to_restart(self) -> set[str]:
-        return self.recreated - {self.metadata.names.get(each) for each in self._deleted_ids}
+        return self.recreated - {
+            self.metadata.names.get(topic_id) for topic_id in self._deleted_ids
+        }
 
     def _restart_recreated(self) -> None:
         """Forget the positions in deleted topics."""
@@ -449,7 +454,7 @@ class FetcherNode(ClientNode):
         )
 
     def _on_fetch_response(
-        self, broker: int, session: FetchSession, now: int, response: Any
+        self, broker: int, session: FetchSession, now: int, response: FetchResponse | KafkaError
     ) -> None:
         sent_at = self._fetching.pop(broker)
         if self._closing:
@@ -459,7 +464,9 @@ class FetcherNode(ClientNode):
             self._all_failed(session, response)
             return
         size_bytes = sum(
-            len(each.records or b"") for topic in response.responses for each in topic.partitions
+            len(partition.records or b"")
+            for topic in response.responses
+            for partition in topic.partitions
         )
         self.counters.on_response(now - sent_at, size_bytes)
         was_full = session.epoch == FULL
@@ -497,7 +504,7 @@ class FetcherNode(ClientNode):
                     self.fail(self.partitions[tp], error)
 
     def _on_partition_response(
-        self, now: int, state: PartitionState, topic_id: bytes, response: Any
+        self, now: int, state: PartitionState, topic_id: bytes, response: PartitionData
     ) -> None:
         code = ErrorCode.of(response.error_code)
         if code is ErrorCode.NONE:
@@ -535,11 +542,13 @@ class FetcherNode(ClientNode):
         state.retry_at = now + self.backoff.delay_us(state.attempts, self.random)
         state.attempts += 1
 
-    def _keep(self, state: PartitionState, response: Any) -> None:
+    def _keep(self, state: PartitionState, response: PartitionData) -> None:
         position, records = state.position, response.records
-        assert position is not None
+        assert position is not None and isinstance(records, Buffer)
         aborted = response.aborted_transactions if self.isolation_level == READ_COMMITTED else None
-        ranges = [(each.first_offset, each.producer_id) for each in aborted or ()]
+        ranges = [
+            (transaction.first_offset, transaction.producer_id) for transaction in aborted or ()
+        ]
         try:
             fetched = Fetched(
                 state.tp, position, records, self.config.check_crcs, ranges, state.high_watermark
@@ -598,5 +607,5 @@ class FetcherNode(ClientNode):
                 elif not self.is_connecting(broker, lane):
                     del self._sessions[broker]
 
-    def _session_ended(self, broker: int, now: int, response: Any) -> None:
+    def _session_ended(self, broker: int, now: int, response: FetchResponse | KafkaError) -> None:
         self._sessions.pop(broker, None)

@@ -13,24 +13,31 @@ Sources: `ConsumerCoordinator.onLeaderElected`, KIP-814.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.client.metadata import Metadata
 from minikafka.engine.consumer.assignors import Assignor, Member, assignment_bytes, member_of
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.sync_group import SyncGroupRequestAssignment
 
+if TYPE_CHECKING:
+    from minikafka.wire.messages.join_group import JoinGroupResponse, JoinGroupResponseMember
+
 
 class Leader:
     """The leader's work in one generation of the group. `response` is its JoinGroupResponse."""
 
     def __init__(
-        self, metadata: Metadata, asks_for_all_topics: bool, assignor: Assignor, response: Any
+        self,
+        metadata: Metadata,
+        asks_for_all_topics: bool,
+        assignor: Assignor,
+        response: JoinGroupResponse,
     ) -> None:
         self._metadata = metadata
         self._asks_for_all_topics = asks_for_all_topics
         self._assignor = assignor
-        self._members = [_member(assignor, each) for each in response.members]
+        self._members = [_member(assignor, member) for member in response.members]
         self._skips_assignment = (
             response.skip_assignment
         )  # the coordinator already has the assignment (KIP-814)
@@ -71,8 +78,10 @@ class Leader:
         return counts
 
 
-def _member(assignor: Assignor, each: Any) -> Member:
+def _member(assignor: Assignor, member: JoinGroupResponseMember) -> Member:
     """Treat an unreadable subscription as empty, so that other members still get partitions."""
     with suppress(MalformedFrame):
-        return member_of(assignor, each.member_id, each.group_instance_id, bytes(each.metadata))
-    return Member(each.member_id, ())
+        return member_of(
+            assignor, member.member_id, member.group_instance_id, bytes(member.metadata)
+        )
+    return Member(member.member_id, ())

@@ -22,7 +22,7 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -32,6 +32,14 @@ from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.engine.consumer.member import CommitFailed, GroupMember, State
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.consumer_group_heartbeat import (
+        ConsumerGroupHeartbeatRequest,
+        ConsumerGroupHeartbeatResponse,
+    )
+    from minikafka.wire.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
+    from minikafka.wire.messages.metadata import MetadataResponseTopic
 
 INTERRUPTED_MS = 1_000
 """After Ctrl-C in a notebook, a consumer waits this long before it leaves a rebalancing group."""
@@ -68,7 +76,7 @@ class ListenerCall(NamedTuple):
 class _Leave(NamedTuple):
     """A request to leave the group. `request` builds it for a connection's versions."""
 
-    request: Callable[[Connection], Any]
+    request: Callable[[Connection], LeaveGroupRequest | ConsumerGroupHeartbeatRequest]
     deadline: int
 
 
@@ -340,7 +348,11 @@ class Membership(GroupMember, ABC):
         """Whether this member is still trying to tell the coordinator that it has left."""
         return self._leave is not None
 
-    def _start_leave(self, now: int, request: Callable[[Connection], Any]) -> None:
+    def _start_leave(
+        self,
+        now: int,
+        request: Callable[[Connection], LeaveGroupRequest | ConsumerGroupHeartbeatRequest],
+    ) -> None:
         self._leave = _Leave(request, now + self.config.request_timeout_ms * MS)
         self._leave_at, self._attempts = now, 0
         self.maybe_send_leave(now)
@@ -369,11 +381,17 @@ class Membership(GroupMember, ABC):
         else:
             node.wake_at(leave.deadline)
 
-    def _on_leave_response(self, leave: _Leave, now: int, response: Any) -> None:
+    def _on_leave_response(
+        self,
+        leave: _Leave,
+        now: int,
+        response: LeaveGroupResponse | ConsumerGroupHeartbeatResponse | KafkaError,
+    ) -> None:
         if leave is not self._leave:
             return
-        is_error = isinstance(response, KafkaError)
-        code = ErrorCode.of(response.code if is_error else response.error_code)
+        code = ErrorCode.of(
+            response.code if isinstance(response, KafkaError) else response.error_code
+        )
         self.coordinator.on_error(code)
         if code.retriable:
             self._leave_at = now + self.node.backoff.delay_us(self._attempts, self.node.random)
@@ -394,14 +412,14 @@ class Membership(GroupMember, ABC):
         """Whether the next Metadata request has to ask for all topics in the cluster."""
         return isinstance(self.pattern, re.Pattern)
 
-    def match_topics(self, topics: Iterable[Any]) -> None:
+    def match_topics(self, topics: Iterable[MetadataResponseTopic]) -> None:
         """Match the pattern, if there is one, against the topics in a Metadata response."""
         if not isinstance(self.pattern, re.Pattern):
             return
         matching = sorted(
             topic.name
             for topic in topics
-            if not topic.is_internal and self.pattern.fullmatch(topic.name)
+            if topic.name and not topic.is_internal and self.pattern.fullmatch(topic.name)
         )
         if matching != self.topics or not self._knows_matches:
             self._knows_matches = True

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.consumer.classic_protocol import ClassicMembership
@@ -27,6 +27,9 @@ from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.node import NEVER
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import KafkaError
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.metadata import MetadataResponse
 
 
 class ConsumerNode(FetcherNode):
@@ -122,7 +125,7 @@ class ConsumerNode(FetcherNode):
             )
         return super().topics_to_ask(now)
 
-    def _learn_metadata(self, now: int, response: Any) -> None:
+    def _learn_metadata(self, now: int, response: MetadataResponse | KafkaError) -> None:
         if self.group is not None and not isinstance(response, KafkaError):
             self.group.match_topics(response.topics)
         super()._learn_metadata(now, response)

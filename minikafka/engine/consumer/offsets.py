@@ -14,24 +14,30 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.node import ClientNode
 from minikafka.engine.client.trouble import PROPAGATION_US
+from minikafka.engine.peers import Answered
 from minikafka.node import NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.list_offsets import (
     ListOffsetsPartition,
+    ListOffsetsPartitionResponse,
     ListOffsetsRequest,
+    ListOffsetsResponse,
     ListOffsetsTopic,
 )
 from minikafka.wire.messages.offset_for_leader_epoch import (
+    EpochEndOffset,
     OffsetForLeaderEpochRequest,
+    OffsetForLeaderEpochResponse,
     OffsetForLeaderPartition,
     OffsetForLeaderTopic,
 )
+from minikafka.wire.schema import M, RequestFor
 
 CONSUMER = -1  # a follower sends its broker id instead
 
@@ -41,6 +47,9 @@ TEMPORARY_ERRORS = (
     ErrorCode.UNKNOWN_SERVER_ERROR,
 )
 """Temporary partition errors that are not marked as retriable."""
+
+Result = TypeVar("Result", bound=ListOffsetsPartitionResponse | EpochEndOffset)
+"""One partition's part of a response."""
 
 
 class OffsetAndTimestamp(NamedTuple):
@@ -100,7 +109,7 @@ class Lookup:
         self,
         tp: TopicPartition,
         target: int,
-        then: Callable[[int, Any], None],
+        then: Answered[Any],
         deadline: int = NEVER,
         is_obsolete: Callable[[Lookup], bool] = lambda lookup: False,
     ) -> None:
@@ -116,22 +125,22 @@ class Lookup:
         self.missing: KafkaError | None = None  # set when that deadline passes
 
 
-class Lookups:
+class Lookups(Generic[M, Result]):
     """The pending lookups of one kind. A subclass builds the request and reads the response."""
 
     def __init__(self, node: ClientNode) -> None:
         self.node = node
         self.open: list[Lookup] = []
 
-    def body(self, lookups: list[Lookup]) -> Any:
+    def body(self, lookups: list[Lookup]) -> RequestFor[M]:
         """Build the request for these lookups."""
         raise NotImplementedError
 
-    def results(self, response: Any) -> dict[tuple[str, int], Any]:
+    def results(self, response: M) -> dict[tuple[str, int], Result]:
         """The partitions in a response."""
         raise NotImplementedError
 
-    def value(self, result: Any) -> Any:
+    def value(self, result: Result) -> OffsetAndTimestamp | EpochEnd:
         """The result for a partition that has no error."""
         raise NotImplementedError
 
@@ -202,9 +211,9 @@ class Lookups:
             lookup.is_in_flight = True
         self.node.send(now, connection, self.body(lookups), partial(self._on_response, lookups))
 
-    def _on_response(self, lookups: list[Lookup], now: int, response: Any) -> None:
+    def _on_response(self, lookups: list[Lookup], now: int, response: M | KafkaError) -> None:
         if isinstance(response, KafkaError):
-            results: dict[tuple[str, int], Any] = {}
+            results: dict[tuple[str, int], Result] = {}
             missing = response
         else:
             results = self.results(response)
@@ -222,7 +231,9 @@ class Lookups:
             else:
                 self._learn(now, lookup, self.value(result))
 
-    def _learn(self, now: int, lookup: Lookup, response: Any) -> None:
+    def _learn(
+        self, now: int, lookup: Lookup, response: OffsetAndTimestamp | EpochEnd | KafkaError
+    ) -> None:
         node = self.node
         if isinstance(response, KafkaError) and (
             response.retriable or response.code in TEMPORARY_ERRORS
@@ -235,7 +246,7 @@ class Lookups:
         lookup.then(now, response)
 
 
-class OffsetsByTime(Lookups):
+class OffsetsByTime(Lookups[ListOffsetsResponse, ListOffsetsPartitionResponse]):
     """ListOffsets lookups. With read_committed, the log's end is its last stable offset."""
 
     def __init__(self, node: ClientNode, isolation_level: int, timeout_ms: int) -> None:
@@ -263,18 +274,20 @@ class OffsetsByTime(Lookups):
             timeout_ms=self.timeout_ms,
         )
 
-    def results(self, response: Any) -> dict[tuple[str, int], Any]:
+    def results(
+        self, response: ListOffsetsResponse
+    ) -> dict[tuple[str, int], ListOffsetsPartitionResponse]:
         return {
             (topic.name, partition.partition_index): partition
             for topic in response.topics
             for partition in topic.partitions
         }
 
-    def value(self, result: Any) -> OffsetAndTimestamp:
+    def value(self, result: ListOffsetsPartitionResponse) -> OffsetAndTimestamp:
         return OffsetAndTimestamp(result.offset, result.timestamp, result.leader_epoch)
 
 
-class EpochEnds(Lookups):
+class EpochEnds(Lookups[OffsetForLeaderEpochResponse, EpochEndOffset]):
     """OffsetForLeaderEpoch lookups."""
 
     def body(self, lookups: list[Lookup]) -> OffsetForLeaderEpochRequest:
@@ -292,12 +305,14 @@ class EpochEnds(Lookups):
             )
         return OffsetForLeaderEpochRequest(replica_id=CONSUMER, topics=list(topics.values()))
 
-    def results(self, response: Any) -> dict[tuple[str, int], Any]:
+    def results(
+        self, response: OffsetForLeaderEpochResponse
+    ) -> dict[tuple[str, int], EpochEndOffset]:
         return {
             (topic.topic, partition.partition): partition
             for topic in response.topics
             for partition in topic.partitions
         }
 
-    def value(self, result: Any) -> EpochEnd:
+    def value(self, result: EpochEndOffset) -> EpochEnd:
         return EpochEnd(result.leader_epoch, result.end_offset)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
@@ -88,7 +88,9 @@ class Positions:
         state = self.node.partitions.get(lookup.tp)
         return state is None or state.lookup is not lookup
 
-    def _on_position(self, state: PartitionState, now: int, result: Any) -> None:
+    def _on_position(
+        self, state: PartitionState, now: int, result: OffsetAndTimestamp | KafkaError
+    ) -> None:
         state.move(None)
         if isinstance(result, KafkaError):
             self.node.fail(state, result)
@@ -151,7 +153,9 @@ class Positions:
         lookup: Pending[dict[TopicPartition, OffsetAndTimestamp | None]] = Pending()
         found: dict[TopicPartition, OffsetAndTimestamp | None] = {}
 
-        def on_result(tp: TopicPartition, now: int, result: Any) -> None:
+        def on_result(
+            tp: TopicPartition, now: int, result: OffsetAndTimestamp | KafkaError
+        ) -> None:
             if isinstance(result, KafkaError):
                 lookup.fail(result)
                 return

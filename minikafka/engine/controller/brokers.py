@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from enum import Enum
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.controller.elections import Plan
 from minikafka.engine.metadata.cluster import Cluster
@@ -36,6 +36,7 @@ from minikafka.wire.messages.metadata_records import (
     SupportedFeature,
     UnregisterBrokerRecord,
 )
+from minikafka.wire.schema import Message
 from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
@@ -93,7 +94,7 @@ def next_state(
         is_ready = not body.want_fence and body.current_metadata_offset >= broker.broker_epoch
         return State.FENCED, State.ACTIVE if is_ready else State.FENCED
     partitions = cluster.image.partitions_of(body.broker_id)
-    leads = any(each.leader == body.broker_id for _, _, each in partitions)
+    leads = any(partition.leader == body.broker_id for _, _, partition in partitions)
     if not broker.in_controlled_shutdown:
         if body.want_fence:
             return State.ACTIVE, State.STOPPED if body.want_shut_down else State.FENCED
@@ -104,9 +105,9 @@ def next_state(
     if session.known_at < 0:  # the controller has changed
         session.known_at = cluster.image.offset
     others = (
-        sessions[each.broker_id].metadata_offset if each.broker_id in sessions else -1
-        for each in cluster.image.brokers.values()
-        if is_active(each)
+        sessions[other.broker_id].metadata_offset if other.broker_id in sessions else -1
+        for other in cluster.image.brokers.values()
+        if is_active(other)
     )
     is_known = all(offset >= session.known_at for offset in others)
     return State.SHUTTING_DOWN, State.STOPPED if is_known and not leads else State.SHUTTING_DOWN
@@ -131,11 +132,11 @@ def change_directories(
     plan: Plan, broker: RegisterBrokerRecord, body: BrokerHeartbeatRequest
 ) -> None:
     """Plan the records for directories that have failed or are cordoned (get no new replicas)."""
-    failed = [each for each in broker.log_dirs if each in body.offline_log_dirs]
+    failed = [directory for directory in broker.log_dirs if directory in body.offline_log_dirs]
     change = BrokerRegistrationChangeRecord(broker.broker_id, broker.broker_epoch)
     if failed:
         plan.reset_isr(broker.broker_id, failed)
-        change.log_dirs = [each for each in broker.log_dirs if each not in failed]
+        change.log_dirs = [directory for directory in broker.log_dirs if directory not in failed]
         plan.records.append(change)
     cordoned, before = body.cordoned_log_dirs, broker.cordoned_log_dirs
     if plan.cluster.image.features.get(METADATA_VERSION, CORDONED_LEVEL) < CORDONED_LEVEL:
@@ -148,7 +149,7 @@ def change_directories(
         )
 
 
-def register(cluster: Cluster, body: BrokerRegistrationRequest) -> tuple[list[Any], int]:
+def register(cluster: Cluster, body: BrokerRegistrationRequest) -> tuple[list[Message], int]:
     """The records that register a broker, and its epoch. Raises KafkaError if it is rejected."""
     if body.is_migrating_zk_broker:
         why = "Controller does not support registering ZK brokers."
@@ -188,7 +189,7 @@ def _check_directories(cluster: Cluster, body: BrokerRegistrationRequest) -> Non
         reason = "Duplicate directory ID in request"
     else:
         for other in cluster.image.brokers.values():
-            shared = [each for each in directories if each in other.log_dirs]
+            shared = [directory for directory in directories if directory in other.log_dirs]
             if shared and other.broker_id != body.broker_id:
                 reason = f"Broker {other.broker_id} is already registered with directory "
                 raise KafkaError(ErrorCode.INVALID_REGISTRATION, reason + uuid_text(shared[0]))
@@ -198,7 +199,7 @@ def _check_directories(cluster: Cluster, body: BrokerRegistrationRequest) -> Non
 
 def check_features(finalized: Mapping[str, int], features: Iterable[SupportedFeature]) -> None:
     """Raises KafkaError unless a node supports the cluster's feature levels."""
-    ranges = {each.name: each for each in features}
+    ranges = {feature.name: feature for feature in features}
     if "metadata.version" not in ranges:
         why = "Request features do not contain 'metadata.version'"
         raise KafkaError(ErrorCode.INVALID_REGISTRATION, why)
@@ -214,7 +215,7 @@ def check_features(finalized: Mapping[str, int], features: Iterable[SupportedFea
             )
 
 
-def unregister(cluster: Cluster, broker_id: int) -> list[Any]:
+def unregister(cluster: Cluster, broker_id: int) -> list[Message]:
     """The records that remove a broker. Raises KafkaError BROKER_ID_NOT_REGISTERED."""
     broker = cluster.image.brokers.get(broker_id)
     if broker is None:

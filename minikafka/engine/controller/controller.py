@@ -26,7 +26,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.config import Value
 from minikafka.engine.controller import brokers, features, partitions, topics
@@ -55,7 +55,7 @@ from minikafka.wire.messages.metadata_records import (
     RegisterControllerRecord,
     RemoveTopicRecord,
 )
-from minikafka.wire.schema import Struct
+from minikafka.wire.schema import Message, Struct
 
 if TYPE_CHECKING:
     from minikafka.wire.messages.allocate_producer_ids import AllocateProducerIdsRequest
@@ -82,7 +82,7 @@ PRODUCER_ID_BLOCK = 1_000
 MAX_ELECTIONS = 1_000
 """The maximum number of leader changes in one round of leader balancing."""
 
-Decide = Callable[[Sequence[Any], int], None]
+Decide = Callable[[Sequence[Message], int], None]
 """Appends records and applies them. Called with `now`."""
 
 
@@ -172,7 +172,7 @@ class Controller(Cluster):
         seconds = self.config.leader_imbalance_check_interval_seconds
         self._schedule(now + seconds * 1000 * MS, self._balance)
 
-    def _maybe_decide(self, records: Sequence[Any], now: int) -> None:
+    def _maybe_decide(self, records: Sequence[Message], now: int) -> None:
         if records:
             self._decide(records, now)
 
@@ -198,7 +198,7 @@ class Controller(Cluster):
         elif end < contact + self._session_us():
             self._schedule(end, fence)
 
-    def lost(self, broker_id: int, now: int) -> list[Any]:
+    def lost(self, broker_id: int, now: int) -> list[Message]:
         """The records that fence a broker whose session has ended."""
         self._sessions.pop(broker_id, None)
         plan, broker = Plan(self), self.image.brokers.get(broker_id)
@@ -207,6 +207,33 @@ class Controller(Cluster):
         return plan.records
 
     # --- brokers and controllers ------------------------------------------------------------
+    def handle(self, body: Message, now: int) -> Decided:
+        """Decide a request. Raises KafkaError to reject the whole request."""
+        match body:
+            case messages.broker_heartbeat.BrokerHeartbeatRequest():
+                return self.heartbeat(body, now)
+            case messages.alter_partition.AlterPartitionRequest():
+                return self.alter_partition(body, now)
+            case messages.broker_registration.BrokerRegistrationRequest():
+                return self.register_broker(body, now)
+            case messages.controller_registration.ControllerRegistrationRequest():
+                return self.register_controller(body, now)
+            case messages.allocate_producer_ids.AllocateProducerIdsRequest():
+                return self.allocate_producer_ids(body, now)
+            case messages.assign_replicas_to_dirs.AssignReplicasToDirsRequest():
+                return self.assign_directories(body, now)
+            case messages.elect_leaders.ElectLeadersRequest():
+                return self.elect_leaders(body, now)
+            case messages.alter_partition_reassignments.AlterPartitionReassignmentsRequest():
+                return self.alter_reassignments(body, now)
+            case messages.list_partition_reassignments.ListPartitionReassignmentsRequest():
+                return self.list_reassignments(body, now)
+            case messages.update_features.UpdateFeaturesRequest():
+                return self.update_features(body, now)
+            case messages.unregister_broker.UnregisterBrokerRequest():
+                return self.unregister_broker(body, now)
+        raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"not a controller request: {body.NAME}")
+
     def register_broker(self, body: BrokerRegistrationRequest, now: int) -> Decided:
         if body.cluster_id != self.cluster_id:
             why = f"Expected cluster ID {self.cluster_id}, but got cluster ID {body.cluster_id}"
@@ -246,12 +273,12 @@ class Controller(Cluster):
 
     def plan_return(
         self, listeners: Sequence[NodeListener] = (), rack: str | None = None
-    ) -> list[Any]:
+    ) -> list[Message]:
         """The records that put a stand-alone broker in service, each time that it starts.
 
         If Apache Kafka has used the directory, it has left the partitions without a leader.
         """
-        records: list[Any] = []
+        records: list[Message] = []
         if METADATA_VERSION not in self.image.features:
             records += [
                 FeatureLevelRecord(METADATA_VERSION, METADATA_LEVEL),
@@ -270,7 +297,7 @@ class Controller(Cluster):
         plan.start(self.node_id)
         return [*records, me, *plan.records]
 
-    def plan_departure(self) -> list[Any]:
+    def plan_departure(self) -> list[Message]:
         """Fence a stand-alone broker that stops, so that Apache Kafka can take over at once."""
         me = self.image.brokers.get(self.node_id)
         if me is None:
@@ -306,7 +333,7 @@ class Controller(Cluster):
         partitions: int,
         replication_factor: int,
         broker: Mapping[str, Value] | None = None,
-    ) -> list[Any]:
+    ) -> list[Message]:
         """The records that create this topic. See `topics.plan_topic`."""
         return topics.plan_topic(
             self, self.random, new_topic, partitions, replication_factor, broker
@@ -314,17 +341,17 @@ class Controller(Cluster):
 
     def plan_partitions(
         self, name: str, count: int, assignments: Sequence[Sequence[int]] | None
-    ) -> list[Any]:
+    ) -> list[Message]:
         """The records that grow a topic to `count` partitions. See `topics.plan_partitions`."""
         return topics.plan_partitions(self, self.random, name, count, assignments)
 
-    def plan_removal(self, topic_ids: Sequence[bytes]) -> list[Any]:
+    def plan_removal(self, topic_ids: Sequence[bytes]) -> list[Message]:
         """The records that delete these topics, their partitions and their configs."""
         return [RemoveTopicRecord(topic_id=topic_id) for topic_id in topic_ids]
 
     def plan_after_configs(
         self, records: Sequence[ConfigRecord], planned: Configs | None = None
-    ) -> list[Any]:
+    ) -> list[Message]:
         """The records that have to follow these, which lead to the `planned` configs.
 
         Raises KafkaError INVALID_CONFIG.
@@ -334,7 +361,7 @@ class Controller(Cluster):
             return 1 if planned is None else self.min_isr(topic, planned)
 
         cleared = elr_records(records) if self.has_elr else []
-        kept = (keep_eligible(self.image, each.topic_name, min_isr) for each in cleared)
+        kept = (keep_eligible(self.image, record.topic_name, min_isr) for record in cleared)
         return [*cleared, *chain.from_iterable(kept)]
 
     # --- partitions -------------------------------------------------------------------------
@@ -363,7 +390,9 @@ class Controller(Cluster):
             )
         )
 
-    def plan_producer_ids(self, broker_id: int | None = None, broker_epoch: int = -1) -> list[Any]:
+    def plan_producer_ids(
+        self, broker_id: int | None = None, broker_epoch: int = -1
+    ) -> list[Message]:
         """Reserve the block of producer ids that begins at the image's `next_producer_id`."""
         return [
             ProducerIdsRecord(
@@ -383,6 +412,6 @@ def refuse(response: Struct, error: KafkaError, version: int) -> None:
             if hasattr(response, "error_message"):
                 response.error_message = error.message
         elif isinstance(value, list):
-            for each in value:
-                if isinstance(each, Struct):
-                    refuse(each, error, version)
+            for part in value:
+                if isinstance(part, Struct):
+                    refuse(part, error, version)

@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.engine.metadata.image import (
     MetadataImage,
@@ -34,6 +34,7 @@ from minikafka.engine.metadata.image import (
 )
 from minikafka.ruleset import OUR_RULES, RuleSet
 from minikafka.wire.messages.metadata_records import NO_LEADER, RECOVERING
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.engine.metadata.cluster import Cluster
@@ -69,12 +70,12 @@ def settle(old: PartitionImage, wanted: PartitionImage, given: Conditions) -> Pa
             isr=(leader,), eligible_leader_replicas=(), leader_recovery_state=RECOVERING
         )
     elif leader in new.eligible_leader_replicas:
-        rest = tuple(each for each in new.eligible_leader_replicas if each != leader)
+        rest = tuple(replica for replica in new.eligible_leader_replicas if replica != leader)
         waits = given.has_elr and given.min_isr > 1  # or else the leader commits without the rest
         new = new._replace(isr=(leader,), eligible_leader_replicas=rest if waits else ())
     elif old.isr and not new.isr and not given.has_elr:
         # Only the last in-sync replicas may lead later.
-        last_isr = tuple(each for each in old.isr if each in new.replicas)
+        last_isr = tuple(replica for replica in old.isr if replica in new.replicas)
         new = new._replace(isr=last_isr or new.replicas[:1])
     if leader >= 0:
         new = new._replace(last_known_elr=())
@@ -92,7 +93,7 @@ def _last_leader(old: PartitionImage, new: PartitionImage) -> tuple[int, ...]:
     If the leader was lost before eligible replicas were turned on, only the ISR still names it.
     """
     candidates = [old.leader] if new.isr else [old.leader, *old.isr]
-    return tuple(each for each in candidates if each in new.replicas)[:1]
+    return tuple(replica for replica in candidates if replica in new.replicas)[:1]
 
 
 def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
@@ -103,8 +104,8 @@ def _finish_reassignment(partition: PartitionImage) -> PartitionImage:
     adding, removing = partition.adding_replicas, partition.removing_replicas
     if not partition.is_reassigning:
         return partition
-    isr = tuple(each for each in partition.isr if each not in removing)
-    replicas = tuple(each for each in partition.replicas if each not in removing)
+    isr = tuple(replica for replica in partition.isr if replica not in removing)
+    replicas = tuple(replica for replica in partition.replicas if replica not in removing)
     needed = replicas if len(adding) < len(removing) else adding
     if not isr or not {*adding, *needed} <= {*isr}:  # `not isr` matters only for an empty target
         return partition
@@ -126,7 +127,9 @@ def _eligible(old: PartitionImage, new: PartitionImage, given: Conditions) -> tu
         return ()
     lost_data = None if given.unclean == NO_LEADER else given.unclean
     eligible, old_isr = (
-        [each for each in ids if each in new.replicas]  # a reassignment may have removed some
+        [
+            replica for replica in ids if replica in new.replicas
+        ]  # a reassignment may have removed some
         for ids in (new.eligible_leader_replicas, old.isr)
     )
     return tuple(
@@ -136,7 +139,7 @@ def _eligible(old: PartitionImage, new: PartitionImage, given: Conditions) -> tu
 
 def keep_eligible(
     image: MetadataImage, topic_name: str, min_isr: Callable[[str], int] = lambda topic: 1
-) -> Iterator[Any]:
+) -> Iterator[Message]:
     """The records that undo a ClearElrRecord where the ISR is smaller than the new `min_isr`.
 
     Such a partition commits nothing, so its eligible replicas stay complete. An empty name means
@@ -175,7 +178,7 @@ class Plan:
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.records: list[Any] = []
+        self.records: list[Message] = []
         self._changed: dict[tuple[bytes, int], PartitionImage] = {}
         self._starting = self._stopping = NO_LEADER  # a broker whose state this decision changes
 
@@ -227,7 +230,7 @@ class Plan:
             if broker_id not in partition.isr:
                 continue
             if in_directories is None or partition.directory(broker_id) in in_directories:
-                isr = tuple(each for each in partition.isr if each != broker_id)
+                isr = tuple(replica for replica in partition.isr if replica != broker_id)
                 self.change(topic, index, partition._replace(isr=isr))
 
     def stop(self, broker_id: int) -> None:
@@ -239,7 +242,7 @@ class Plan:
         """Remove a broker that may have lost records from all ISRs and eligible replicas."""
         for topic, index, partition in self.partitions_of(broker_id):
             if broker_id in partition.complete_replicas:
-                isr = tuple(each for each in partition.isr if each != broker_id)
+                isr = tuple(replica for replica in partition.isr if replica != broker_id)
                 self.change(topic, index, partition._replace(isr=isr), unclean=broker_id)
 
     def start(self, broker_id: int) -> None:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.controller.elections import keep_eligible
 from minikafka.engine.metadata.cluster import ELR_VERSION, MIN_ISR, Cluster, Decided
@@ -36,6 +36,7 @@ from minikafka.wire.messages.metadata_records import (
     NoOpRecord,
     SupportedFeature,
 )
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.wire.messages.update_features import (
@@ -86,7 +87,7 @@ def _has_nodes(image: MetadataImage) -> bool:
     return bool(image.controllers) or any(any(b.incarnation_id) for b in image.brokers.values())
 
 
-def bootstrap_records(min_isr: int = 1) -> list[Any]:
+def bootstrap_records(min_isr: int = 1) -> list[Message]:
     """The first records of a new cluster: every feature at its highest level.
 
     With eligible leader replicas, min.insync.replicas must be the same for all brokers.
@@ -110,7 +111,7 @@ def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
         _check(cluster, each)
     if body.validate_only:
         return [], response
-    records: list[Any] = []
+    records: list[Message] = []
     for each in body.feature_updates:
         if each.max_version_level == _current_level(cluster, each.feature):
             continue
@@ -124,7 +125,7 @@ def update(cluster: Cluster, body: UpdateFeaturesRequest, now: int) -> Decided:
     return records, response
 
 
-def _prepare_elr(cluster: Cluster) -> Iterator[Any]:
+def _prepare_elr(cluster: Cluster) -> Iterator[Message]:
     """While the feature was off, min.insync.replicas could change, and differ between brokers."""
     image = cluster.image
     for (kind, name), configs in image.configs.items():

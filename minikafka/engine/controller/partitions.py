@@ -25,7 +25,7 @@ replica leads as if it had been in sync.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.controller.elections import Election, Plan
 from minikafka.engine.controller.topics import check_replicas
@@ -34,6 +34,7 @@ from minikafka.engine.metadata.image import PartitionImage, TopicImage, has_onli
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import NO_LEADER, RECOVERING
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.wire.messages import alter_partition
@@ -188,7 +189,7 @@ def _elect(plan: Plan, topic: TopicImage, index: int, is_unclean: bool) -> None:
         )
 
 
-def balance(cluster: Cluster, limit: int) -> list[Any]:
+def balance(cluster: Cluster, limit: int) -> list[Message]:
     """Restore preferred leaders where possible. Where there is no leader and the topic allows it,
     hold an unclean election. At most `limit` partitions change."""
     plan = Plan(cluster)

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from minikafka.engine.config import ConfigError, Value
 from minikafka.engine.controller.configs import elr_records
@@ -32,6 +32,7 @@ from minikafka.engine.metadata.image import (
 )
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import ConfigRecord, PartitionRecord, TopicRecord
+from minikafka.wire.schema import Message
 from minikafka.wire.topics import check_topic_name
 from minikafka.wire.types import random_uuid
 
@@ -60,7 +61,7 @@ def plan_topic(
     partitions: int,
     replication_factor: int,
     broker: Mapping[str, Value] | None = None,
-) -> list[Any]:
+) -> list[Message]:
     """The records that create this topic. The two numbers replace its DEFAULT values.
 
     `broker` holds the broker's parsed configs. The topic's configs must not contradict them.
@@ -88,9 +89,9 @@ def plan_topic(
     topic_id = random_uuid(random)
     while topic_id in cluster.image.topics_by_id:  # two topics with one id would share partitions
         topic_id = random_uuid(random)
-    if cluster.has_elr:
-        configs += elr_records(configs)
     records = [TopicRecord(name=new_topic.name, topic_id=topic_id), *configs]
+    if cluster.has_elr:
+        records += elr_records(configs)
     return records + [_partition(cluster, topic_id, *each) for each in enumerate(placed)]
 
 
@@ -100,7 +101,7 @@ def plan_partitions(
     name: str,
     count: int,
     assignments: Sequence[Sequence[int]] | None,
-) -> list[Any]:
+) -> list[Message]:
     """The records that grow a topic to `count` partitions. `assignments` are for the new ones.
 
     Raises KafkaError if the topic does not exist or would not grow, or if its replicas cannot be
@@ -236,7 +237,7 @@ def _partition(
     return partition_record(topic_id, index, partition)
 
 
-def _config_records(new_topic: NewTopic, broker: Mapping[str, Value] | None) -> list[Any]:
+def _config_records(new_topic: NewTopic, broker: Mapping[str, Value] | None) -> list[ConfigRecord]:
     """The records for the topic's config overrides. Raises KafkaError INVALID_CONFIG."""
     unknown = [name for name in new_topic.configs if name not in LogConfig.TABLE.keys]
     if unknown:

@@ -17,7 +17,8 @@ S = TypeVar("S")
 C = TypeVar("C")
 """The type of a coordinator's configs."""
 
-Reply = Callable[[int, Any], None]
+T = TypeVar("T")
+Reply = Callable[[int, T | KafkaError], None]
 """Called once, with `now` and a result or a KafkaError."""
 
 
@@ -27,7 +28,7 @@ class Emit(Protocol):
     def __call__(self, kind: str, **fields: Any) -> None: ...
 
 
-def attempt(operation: Callable[[S], Any], shard: S) -> Any:
+def attempt(operation: Callable[[S], T], shard: S) -> T | KafkaError:
     """The result of an operation, or its KafkaError."""
     try:
         return operation(shard)

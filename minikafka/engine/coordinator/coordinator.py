@@ -16,7 +16,7 @@ from functools import lru_cache, partial
 from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from minikafka.engine.coordinator.context import C, CoordinatorContext, Emit, Reply, attempt
+from minikafka.engine.coordinator.context import C, CoordinatorContext, Emit, Reply, T, attempt
 from minikafka.engine.replica.partition import Partition
 from minikafka.engine.timers import Timers
 from minikafka.node import MS
@@ -136,7 +136,7 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
         return shard
 
     def execute(
-        self, now: int, key: str | int, operation: Callable[[S], Any], reply: Reply
+        self, now: int, key: str | int, operation: Callable[[S], T | None], reply: Reply[T]
     ) -> None:
         """Call `operation` with a shard, and `reply` with its result or its KafkaError.
 
@@ -151,11 +151,13 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
             shard.respond(now, reply, result)
 
 
-def gather(count: int, now: int, reply: Reply) -> list[Reply]:
+def gather(
+    count: int, now: int, reply: Callable[[int, list[T]], None]
+) -> list[Callable[[int, T], None]]:
     """Return `count` replies. Once all have been called, `reply` gets their results in order."""
-    results: dict[int, Any] = {}
+    results: dict[int, T] = {}
 
-    def collect(index: int, now: int, result: Any) -> None:
+    def collect(index: int, now: int, result: T) -> None:
         results[index] = result
         if len(results) == count:
             reply(now, [results[index] for index in range(count)])

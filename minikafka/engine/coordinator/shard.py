@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
-from minikafka.engine.coordinator.context import C, CoordinatorContext, Reply
+from minikafka.engine.coordinator.context import C, CoordinatorContext, Reply, T
 from minikafka.engine.replica.decisions import Decisions
 from minikafka.engine.replica.partition import ACKS_ALL, Partition
 from minikafka.node import MS
@@ -168,11 +168,11 @@ class ShardBase(Generic[C, R]):
             except RecordError as error:
                 self._skip(header.base_offset, error)
                 continue
-            for each in records:
+            for record in records:
                 try:
-                    self._replay(header, each)
+                    self._replay(header, record)
                 except (UnknownType, MalformedFrame) as error:
-                    self._skip(each.offset, error)
+                    self._skip(record.offset, error)
 
     def _skip(self, offset: int, error: Exception) -> None:
         """Ignore a record that cannot be read. The earlier record with the same key stays valid."""
@@ -212,7 +212,7 @@ class ShardBase(Generic[C, R]):
             return False
         return True
 
-    def respond(self, now: int, reply: Reply, result: Any) -> None:
+    def respond(self, now: int, reply: Reply[T], result: T | KafkaError) -> None:
         """Call `reply` with the result as soon as everything written so far is committed."""
         if self.decisions.is_settled and not isinstance(result, KafkaError):
             reply(now, result)

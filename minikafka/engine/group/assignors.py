@@ -59,7 +59,11 @@ def assign_uniform(
     counts: Mapping[bytes, int], members: Sequence[Subscriber]
 ) -> list[list[Partition]]:
     """Keep the previous targets, distribute the free partitions, and then balance the members."""
-    owners = {each: position for position, member in enumerate(members) for each in member.target}
+    owners = {
+        partition: position
+        for position, member in enumerate(members)
+        for partition in member.target
+    }
     loads = [0] * len(members)
     pools: dict[tuple[int, ...], _Pool] = {}
     for topic, readers in _readers(members).items():

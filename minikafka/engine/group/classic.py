@@ -33,8 +33,9 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
+from minikafka.engine.coordinator.context import Reply
 from minikafka.engine.coordinator.shard import ShardBase
-from minikafka.engine.group.classic_member import Member, Reply, protocols_of, uuid4
+from minikafka.engine.group.classic_member import Member, protocols_of, uuid4
 from minikafka.engine.group.classic_states import ERROR_CODES, TRANSITIONS, State
 from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.group.records import GroupMetadataKey, GroupMetadataValue, GroupRecord
@@ -85,7 +86,9 @@ class ClassicGroup:
         self.protocol: str | None = None
         self.leader: str | None = None
         self.members: dict[str, Member] = {}
-        self.joining: dict[str, Reply] = {}  # pending JoinGroup callbacks, by member id
+        self.joining: dict[
+            str, Reply[JoinGroupResponse]
+        ] = {}  # pending JoinGroup callbacks, by member id
         self.pending_joins: dict[str, Timer] = {}  # new member ids that have not joined yet
         self.pending_syncs: set[str] = set()  # members that have joined but not sent SyncGroup
         self._supporters: Counter[str] = Counter()  # how many members support an assignor
@@ -101,12 +104,12 @@ class ClassicGroup:
         self.protocol = value.protocol
         self.leader = value.leader
         known, self.members = self.members, {}
-        for each in value.members:
-            member = known.get(each.member_id)
+        for stored in value.members:
+            member = known.get(stored.member_id)
             if member is None or not self.shard.is_loaded:  # only the latest record counts
-                member = Member.from_record(each, value.protocol or "")
-            member.assignment = each.assignment
-            self.members[each.member_id] = member
+                member = Member.from_record(stored, value.protocol or "")
+            member.assignment = stored.assignment
+            self.members[stored.member_id] = member
         self._supporters = Counter(
             name for member in self.members.values() for name in member.protocols
         )
@@ -139,7 +142,7 @@ class ClassicGroup:
 
     # --- JoinGroup ----------------------------------------------------------------------
     def join(
-        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply
+        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply[JoinGroupResponse]
     ) -> JoinGroupResponse | None:
         """Add a new member, or include an existing member in the next generation."""
         member_id, instance_id = request.member_id, request.group_instance_id
@@ -213,7 +216,9 @@ class ClassicGroup:
         )
         return JoinGroupResponse(error_code=ErrorCode.MEMBER_ID_REQUIRED, member_id=member_id)
 
-    def _add(self, member: Member, request: JoinGroupRequest, reply: Reply) -> None:
+    def _add(
+        self, member: Member, request: JoinGroupRequest, reply: Reply[JoinGroupResponse]
+    ) -> None:
         if not self.members:
             self.protocol_type = request.protocol_type
         self._update(member, request, reply)
@@ -222,7 +227,9 @@ class ClassicGroup:
         self._has_new_members = True
         self.shard.emit("member_joined", group=self.group_id, member=member.member_id)
 
-    def _update(self, member: Member, request: JoinGroupRequest, reply: Reply) -> None:
+    def _update(
+        self, member: Member, request: JoinGroupRequest, reply: Reply[JoinGroupResponse]
+    ) -> None:
         """Store the member's metadata from a JoinGroup whose response is pending."""
         for name in member.protocols:
             self._supporters[name] -= 1
@@ -250,7 +257,7 @@ class ClassicGroup:
         request: JoinGroupRequest,
         client: Client,
         now: int,
-        reply: Reply,
+        reply: Reply[JoinGroupResponse],
     ) -> JoinGroupResponse | None:
         """Let a restarted static member continue under a new member id (KIP-345).
 
@@ -269,7 +276,7 @@ class ClassicGroup:
         if self.state is not State.STABLE or self._select_protocol() != self.protocol:
             self._rebalance(now)
         elif self._persist(
-            {each.member_id: each.assignment for each in self.members.values()}, now
+            {member.member_id: member.assignment for member in self.members.values()}, now
         ):
             del self.joining[member_id]
             response = self._join_response(member)
@@ -345,7 +352,7 @@ class ClassicGroup:
             self._become(State.EMPTY, now // MS)  # even if the record could not be written
             return
         if self.leader not in self.joining:
-            self.leader = next(each for each in self.members if each in self.joining)
+            self.leader = next(member_id for member_id in self.members if member_id in self.joining)
         self.protocol = self._select_protocol()
         self._become(State.COMPLETING, now // MS)
         self.pending_syncs = set(self.members)
@@ -379,12 +386,16 @@ class ClassicGroup:
         if member.member_id == self.leader:
             protocol = self.protocol or ""
             response.members = [
-                JoinGroupResponseMember(each.member_id, each.instance_id, each.protocols[protocol])
-                for each in self.members.values()
+                JoinGroupResponseMember(
+                    member.member_id, member.instance_id, member.protocols[protocol]
+                )
+                for member in self.members.values()
             ]
         return response
 
-    def sync(self, request: SyncGroupRequest, now: int, reply: Reply) -> SyncGroupResponse | None:
+    def sync(
+        self, request: SyncGroupRequest, now: int, reply: Reply[SyncGroupResponse]
+    ) -> SyncGroupResponse | None:
         """Give a member its assignment. The leader's request contains all assignments."""
         member = self.member(request.member_id, request.group_instance_id)
         self._check_generation(member, request.generation_id)
@@ -404,7 +415,9 @@ class ClassicGroup:
             return self._sync_response(member)
         member.syncing = reply
         if member.member_id == self.leader:
-            assignments = {each.member_id: each.assignment for each in request.assignments}
+            assignments = {
+                assignment.member_id: assignment.assignment for assignment in request.assignments
+            }
             if self._persist(assignments, now):
                 self._complete_sync(now)
         return None
@@ -458,13 +471,17 @@ class ClassicGroup:
     def leave(self, leaving: Iterable[MemberIdentity], now: int) -> list[ErrorCode]:
         """Remove members. An operator can also remove static members by instance id."""
         results = []
-        for each in leaving:
+        for identity in leaving:
             try:
-                if each.member_id in self.pending_joins:
-                    self.shard.timers.cancel(self.pending_joins.pop(each.member_id))
+                if identity.member_id in self.pending_joins:
+                    self.shard.timers.cancel(self.pending_joins.pop(identity.member_id))
                 else:
-                    static = None if each.member_id else self._static_member(each.group_instance_id)
-                    member = static or self.member(each.member_id, each.group_instance_id)
+                    static = (
+                        None
+                        if identity.member_id
+                        else self._static_member(identity.group_instance_id)
+                    )
+                    member = static or self.member(identity.member_id, identity.group_instance_id)
                     self._remove(member, "left", now)
                 results.append(ErrorCode.NONE)
             except KafkaError as error:
@@ -508,7 +525,7 @@ class ClassicGroup:
         if instance_id is None:
             return None
         return next(
-            (each for each in self.members.values() if each.instance_id == instance_id), None
+            (member for member in self.members.values() if member.instance_id == instance_id), None
         )
 
     def _generation_of(self, member: Member, claimed: int) -> int:
@@ -581,7 +598,7 @@ class ClassicGroup:
         self._timer = None if time is None or call is None else self.shard.timers.at(time, call)
 
     def _rebalance_timeout_ms(self) -> int:
-        return max((each.rebalance_timeout_ms for each in self.members.values()), default=0)
+        return max((member.rebalance_timeout_ms for member in self.members.values()), default=0)
 
     def _become(self, state: State, since_ms: int) -> None:
         self.state_since_ms = since_ms
@@ -631,7 +648,9 @@ class ClassicGroup:
         if self.protocol_type != CONSUMER:
             return set()
         try:
-            return {name for each in self.members.values() for name in each.topics()} & set(topics)
+            return {name for member in self.members.values() for name in member.topics()} & set(
+                topics
+            )
         except MalformedFrame:
             return set(topics)
 

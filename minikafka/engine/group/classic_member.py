@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING
 
+from minikafka.engine.coordinator.context import Reply
 from minikafka.engine.group.records import (
     MemberMetadata,
 )
@@ -16,7 +16,9 @@ from minikafka.wire.messages.join_group import (
 from minikafka.wire.schema import Message, decode
 from minikafka.wire.types import array, string
 
-Reply = Callable[[int, Any], None]
+if TYPE_CHECKING:
+    from minikafka.wire.messages.sync_group import SyncGroupResponse
+
 """Called with `now` and the response to a request, or with a KafkaError."""
 
 
@@ -38,7 +40,7 @@ class Member:
         self.protocols: dict[str, bytes] = {}
         self.session_timeout_ms = self.rebalance_timeout_ms = 0
         self.assignment = b""
-        self.syncing: Reply | None = None  # the pending SyncGroup's callback
+        self.syncing: Reply[SyncGroupResponse] | None = None  # the pending SyncGroup's callback
         self.is_new = False  # its first JoinGroup is pending
         self.heard_at = 0  # µs; when its session was last extended
         self.timeout_ms = 0  # and with which timeout
@@ -87,7 +89,7 @@ class Member:
 
 
 def protocols_of(request: JoinGroupRequest) -> dict[str, bytes]:
-    return {each.name: each.metadata for each in request.protocols}
+    return {protocol.name: protocol.metadata for protocol in request.protocols}
 
 
 class Subscription(Message, versions="0"):

@@ -21,8 +21,7 @@ from minikafka.trace import NO_CAUSE
 from minikafka.wire.errors import KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.engine.coordinator.context import CoordinatorContext
-    from minikafka.engine.group.classic_member import Reply
+    from minikafka.engine.coordinator.context import CoordinatorContext, Reply
     from minikafka.engine.group.records import GroupRecord
     from minikafka.engine.group.shard import Shard
     from minikafka.trace import Trace
@@ -42,7 +41,7 @@ class Commit:
         self,
         request: OffsetCommitRequest,
         records: list[GroupRecord],
-        reply: Reply,
+        reply: Reply[None],
         knows_epochs: bool = True,
         fail: Callable[[Exception], None] | None = None,
     ) -> None:
@@ -129,7 +128,7 @@ class CommitQueue:
                     offset=value.offset,
                 )
 
-    def _reply(self, commits: list[Commit], now: int, result: Any) -> None:
+    def _reply(self, commits: list[Commit], now: int, result: KafkaError | None) -> None:
         trace = self._trace
         before = NO_CAUSE if trace is None else trace.cause
         for commit in commits:

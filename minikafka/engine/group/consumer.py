@@ -222,8 +222,12 @@ class ConsumerGroup:
     def tombstones(self) -> list[GroupRecord]:
         """The records that delete this group, in the order that Kafka requires."""
         group_id = self.group_id
-        records = [record for each in self.members for record in self._member_tombstones(each)]
-        regexes = [RegularExpressionKey(group_id, each) for each in self.subscriptions.matches]
+        records = [
+            record for member_id in self.members for record in self._member_tombstones(member_id)
+        ]
+        regexes = [
+            RegularExpressionKey(group_id, pattern) for pattern in self.subscriptions.matches
+        ]
         keys = *regexes, TargetEpochKey(group_id), TopicsKey(group_id), GroupEpochKey(group_id)
         return records + [GroupRecord(key, None) for key in keys]
 
@@ -284,7 +288,9 @@ class ConsumerGroup:
 
     def static_member(self, instance_id: str | None) -> Member | None:
         members = self.members.values() if instance_id is not None else ()
-        return next((each for each in members if each.metadata.instance_id == instance_id), None)
+        return next(
+            (member for member in members if member.metadata.instance_id == instance_id), None
+        )
 
     def add(self, member_id: str, metadata: MemberValue, now: int) -> Member:
         """Add a member. A static member takes over its predecessor's partitions."""
@@ -369,8 +375,8 @@ class ConsumerGroup:
 
         members = sorted(self.members.values(), key=Member.order)
         subscribers = [
-            Subscriber(topics(self.subscriptions.of(each.metadata)), each.target)
-            for each in members
+            Subscriber(topics(self.subscriptions.of(member.metadata)), member.target)
+            for member in members
         ]
         assignors = ASSIGNORS | {"range": partial(assign_range, rules=self.shard.rules)}
         targets = assignors[self.assignor()](topics(self.subscriptions.of_all()), subscribers)
@@ -385,7 +391,7 @@ class ConsumerGroup:
 
     def assignor(self) -> str:
         """The assignor that most members request. The broker's order breaks ties."""
-        votes = Counter(each.metadata.server_assignor for each in self.members.values())
+        votes = Counter(member.metadata.server_assignor for member in self.members.values())
         return max(self.shard.config.assignors, key=lambda name: votes[name])
 
     def next_step(self, member: Member, reported: Set[Partition] | None) -> Current:
@@ -394,7 +400,7 @@ class ConsumerGroup:
         if self.assignment_epoch < self.epoch:  # the target may include unsubscribed topics
             topics = existing(self.subscriptions.of(member.metadata), self.shard.image)
             subscribed = {topic.topic_id for topic in topics}
-            target = frozenset(each for each in target if each[0] in subscribed)
+            target = frozenset(member_id for member_id in target if member_id[0] in subscribed)
         return reconcile(member.current, target, self.assignment_epoch, reported, self.owners)
 
     def _write_current(self, member: Member, current: Current, now: int) -> None:
@@ -412,7 +418,7 @@ class ConsumerGroup:
             return State.EMPTY
         if self.assignment_epoch < self.epoch:
             return State.ASSIGNING
-        is_stable = all(each.current.has_reached(self.epoch) for each in self.members.values())
+        is_stable = all(member.current.has_reached(self.epoch) for member in self.members.values())
         return State.STABLE if is_stable else State.RECONCILING
 
     def _become(self, state: State) -> None:
@@ -501,7 +507,7 @@ class ConsumerGroup:
             if not (knows_epochs or member.is_classic):
                 raise KafkaError(ErrorCode.UNSUPPORTED_VERSION)
             current, owned = member.current.epoch, member.current.owned
-            owned_since = [owned.get(each, current) for each in partitions]
+            owned_since = [owned.get(partition, current) for partition in partitions]
         error = self.shard.rules.commit_error(self.state.value, epoch, current, owned_since)
         if error == "ILLEGAL_GENERATION" and member is not None:
             raise stale_epoch(member)
@@ -526,11 +532,13 @@ class ConsumerGroup:
     def named(self, partitions: Iterable[Partition]) -> list[tuple[bytes, str, list[int]]]:
         """Each topic's id, name and partition indexes. Deleted topics are left out."""
         known = self.shard.image.topics_by_id
-        return [(id, known[id].name, each) for id, each in by_topic(partitions) if id in known]
+        return [
+            (id, known[id].name, indexes) for id, indexes in by_topic(partitions) if id in known
+        ]
 
     def describe(self) -> described.DescribedGroup:
         def assignment(partitions: Iterable[Partition]) -> described.Assignment:
-            topics = [described.TopicPartitions(*each) for each in self.named(partitions)]
+            topics = [described.TopicPartitions(*topic) for topic in self.named(partitions)]
             return described.Assignment(topics)
 
         return described.DescribedGroup(
@@ -541,19 +549,19 @@ class ConsumerGroup:
             assignor_name=self.assignor(),
             members=[
                 described.Member(
-                    member_id=each.member_id,
-                    instance_id=each.metadata.instance_id,
-                    rack_id=each.metadata.rack_id,
-                    member_epoch=each.current.epoch,
-                    client_id=each.metadata.client_id,
-                    client_host=each.metadata.client_host,
-                    subscribed_topic_names=each.metadata.subscribed_topic_names,
-                    subscribed_topic_regex=each.metadata.subscribed_topic_regex,
-                    assignment=assignment(each.current.owned),
-                    target_assignment=assignment(each.target),
-                    member_type=int(not each.is_classic),
+                    member_id=member.member_id,
+                    instance_id=member.metadata.instance_id,
+                    rack_id=member.metadata.rack_id,
+                    member_epoch=member.current.epoch,
+                    client_id=member.metadata.client_id,
+                    client_host=member.metadata.client_host,
+                    subscribed_topic_names=member.metadata.subscribed_topic_names,
+                    subscribed_topic_regex=member.metadata.subscribed_topic_regex,
+                    assignment=assignment(member.current.owned),
+                    target_assignment=assignment(member.target),
+                    member_type=int(not member.is_classic),
                 )
-                for each in self.members.values()
+                for member in self.members.values()
             ],
         )
 
@@ -585,7 +593,9 @@ def check_epoch(current: Current, epoch: int, reported: Set[Partition] | None) -
     """Fence a member with the wrong epoch, unless it has only missed the last response."""
     if epoch in (JOIN, current.epoch):
         return
-    is_harmless = reported is not None and all(each in current.assigned for each in reported)
+    is_harmless = reported is not None and all(
+        partition in current.assigned for partition in reported
+    )
     if not (epoch == current.previous_epoch < current.epoch and is_harmless):
         why = f"The member's epoch is {current.epoch}, not {epoch}. It must rejoin."
         raise KafkaError(ErrorCode.FENCED_MEMBER_EPOCH, why)
@@ -647,5 +657,5 @@ def member_records(
 
 
 def target_record(group_id: str, member_id: str, target: Iterable[Partition]) -> GroupRecord:
-    value = TargetValue([TargetPartitions(*each) for each in by_topic(target)])
+    value = TargetValue([TargetPartitions(*topic) for topic in by_topic(target)])
     return GroupRecord(TargetKey(group_id, member_id), value)

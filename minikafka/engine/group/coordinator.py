@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
-from minikafka.engine.coordinator.context import Emit, Reply
+from minikafka.engine.coordinator.context import Emit, Reply, T
 from minikafka.engine.coordinator.coordinator import Coordinator, gather
 from minikafka.engine.coordinator.coordinator import java_hash as java_hash
 from minikafka.engine.group.commits import CommitQueue
@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     from minikafka.trace import Trace
 
 TOPIC = "__consumer_offsets"
+
+Key = TypeVar("Key", bound=str | int)
+"""A group id, or a partition of the offsets topic."""
 
 
 class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
@@ -70,38 +73,29 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
             for key in shard.offsets.end_transaction(producer_id, is_commit):
                 shard.report_offset(key)
 
-    def execute(
-        self,
-        now: int,
-        key: str | int,
-        operation: Callable[[Shard], Any],
-        reply: Reply,
-        is_read: Callable[[Shard], bool] | None = None,
-    ) -> None:
-        """`is_read` says whether the committed state is enough for the operation."""
-        if is_read is not None:
-            try:
-                shard = self.shard(key)
-            except KafkaError as error:
-                reply(now, error)
-                return
-            if is_read(shard):
-                shard.read(now, operation, reply)
-                return
-        super().execute(now, key, operation, reply)
-
     def execute_all(
         self,
         now: int,
-        keys: Sequence[Any],
-        operation: Callable[[Shard, Any], Any],
-        reply: Reply,
+        keys: Sequence[Key],
+        operation: Callable[[Shard, Key], T],
+        reply: Callable[[int, list[T | KafkaError]], None],
         is_read: Callable[[Shard], bool] | None = None,
     ) -> None:
-        """Execute one operation for each key. `reply` gets the results in the order of `keys`."""
+        """Execute one operation for each key. `reply` gets the results in the order of `keys`.
 
-        def execute_one(key: Any, collect: Reply) -> None:
-            self.execute(now, key, lambda shard: operation(shard, key), collect, is_read)
+        `is_read` says whether the committed state is enough for the operation.
+        """
+
+        def execute_one(key: Key, collect: Reply[T]) -> None:
+            try:
+                shard = self.shard(key)
+            except KafkaError as error:
+                collect(now, error)
+                return
+            if is_read is not None and is_read(shard):
+                shard.read(now, lambda shard: operation(shard, key), collect)
+            else:
+                self.execute(now, key, lambda shard: operation(shard, key), collect)
 
         for key, collect in zip(keys, gather(len(keys), now, reply), strict=True):
             execute_one(key, collect)

@@ -25,10 +25,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
+from minikafka.engine.coordinator.context import Reply
 from minikafka.engine.group import classic_member
 from minikafka.engine.group.assignors import Partition
 from minikafka.engine.group.classic import CONSUMER, ClassicGroup, Client
-from minikafka.engine.group.classic_member import Reply, protocols_of, uuid4
+from minikafka.engine.group.classic_member import protocols_of, uuid4
 from minikafka.engine.group.consumer import (
     FIRST_EPOCH,
     REBALANCE,
@@ -166,7 +167,7 @@ class ClassicAdapter:
         self.shard = shard
 
     def join(
-        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply
+        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply[JoinGroupResponse]
     ) -> JoinGroupResponse | None:
         group, member_id, instance_id = self.group, request.member_id, request.group_instance_id
         metadata, reported = self._read_join(request, client)
@@ -213,7 +214,9 @@ class ClassicAdapter:
         except MalformedFrame:
             raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL) from None
 
-    def sync(self, request: SyncGroupRequest, now: int, reply: Reply) -> SyncGroupResponse:
+    def sync(
+        self, request: SyncGroupRequest, now: int, reply: Reply[SyncGroupResponse]
+    ) -> SyncGroupResponse:
         member = self._member(request.member_id, request.group_instance_id, request.generation_id)
         kind, name = request.protocol_type, request.protocol_name
         if kind not in (None, CONSUMER) or name not in (None, *_protocols(member)):

@@ -79,9 +79,9 @@ class Current(NamedTuple):
     def from_value(cls, value: CurrentValue) -> Current:
         def epochs(topics: list[CurrentPartitions]) -> dict[Partition, int]:
             found = dict.fromkeys(sorted(flat(topics)), max(value.member_epoch, 0))
-            for each in topics:  # Kafka 4.3 and later store these epochs
-                pairs = zip(each.partitions, each.assignment_epochs or (), strict=False)
-                found.update({(each.topic_id, index): epoch for index, epoch in pairs})
+            for topic in topics:  # Kafka 4.3 and later store these epochs
+                pairs = zip(topic.partitions, topic.assignment_epochs or (), strict=False)
+                found.update({(topic.topic_id, index): epoch for index, epoch in pairs})
             return found
 
         return cls(
@@ -112,13 +112,17 @@ def reconcile(
     is_done = current.has_reached(target_epoch) and current.assigned.keys() <= target
     if is_done or may_own(current.revoking):
         return current
-    assigned = {each: epoch for each, epoch in current.assigned.items() if each in target}
-    revoking = {each: epoch for each, epoch in current.assigned.items() if each not in target}
+    assigned = {
+        partition: epoch for partition, epoch in current.assigned.items() if partition in target
+    }
+    revoking = {
+        partition: epoch for partition, epoch in current.assigned.items() if partition not in target
+    }
     if may_own(revoking):
         return Current(current.epoch, current.epoch, MemberState.UNREVOKED, assigned, revoking)
-    for each in sorted(target):
-        if each not in taken or each in current.revoking:
-            assigned[each] = target_epoch
+    for partition in sorted(target):
+        if partition not in taken or partition in current.revoking:
+            assigned[partition] = target_epoch
     state = MemberState.STABLE if len(assigned) == len(target) else MemberState.UNRELEASED
     if (target_epoch, state, assigned) == (current.epoch, current.state, current.assigned):
         return current
@@ -135,4 +139,4 @@ def by_topic(partitions: Iterable[Partition]) -> list[tuple[bytes, list[int]]]:
 
 def flat(topics: Iterable[Any]) -> frozenset[Partition]:
     """The partitions that a message or a record lists."""
-    return frozenset((each.topic_id, index) for each in topics for index in each.partitions)
+    return frozenset((topic.topic_id, index) for topic in topics for index in topic.partitions)

@@ -88,13 +88,13 @@ class Regex:
             visited.add((state, at))
             if state == MATCH and at == len(name):
                 starts = range(0, 2 * len(self.group_names), 2)
-                return [name[marks.get(each, 0) : marks.get(each + 1, 0)] for each in starts]
+                return [name[marks.get(start, 0) : marks.get(start + 1, 0)] for start in starts]
             if state in self._marks:
                 marks = {**marks, self._marks[state]: at}
             condition, edges = self._states[state]
             if isinstance(condition, str):
                 if _assertions(name[at - 1 : at], name[at : at + 1])[condition]:
-                    waiting += [(each, at, marks) for each in reversed(edges)]
+                    waiting += [(edge, at, marks) for edge in reversed(edges)]
             elif name[at : at + 1] in condition:
                 waiting.append((edges[0], at + 1, marks))
         return None
@@ -142,10 +142,10 @@ class Regex:
             case "read" | "assert", condition:
                 then = self._add(condition, [then])
             case "any", trees:
-                then = self._add("", [self._compile(each, then) for each in trees])
+                then = self._add("", [self._compile(branch, then) for branch in trees])
             case "all", trees:
-                for each in reversed(trees):
-                    then = self._compile(each, then)
+                for part in reversed(trees):
+                    then = self._compile(part, then)
             case "group", number, body:
                 end = self._add("", [then])
                 then = self._add("", [self._compile(body, end)])
@@ -216,7 +216,7 @@ class _Parser:
         while not self._take(r"(?=[|)])|\Z"):
             if found := self._take(r"[\w-]+|\\Q(.*?)(?:\\E|\Z)"):
                 literal = found[0] if found[1] is None else found[1]
-                trees += [("read", self._set(each)) for each in literal]
+                trees += [("read", self._set(character)) for character in literal]
             elif found := self._take(REPETITION):
                 if not trees or trees[-1][0] == "repeat":
                     self._fail(f"{found[0]} has nothing to repeat")
@@ -275,7 +275,7 @@ class _Parser:
         last = self._character()
         if last < first:
             self._fail("the range is in descending order")
-        return self._set(each for each in self.alphabet if first <= each <= last)
+        return self._set(letter for letter in self.alphabet if first <= letter <= last)
 
     def _escaped_class(self) -> frozenset[str] | None:
         if found := self._take(r"\\([dswDSW])"):

@@ -18,10 +18,9 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from minikafka.engine.coordinator.context import CoordinatorContext, attempt
+from minikafka.engine.coordinator.context import CoordinatorContext, Reply, T, attempt
 from minikafka.engine.coordinator.shard import ShardBase, ShardLog
 from minikafka.engine.group.classic import CONSUMER, ClassicGroup, Client
-from minikafka.engine.group.classic_member import Reply
 from minikafka.engine.group.classic_states import State
 from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.group.consumer import (
@@ -94,7 +93,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
     def commit_timeout_ms(self) -> int:
         return self.config.offsets_commit_timeout_ms
 
-    def read(self, now: int, operation: Callable[[Shard], Any], reply: Reply) -> None:
+    def read(self, now: int, operation: Callable[[Shard], T], reply: Reply[T]) -> None:
         """Call `reply` with the result of an operation that writes nothing."""
         result = attempt(operation, self)
 
@@ -111,7 +110,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         self.decisions.propose([], now, then, now + READ_WAIT_MS * MS)
 
     def _read_at(
-        self, end_offset: int, operation: Callable[[Shard], Any], reply: Reply, now: int
+        self, end_offset: int, operation: Callable[[Shard], T], reply: Reply[T], now: int
     ) -> None:
         """Load this shard up to `end_offset`, one slice per turn, and then run the operation."""
         if self.log.partition.leadership is None:
@@ -244,7 +243,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         return group if isinstance(group, ClassicGroup) else ClassicAdapter(group, self)
 
     def join(
-        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply
+        self, request: JoinGroupRequest, client: Client, now: int, reply: Reply[JoinGroupResponse]
     ) -> JoinGroupResponse | None:
         """Handle a JoinGroup. The first member creates the group."""
         config, group_id = self.config, request.group_id
@@ -284,7 +283,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         records = plan_downgrade(group, leaving, now)
         if not records:
             return False
-        epochs = {member_id: each.current.epoch for member_id, each in group.members.items()}
+        epochs = {member_id: member.current.epoch for member_id, member in group.members.items()}
         try:
             self._convert(group, records, now)
         except KafkaError as error:  # a classic group is one record, which can be too large
@@ -400,8 +399,8 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
                 if not self._is_topic_deleted(offset.value):
                     indexes.setdefault(topic, []).append(partition)
             wanted = [
-                OffsetFetchRequestTopics(name=name, partition_indexes=each)
-                for name, each in indexes.items()
+                OffsetFetchRequestTopics(name=name, partition_indexes=numbers)
+                for name, numbers in indexes.items()
             ]
 
         def found(tp: TopicPartition) -> OffsetFetchResponsePartitions:
@@ -454,8 +453,8 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
         for group_id in self.offsets if topics else ():
             for record in self.offsets.plan_removal(group_id, lambda tp: tp[0] in records):
                 records[record.key.topic].append(record)
-        for each in records.values():
-            self.maybe_write(each, now)
+        for removals in records.values():
+            self.maybe_write(removals, now)
 
     def expire(self, now: int) -> None:
         """Delete expired offsets, offsets of deleted topics, and empty groups without offsets."""

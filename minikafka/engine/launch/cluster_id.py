@@ -13,7 +13,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
-from typing import Any
 
 from minikafka.engine.client.connections import NO_SECURITY
 from minikafka.engine.client.peers import ConnectedPeers
@@ -21,7 +20,7 @@ from minikafka.engine.runtime.tcp import Sockets
 from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import Closed, Message, Node
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
+from minikafka.wire.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 
 CONTROLLERS = 2
 """The endpoint type for controllers. A broker rejects a request with this type."""
@@ -36,11 +35,11 @@ class _Asker(Node):
     def __init__(self, servers: Sequence[str], security: SecurityConfig) -> None:
         super().__init__("minikafka")
         self.peers = ConnectedPeers(self, servers.__getitem__, security)
-        self.answers: dict[int, Any] = {}
+        self.answers: dict[int, DescribeClusterResponse | KafkaError] = {}
         self.reasons: dict[str, str] = {}  # why each server's last connection has closed
 
     def ask(self, now: int, index: int) -> None:
-        def then(now: int, answer: Any) -> None:
+        def then(now: int, answer: DescribeClusterResponse | KafkaError) -> None:
             self.answers[index] = answer
 
         self.answers.pop(index, None)
@@ -75,7 +74,7 @@ def cluster_id_of(
                 elif answer.error_code:
                     problems.append(f"{server} ({ErrorCode.of(answer.error_code).name})")
                 else:
-                    return str(answer.cluster_id)
+                    return answer.cluster_id
             if not has_warned and time.monotonic() > began + NOTICE_AFTER_S:
                 has_warned = True
                 warn(

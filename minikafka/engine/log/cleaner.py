@@ -148,9 +148,9 @@ class Cleaner:
             if log not in self.cleanings and log not in self._paused_until
             if (found := cleanable(log, self.directory.high_watermark(log), date_ms))
         ]
-        for each in sorted(candidates, key=lambda each: -each.dirty_ratio):
+        for candidate in sorted(candidates, key=lambda candidate: -candidate.dirty_ratio):
             if len(self.cleanings) < self.config.log_cleaner_threads:
-                self._start(*each)
+                self._start(*candidate)
 
     def _start(self, log: Log, end_offset: int, dirty_ratio: float) -> None:
         from minikafka.engine.log.cleaning import Cleaning  # hashlib would slow down every start

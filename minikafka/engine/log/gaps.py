@@ -82,9 +82,9 @@ def find_missing(log: Log, now_ms: int) -> None:
         save_tail(log, segment.log, size_bytes)
         segment.log.truncate(size_bytes)
         segment.flush()
-    for each in log.missing:
+    for missing in log.missing:
         reason = "a segment file was removed or cut"
-        log.emit_event("records_missing", first=each[0], last=each[-1], reason=reason)
+        log.emit_event("records_missing", first=missing[0], last=missing[-1], reason=reason)
 
 
 def give_up_missing(log: Log) -> None:
@@ -97,8 +97,8 @@ def give_up_missing(log: Log) -> None:
 
 def accept_gaps(log: Log, gaps: list[range]) -> None:
     """Let readers skip these missing records."""
-    _save(log, (log.gaps or {}) | {each.start: each.stop for each in gaps})
-    log.missing = [each for each in log.missing if each not in gaps]
+    _save(log, (log.gaps or {}) | {gap.start: gap.stop for gap in gaps})
+    log.missing = [known for known in log.missing if known not in gaps]
 
 
 def last_good_offset(log: Log) -> int:

@@ -519,7 +519,7 @@ class Log:
         self.log_end_offset = self.active.truncate_to(offset)
         self.log_start_offset = min(self.log_start_offset, self.log_end_offset)
         self.recovery_point = min(self.recovery_point, self.log_end_offset)
-        self.missing = [each for each in self.missing if each.start < self.log_end_offset]
+        self.missing = [gap for gap in self.missing if gap.start < self.log_end_offset]
         self.epochs.truncate_from_end(self.log_end_offset)
         self.rebuild_producers(now)
         self.forget_unflushed_ends()
@@ -562,7 +562,7 @@ class Log:
                 ErrorCode.OFFSET_OUT_OF_RANGE, f"{self.directory} ends at {self.log_end_offset}"
             )
         self.log_start_offset = offset
-        self.missing = [each for each in self.missing if each.stop > offset]
+        self.missing = [gap for gap in self.missing if gap.stop > offset]
         self.epochs.truncate_from_start(offset)
         self.emit_event("log_start_offset", offset=offset, reason=reason)
         return True

@@ -330,7 +330,11 @@ class Producers:
             if not self._is_expired(state, now)
         }
         self.incomplete, self.verifications = set(self.states), {}
-        open = {each: state.open_since for each, state in states.items() if state.open_since >= 0}
+        open = {
+            producer_id: state.open_since
+            for producer_id, state in states.items()
+            if state.open_since >= 0
+        }
         self.transactions.rewind(offset, open)
         return offset
 

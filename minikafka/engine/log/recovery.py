@@ -171,7 +171,10 @@ def _open_segments(log: Log, names: set[str], now_ms: int) -> None:
 def _is_orphan(name: str, names: set[str]) -> bool:
     suffixes = INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX
     offsets = (offset_of(name, suffix) for suffix in suffixes)
-    return any(each is not None and file_name(each) + LOG_SUFFIX not in names for each in offsets)
+    return any(
+        base_offset is not None and file_name(base_offset) + LOG_SUFFIX not in names
+        for base_offset in offsets
+    )
 
 
 def _repair_start_offset(log: Log, now: int, clean: bool) -> None:
@@ -229,7 +232,9 @@ def _check_unflushed(log: Log, floor: int | None, now: int) -> list[Segment]:
         scan = _check_segment(log, segment, end, floor)
         damage = scan.damage
         is_short = floor is not None and end is not None and scan.next_offset < end > floor
-        is_short |= any(scan.next_offset < each <= (end or 0) for each in log.unflushed_ends)
+        is_short |= any(
+            scan.next_offset < unflushed_end <= (end or 0) for unflushed_end in log.unflushed_ends
+        )
         if damage is None and is_short:
             damage = f"offset {scan.next_offset} is missing; the next segment begins at {end}"
         if damage is not None:

@@ -126,16 +126,16 @@ class Transactions:
     def aborted(self, start: int, end: int) -> Iterator[Aborted]:
         """The aborted transactions that overlap the offsets from `start` to `end` (exclusive)."""
         for data in self.indexes.values():
-            for each in entries(data, start):
-                if each.first_offset < end:
-                    yield each
-                if each.last_stable_offset >= end:
+            for entry in entries(data, start):
+                if entry.first_offset < end:
+                    yield entry
+                if entry.last_stable_offset >= end:
                     return
 
     def rewind(self, offset: int, open: dict[int, int]) -> None:
         """Return to the state at `offset`, when these transactions were open."""
-        self.open = dict(sorted(open.items(), key=lambda each: each[1]))
-        self.ended = deque(each for each in self.ended if each[1] < offset)
+        self.open = dict(sorted(open.items(), key=lambda entry: entry[1]))
+        self.ended = deque(transaction for transaction in self.ended if transaction[1] < offset)
         for base_offset, data in self.indexes.items():
             size_bytes = _position(data, offset) if base_offset < offset else 0
             if size_bytes < len(data):

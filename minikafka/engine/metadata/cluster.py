@@ -6,8 +6,8 @@ as the only one.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Protocol
+from collections.abc import Mapping, Sequence
+from typing import Protocol
 
 from minikafka.engine.metadata.controller_config import ControllerConfig
 from minikafka.engine.metadata.image import (
@@ -19,8 +19,9 @@ from minikafka.engine.metadata.image import (
 from minikafka.ruleset import OUR_RULES, RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import RegisterBrokerRecord
+from minikafka.wire.schema import Message
 
-Decided = tuple[list[Any], Any]
+Decided = tuple[Sequence[Message], Message]
 """A decision's records, and the response to send once they are committed."""
 
 ELR_VERSION = "eligible.leader.replicas.version"

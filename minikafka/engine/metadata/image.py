@@ -242,7 +242,7 @@ class MetadataImage:
 
     __hash__ = None  # type: ignore[assignment]
 
-    def apply(self, record: Any, offset: int) -> None:
+    def apply(self, record: Message, offset: int) -> None:
         """Apply one record.
 
         Raises ValueError if the record contradicts the image or has an unknown type. Skipping it
@@ -255,15 +255,15 @@ class MetadataImage:
                 self.transaction = None
             case EndTransactionRecord():
                 ended, self.transaction = self.transaction or [], None
-                for each, at in ended:
-                    self._apply(each, at)
+                for held, at in ended:
+                    self._apply(held, at)
             case _ if self.transaction is not None:
                 self.transaction.append((record, offset))
             case _:
                 self._apply(record, offset)
         self.offset = offset
 
-    def _apply(self, record: Any, offset: int) -> None:
+    def _apply(self, record: Message, offset: int) -> None:
         match record:
             case TopicRecord():
                 topic = TopicImage(record.name, record.topic_id)
@@ -307,7 +307,7 @@ class MetadataImage:
                 if not self._apply_to_broker(record) and not self._apply_to_security(record):
                     raise ValueError(f"metadata record at {offset} has an unknown type: {record}")
 
-    def _apply_to_broker(self, record: Any) -> bool:
+    def _apply_to_broker(self, record: Message) -> bool:
         """Apply a broker record. Returns False for any other record."""
         match record:
             case RegisterBrokerRecord():
@@ -339,7 +339,7 @@ class MetadataImage:
                 return False
         return True
 
-    def _apply_to_security(self, record: Any) -> bool:
+    def _apply_to_security(self, record: Message) -> bool:
         """Apply a security record. Returns False for any other record."""
         match record:
             case AccessControlEntryRecord():
@@ -406,7 +406,7 @@ class MetadataImage:
             for name, value in configs.items():
                 yield ConfigRecord(kind, resource, name, value)
         for entity, quotas in self.quotas.items():
-            named = [QuotaEntityData(*each) for each in entity]
+            named = [QuotaEntityData(*part) for part in entity]
             for name, bound in quotas.items():
                 yield ClientQuotaRecord(named, name, bound)
         if self.next_producer_id:
@@ -445,7 +445,7 @@ class MetadataImage:
         broker = self.brokers.get(broker_id)
         if broker is None or (broker.fenced and not include_fenced):
             return None
-        return next((each for each in broker.end_points if each.name == listener), None)
+        return next((endpoint for endpoint in broker.end_points if endpoint.name == listener), None)
 
     def offline_replicas(self, partition: PartitionImage) -> list[int]:
         """The replicas whose broker or directory is offline.
@@ -476,7 +476,7 @@ class MetadataImage:
             return
         for broker_id in partition.replicas:
             hosted.setdefault(broker_id, {}).setdefault(topic_id, {})[index] = None
-        for broker_id in [each for each in before if each not in partition.replicas]:
+        for broker_id in [directory for directory in before if directory not in partition.replicas]:
             del hosted[broker_id][topic_id][index]
             if not hosted[broker_id][topic_id]:
                 del hosted[broker_id][topic_id]
@@ -504,7 +504,7 @@ class MetadataImage:
             del self.configs[resource]
 
     def _set_quota(self, record: ClientQuotaRecord) -> None:
-        entity = quota_entity((each.entity_type, each.entity_name) for each in record.entity)
+        entity = quota_entity((part.entity_type, part.entity_name) for part in record.entity)
         quotas = self.quotas.setdefault(entity, {})
         if record.remove:
             quotas.pop(record.key, None)

@@ -23,7 +23,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from operator import itemgetter
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import NO_LEADER, TopicInfo
@@ -47,9 +47,19 @@ from minikafka.record.compression import Compression, compress
 from minikafka.ruleset import Rules
 from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
-from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from minikafka.wire.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
+from minikafka.wire.messages.produce import (
+    BatchIndexAndErrorMessage,
+    PartitionProduceData,
+    PartitionProduceResponse,
+    ProduceRequest,
+    ProduceResponse,
+    TopicProduceData,
+)
 from minikafka.wire.types import ZERO_UUID
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.metadata import MetadataResponse
 
 LAST_EPOCH = (1 << 15) - 1
 LAST_VERSION_WITH_NAMES = 12  # since Produce 13, topics are identified by id (KIP-516)
@@ -217,7 +227,7 @@ class SenderNode(ClientNode):
             return self.metadata.topics[topic] if self.knows(topic, partition) else None
         return info
 
-    def _learn_metadata(self, now: int, response: Any) -> None:
+    def _learn_metadata(self, now: int, response: MetadataResponse | KafkaError) -> None:
         for queue in self._queues.values():
             queue.is_known = False
         super()._learn_metadata(now, response)
@@ -301,7 +311,7 @@ class SenderNode(ClientNode):
         for queue in list(self.accumulator.busy.values()):
             error = self.metadata.missing(*queue.key)
             if error is not None and error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-                for batch in [each for each in queue if not each.on_wire]:
+                for batch in [queued for queued in queue if not queued.on_wire]:
                     self._fail(now, batch, error)
 
     def _send_to(self, now: int, connection: Connection, leader: int) -> bool:
@@ -389,15 +399,14 @@ class SenderNode(ClientNode):
         leader: int,
         sent_at: int,
         now: int,
-        response: Any,
+        response: ProduceResponse | KafkaError | None,
     ) -> None:
         """Handle the outcome of a request. `sent` holds its batches, by topic name and topic id."""
-        lost = isinstance(response, KafkaError)
         if response is None:  # acks=0: the request was sent, and gets no response
             for left in sent.values():
                 if left.on_wire:
                     self._acknowledge(now, left, NO_OFFSET, -1)
-        elif not lost:
+        elif not isinstance(response, KafkaError):
             self.accumulator.meters.counts(now, leader).answer(now - sent_at)
             for topic in response.responses:
                 key = topic.name or topic.topic_id
@@ -410,9 +419,13 @@ class SenderNode(ClientNode):
                         self._on_partition_response(now, batch, partition)
         for batch in sent.values():
             if batch.on_wire:
-                self._refused(now, batch, response if lost else _missing())
+                self._refused(
+                    now, batch, response if isinstance(response, KafkaError) else _missing()
+                )
 
-    def _on_partition_response(self, now: int, batch: ProducerBatch, partition: Any) -> None:
+    def _on_partition_response(
+        self, now: int, batch: ProducerBatch, partition: PartitionProduceResponse
+    ) -> None:
         if partition.error_code == 0:
             self._acknowledge(now, batch, partition.base_offset, partition.log_append_time_ms)
             return
@@ -589,7 +602,7 @@ class SenderNode(ClientNode):
         self._asking_id = True
         self.send(now, connection, body, self._learn_id)
 
-    def _learn_id(self, now: int, response: Any) -> None:
+    def _learn_id(self, now: int, response: InitProducerIdResponse | KafkaError) -> None:
         self._asking_id = False
         if not isinstance(response, KafkaError):
             if response.error_code == ErrorCode.NONE:
@@ -631,10 +644,12 @@ def _missing() -> KafkaError:
     return KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "missing from the broker's response")
 
 
-def _by_record(error: KafkaError, wrong: list[Any]) -> dict[int, KafkaError]:
+def _by_record(error: KafkaError, wrong: list[BatchIndexAndErrorMessage]) -> dict[int, KafkaError]:
     """The error for each invalid record; the broker sends one code for all of them (KIP-467)."""
     code = error.code if len(wrong) == 1 else ErrorCode.INVALID_RECORD
     return {
-        each.batch_index: KafkaError(code, each.batch_index_error_message or str(error))
-        for each in wrong
+        record_error.batch_index: KafkaError(
+            code, record_error.batch_index_error_message or str(error)
+        )
+        for record_error in wrong
     }

@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, Literal, NamedTuple
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -39,10 +39,14 @@ from minikafka.record.batch import TRANSACTIONAL
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import add_partitions_to_txn, txn_offset_commit
-from minikafka.wire.messages.add_offsets_to_txn import AddOffsetsToTxnRequest
+from minikafka.wire.messages.add_offsets_to_txn import (
+    AddOffsetsToTxnRequest,
+    AddOffsetsToTxnResponse,
+)
 from minikafka.wire.messages.common import by_topic
-from minikafka.wire.messages.end_txn import EndTxnRequest
-from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
+from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
+from minikafka.wire.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
+from minikafka.wire.schema import RequestFor
 
 LANE = "transaction"
 CONCURRENT_BACKOFF_MS = 20
@@ -63,12 +67,22 @@ CallName = Literal[
 ]
 
 
-class Step(NamedTuple):
+StepResponse = TypeVar(
+    "StepResponse",
+    bound=InitProducerIdResponse
+    | add_partitions_to_txn.AddPartitionsToTxnResponse
+    | AddOffsetsToTxnResponse
+    | txn_offset_commit.TxnOffsetCommitResponse
+    | EndTxnResponse,
+)
+
+
+class Step(NamedTuple, Generic[StepResponse]):
     """A request for a coordinator. `then` gets its successful response."""
 
     coordinator: Coordinator
-    body: Any
-    then: Callable[[Any], None]
+    body: RequestFor[StepResponse]
+    then: Callable[[StepResponse], None]
 
 
 class TransactionalSender(SenderNode):
@@ -89,7 +103,7 @@ class TransactionalSender(SenderNode):
         self._is_started = False  # whether a broker may know of the open transaction
         self._added: set[tuple[str, int]] = set()
         self._call: tuple[CallName, Pending[None]] | None = None  # until its caller has the result
-        self._steps: deque[Step] = deque()
+        self._steps: deque[Step[Any]] = deque()
         self._is_asking = False
         self._attempts = self._not_before = 0
         self._gives_up_at = NEVER
@@ -119,17 +133,17 @@ class TransactionalSender(SenderNode):
         self._require_transaction("send_offsets_to_transaction")
         row = txn_offset_commit.TxnOffsetCommitRequestPartition
         topics = by_topic(
-            (topic, row(index, each.offset, each.leader_epoch, each.metadata))
-            for (topic, index), each in offsets.items()
+            (topic, row(index, offset.offset, offset.leader_epoch, offset.metadata))
+            for (topic, index), offset in offsets.items()
         )
         group_id, (name, producer_id, epoch) = member.group_id, self._ids
         body = txn_offset_commit.TxnOffsetCommitRequest(
             name, group_id, producer_id, epoch,
             member.generation_id, member.member_id, member.group_instance_id,
-            [txn_offset_commit.TxnOffsetCommitRequestTopic(*each) for each in topics],
+            [txn_offset_commit.TxnOffsetCommitRequestTopic(*topic) for topic in topics],
         )  # fmt: skip
         group = self._groups.setdefault(group_id, Coordinator(self, group_id))
-        steps = [Step(group, body, _ignore)]
+        steps: list[Step[Any]] = [Step(group, body, _ignore)]
         if self._is_old:
             steps.insert(
                 0, Step(self._coordinator, AddOffsetsToTxnRequest(*self._ids, group_id), _ignore)
@@ -197,7 +211,7 @@ class TransactionalSender(SenderNode):
         if not self.is_open or self._is_ending:
             raise ValueError(f"{call} needs an open transaction: call begin_transaction")
 
-    def _begin_call(self, name: CallName, *steps: Step) -> None:
+    def _begin_call(self, name: CallName, *steps: Step[Any]) -> None:
         if self._running != name:  # overlapping calls that send offsets share their result
             self._call, self.retried = (name, Pending()), None
         self._steps += steps
@@ -297,7 +311,7 @@ class TransactionalSender(SenderNode):
         is_abort = self._running == "abort_transaction"
         return is_abort and any(queue.in_flight for queue in self._queues.values())
 
-    def _ask(self, now: int, step: Step) -> None:
+    def _ask(self, now: int, step: Step[StepResponse]) -> None:
         if now < self._not_before:
             self.wake_at(self._not_before)
         elif (connection := step.coordinator.ready(now, LANE)) is not None:
@@ -315,7 +329,9 @@ class TransactionalSender(SenderNode):
         self._is_old = connection.features.get("transaction.version", 0) < 2
         self.produce_at_most = OLD_VERSIONS["Produce"] if self._is_old else None
 
-    def _on_step(self, step: Step, now: int, response: Any) -> None:
+    def _on_step(
+        self, step: Step[StepResponse], now: int, response: StepResponse | KafkaError
+    ) -> None:
         self._is_asking = False
         if not self._steps or self._steps[0] is not step:
             return  # the transaction has failed or is being aborted
@@ -339,27 +355,27 @@ class TransactionalSender(SenderNode):
         else:
             self._on_error(now, self._named(error, step.body))
 
-    def _named(self, error: KafkaError, request: Any) -> KafkaError:
+    def _named(self, error: KafkaError, request: object) -> KafkaError:
         """Name the resource in a broker's denial."""
-        if error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED and request is not None:
+        if error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED and hasattr(request, "group_id"):
             return KafkaError(error.code, f"group {request.group_id}: {error.message}")
         is_own = error.code is ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         if is_own and not isinstance(error, TransactionError):
             return KafkaError(error.code, f"{self.transactional_id}: {error.code.description}")
         return error
 
-    def _init_step(self) -> Step:
+    def _init_step(self) -> Step[InitProducerIdResponse]:
         name, *own = self._ids
         body = InitProducerIdRequest(name, self.config.transaction_timeout_ms, *own)
         return Step(self._coordinator, body, self._learn_epoch)
 
-    def _learn_epoch(self, response: Any) -> None:
+    def _learn_epoch(self, response: InitProducerIdResponse | EndTxnResponse) -> None:
         self._set_producer_id(ProducerId(response.producer_id, response.producer_epoch))
         assert self.producer is not None
         for queue in self._queues.values() if self._running == "abort_transaction" else ():
             queue.restart(self.producer)
 
-    def _on_ended(self, is_commit: bool, response: Any) -> None:
+    def _on_ended(self, is_commit: bool, response: EndTxnResponse) -> None:
         self._close_transaction(is_commit)
         if not self._is_old:
             self._learn_epoch(response)
@@ -394,7 +410,7 @@ class TransactionalSender(SenderNode):
             self._pending.fail(error)
 
 
-def _ignore(response: Any) -> None:
+def _ignore(response: StepResponse) -> None:
     pass
 
 
@@ -402,18 +418,20 @@ def _aborted() -> KafkaError:
     return KafkaError(ErrorCode.INVALID_TXN_STATE, "the transaction was aborted")
 
 
-def _first_error(response: Any) -> KafkaError | None:
+def _first_error(response: StepResponse) -> KafkaError | None:
     """The error in a response. For several partitions, one that a retry cannot mend comes first."""
     if isinstance(response, add_partitions_to_txn.AddPartitionsToTxnResponse):
         topics = response.results_by_topic_v3_and_below
         codes = [
-            (topic.name, each.partition_error_code)
+            (topic.name, partition.partition_error_code)
             for topic in topics
-            for each in topic.results_by_partition
+            for partition in topic.results_by_partition
         ]
     elif isinstance(response, txn_offset_commit.TxnOffsetCommitResponse):
         codes = [
-            (topic.name, each.error_code) for topic in response.topics for each in topic.partitions
+            (topic.name, partition.error_code)
+            for topic in response.topics
+            for partition in topic.partitions
         ]
     else:
         codes = [("", response.error_code)]

@@ -11,7 +11,7 @@ only after the last records have been flushed. See Kafka's FollowerState and Una
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.raft.quorum_state import NOBODY
@@ -23,6 +23,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import fetch
 from minikafka.wire.messages.common import KRaftVersionFeature
 from minikafka.wire.schema import Message
+from minikafka.wire.types import Records, joined
 
 if TYPE_CHECKING:
     from minikafka.engine.raft.state import State
@@ -119,17 +120,19 @@ class Follower:
         self._failures = min(self._failures + 1, DOUBLINGS)
         self.raft.context.timers.at(now + backoff_us, retry)
 
-    def _on_fetched(self, now: int, node_id: int, response: Any) -> None:
+    def _on_fetched(
+        self, now: int, node_id: int, response: fetch.PartitionData | KafkaError
+    ) -> None:
         """Handle a Fetch response. A node other than the leader can only name the leader."""
         raft, log = self.raft, self.raft.log
-        has_failed = isinstance(response, KafkaError)
-        if has_failed:  # after a first disconnect, a retry shows whether the process is gone
+        if isinstance(response, KafkaError):
+            # After a first disconnect, a retry shows whether the process is gone.
             self._doubts_leader = response.code != ErrorCode.NETWORK_EXCEPTION or self._failures > 0
+            if node_id == raft.leader_id and raft.is_voter:
+                self._maybe_give_up(response, now)
         else:
             self._doubts_leader = node_id == raft.leader_id and response.error_code != 0
-        if has_failed and node_id == raft.leader_id and raft.is_voter:
-            self._maybe_give_up(response, now)
-        if has_failed or response.error_code or node_id != raft.leader_id:
+        if isinstance(response, KafkaError) or response.error_code or node_id != raft.leader_id:
             self._fetch_later(now)
             return
         diverging, snapshot = response.diverging_epoch, response.snapshot_id
@@ -168,11 +171,13 @@ class Follower:
             delay_us = self.trusts_until - now + rank * CANDIDATE_SPACING_MS * MS
             raft.wait(delay_us, raft.miss_leader, now)
 
-    def _on_piece(self, now: int, node_id: int, response: Any) -> None:
+    def _on_piece(
+        self, now: int, node_id: int, response: fetch_snapshot.PartitionPiece | KafkaError
+    ) -> None:
         """Store a snapshot chunk. After the last one, the log continues from the snapshot."""
         raft, download = self.raft, self._download
         self._doubts_leader = isinstance(response, KafkaError)
-        if self._doubts_leader:
+        if isinstance(response, KafkaError):
             self._fetch_later(now)
             return
         if download is None or response.error_code or response.position != download.size_bytes:
@@ -252,5 +257,5 @@ class Follower:
         raft.send(now, raft.leader_id, request, lambda now, response: None)
 
 
-def _bytes_of(records: Any) -> bytes:
-    return bytes(records.read() if hasattr(records, "read") else records or b"")
+def _bytes_of(records: Records) -> bytes:
+    return joined([records or b""])

@@ -93,8 +93,8 @@ class Leader:
     def end(self, now: int) -> None:
         """Step down, and fail the waiting requests so that they go to the next leader."""
         waiting, self._waiting = self._waiting, []
-        for each in waiting:
-            each.reply(now, self.raft.fetch_response(ErrorCode.NOT_LEADER_OR_FOLLOWER))
+        for waiter in waiting:
+            waiter.reply(now, self.raft.fetch_response(ErrorCode.NOT_LEADER_OR_FOLLOWER))
         self.changes.finish(ErrorCode.NOT_LEADER_OR_FOLLOWER, now)
 
     def write(self, batch: BatchBuilder, now: int) -> int:
@@ -141,7 +141,9 @@ class Leader:
         raft.wait(min(interval_us, left_us), self.announce, now)
 
     # --- follower requests ------------------------------------------------------------------
-    def on_fetch(self, request: fetch.FetchRequest, requested: Any, now: int, reply: Reply) -> None:
+    def on_fetch(
+        self, request: fetch.FetchRequest, requested: fetch.FetchPartition, now: int, reply: Reply
+    ) -> None:
         """Report where the two logs diverge, or send the next records, now or later."""
         raft, log = self.raft, self.raft.log
         divergence = log.check_position(requested.fetch_offset, requested.last_fetched_epoch)
@@ -180,10 +182,14 @@ class Leader:
 
     def _complete_fetches(self, now: int) -> None:
         waiting, self._waiting = self._waiting, []
-        self._waiting += [each for each in waiting if not self._maybe_complete(each, now)]
+        self._waiting += [waiter for waiter in waiting if not self._maybe_complete(waiter, now)]
 
     def on_fetch_snapshot(
-        self, request: fetch_snapshot.FetchSnapshotRequest, requested: Any, piece: Any, now: int
+        self,
+        request: fetch_snapshot.FetchSnapshotRequest,
+        requested: fetch_snapshot.PartitionSnapshot,
+        piece: fetch_snapshot.PartitionPiece,
+        now: int,
     ) -> None:
         """Put a snapshot chunk into the response."""
         snapshots = self.raft.log.snapshots
@@ -214,7 +220,7 @@ class Leader:
         nodes = [
             messages.describe_quorum.Node(
                 voter.node_id,
-                [messages.describe_quorum.Listener(*each) for each in voter.listeners],
+                [messages.describe_quorum.Listener(*listener) for listener in voter.listeners],
             )
             for voter in raft.voters
         ]

@@ -48,7 +48,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.raft.config import QuorumConfig
@@ -70,7 +70,7 @@ from minikafka.record.builder import BatchBuilder
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import fetch
-from minikafka.wire.schema import Message
+from minikafka.wire.schema import Message, error_response
 from minikafka.wire.types import uuid_text
 
 if TYPE_CHECKING:
@@ -82,6 +82,8 @@ if TYPE_CHECKING:
         vote,
     )
 
+
+P = TypeVar("P")
 
 TRANSITIONS: dict[tuple[Role, Role], str] = {
     (Role.UNATTACHED, Role.FOLLOWER): "a leader is found",
@@ -151,7 +153,11 @@ class Raft(State):
         else:
             self._follow(election.epoch, election.leader_id, now)
 
-    def resign(self, now: int, then: Then = lambda now, node_id, response: None) -> None:
+    def resign(
+        self,
+        now: int,
+        then: Then[end_quorum_epoch.PartitionResult] = lambda now, node_id, response: None,
+    ) -> None:
         """Stop leading. The voter with the longest log is asked to stand for election first.
 
         `then` gets each voter's response or error. A stopping leader repeats a failed request until
@@ -178,7 +184,9 @@ class Raft(State):
             if self.role is Role.RESIGNED:
                 self.ask(now, node_id, request, on_response)
 
-        def on_response(now: int, node_id: int, response: Any) -> None:
+        def on_response(
+            now: int, node_id: int, response: end_quorum_epoch.PartitionResult | KafkaError
+        ) -> None:
             if self.is_stopping and isinstance(response, KafkaError):
                 retry_at = now + self.config.controller_quorum_retry_backoff_ms * MS
                 self.context.timers.at(retry_at, partial(tell, node_id))
@@ -283,7 +291,9 @@ class Raft(State):
             )
         self._count_votes(now)
 
-    def _on_voted(self, now: int, node_id: int, response: Any) -> None:
+    def _on_voted(
+        self, now: int, node_id: int, response: vote.PartitionResult | KafkaError
+    ) -> None:
         if not isinstance(response, KafkaError):
             if not response.error_code:
                 self._votes[node_id] = response.vote_granted
@@ -389,7 +399,7 @@ class Raft(State):
             self.follower.fetch_next(now)
 
     # --- handle requests --------------------------------------------------------------------------
-    def handle(self, request: Any, now: int, reply: Reply) -> None:
+    def handle(self, request: Message, now: int, reply: Reply) -> None:
         """Handle a quorum request. The response to a Fetch or a voter change may be delayed."""
         try:
             if getattr(request, "cluster_id", None) not in (None, self.context.cluster_id):
@@ -414,10 +424,7 @@ class Raft(State):
                         )
                     self.leader.changes.handle(request, now, reply)
         except KafkaError as error:
-            response = request.RESPONSE(error_code=error.code)
-            if hasattr(response, "error_message"):
-                response.error_message = error.message
-            reply(now, response)
+            reply(now, error_response(request, error))
 
     def describe(self, now: int) -> describe_quorum.DescribeQuorumResponse:
         """Describe the leader and the progress of all nodes. Only the leader can do this."""
@@ -436,14 +443,18 @@ class Raft(State):
         unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         topics = [
             api.TopicResult(
-                name, [api.PartitionResult(each.partition_index, unknown) for each in partitions]
+                name,
+                [
+                    api.PartitionResult(partition.partition_index, unknown)
+                    for partition in partitions
+                ],
             )
             for name, partitions in data
         ]
         return api.DescribeQuorumResponse(topics=topics)
 
     def _on_vote(self, request: vote.VoteRequest, now: int) -> Message:
-        data = _partition_of(request)
+        data = _partition_of(request.topics)
         last, granted = (data.last_offset_epoch, data.last_offset), False
         error = self._check_sender(data.replica_id, data.replica_epoch)
         # A candidate has begun a new epoch, so it cannot have records from that epoch yet.
@@ -475,17 +486,17 @@ class Raft(State):
 
     def _on_begin(self, request: begin_quorum_epoch.BeginQuorumEpochRequest, now: int) -> Message:
         """Handle a new leader's announcement."""
-        data = _partition_of(request)
+        data = _partition_of(request.topics)
         error = self._learn_from_leader(request, data, now)
         error = error or self._check_receiver(request.voter_id, data.voter_directory_id)
         return self._election_response(messages.begin_quorum_epoch, request, error)
 
     def _on_end(self, request: end_quorum_epoch.EndQuorumEpochRequest, now: int) -> Message:
         """Handle the leader's resignation. Voters with longer logs stand for election sooner."""
-        data = _partition_of(request)
+        data = _partition_of(request.topics)
         error = self._learn_from_leader(request, data, now)
         if not error and self.follower and self.role is Role.FOLLOWER:
-            successors = [each.candidate_id for each in data.preferred_candidates]
+            successors = [candidate.candidate_id for candidate in data.preferred_candidates]
             self.follower.trusts_until = now
             backoff_ms = self._backoff_ms(successors or data.preferred_successors)
             self.wait(backoff_ms * MS, self.miss_leader, now)
@@ -499,12 +510,18 @@ class Raft(State):
         rank = successors.index(self.me.node_id)
         return 0 if rank == 0 else longest_ms >> len(successors) - 1 - rank
 
-    def _learn_from_leader(self, request: Any, data: Any, now: int) -> ErrorCode:
+    def _learn_from_leader(
+        self,
+        request: begin_quorum_epoch.BeginQuorumEpochRequest
+        | end_quorum_epoch.EndQuorumEpochRequest,
+        data: begin_quorum_epoch.PartitionData | end_quorum_epoch.PartitionData,
+        now: int,
+    ) -> ErrorCode:
         """Follow the leader that sent this request, unless its epoch is stale."""
         error = self._check_sender(data.leader_id, data.leader_epoch)
         if not error:
-            for each in request.leader_endpoints[:1]:
-                self.addresses[data.leader_id] = each.host, each.port
+            for endpoint in request.leader_endpoints[:1]:
+                self.addresses[data.leader_id] = endpoint.host, endpoint.port
             self.learn(data.leader_epoch, data.leader_id, now)
         return error
 
@@ -527,7 +544,7 @@ class Raft(State):
         return ErrorCode.NONE if self.leader else ErrorCode.NOT_LEADER_OR_FOLLOWER
 
     def _on_fetch(self, request: fetch.FetchRequest, now: int, reply: Reply) -> None:
-        data = _partition_of(request)
+        data = _partition_of(request.topics)
         epoch = data.last_fetched_epoch
         error = self._check_leader(data.current_leader_epoch)
         if min(data.fetch_offset, epoch, request.max_wait_ms) < 0:
@@ -541,7 +558,7 @@ class Raft(State):
             self.leader.on_fetch(request, data, now, reply)
 
     def _on_fetch_snapshot(self, request: fetch_snapshot.FetchSnapshotRequest, now: int) -> Message:
-        data = _partition_of(request)
+        data = _partition_of(request.topics)
         piece = messages.fetch_snapshot.PartitionPiece(
             error_code=self._check_leader(data.current_leader_epoch),
             snapshot_id=data.snapshot_id,
@@ -567,11 +584,17 @@ class Raft(State):
         return request.RESPONSE(topics=[topic], node_endpoints=self._endpoints())
 
 
-def _partition_of(request: Any) -> Any:
+class Topic(Protocol[P]):
+    """A topic in a quorum request."""
+
+    partitions: list[P]
+
+
+def _partition_of(topics: Sequence[Topic[P]]) -> P:
     """The metadata partition's entry in a request. Raises KafkaError unless it is the only one."""
     names = "topic_id", "topic_name", "name", "topic"
-    for topic in request.topics:
+    for topic in topics:
         is_known = {getattr(topic, name, None) for name in names} & {METADATA_TOPIC, TOPIC_ID}
-        if is_known and len(request.topics) == len(topic.partitions) == 1:
+        if is_known and len(topics) == len(topic.partitions) == 1:
             return topic.partitions[0]
     raise KafkaError(ErrorCode.INVALID_REQUEST, f"only {DIRECTORY} belongs to the quorum")

@@ -23,7 +23,7 @@ because every release that can be a voter does.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.engine.raft.replicated_log import control_batch
 from minikafka.engine.raft.voters import Voter, VoterSet, listeners_of
@@ -31,7 +31,7 @@ from minikafka.node import MS
 from minikafka.version import __version__
 from minikafka.wire import messages
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.api_versions import ApiVersionsRequest
+from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.wire.messages.control_records import KRaftVersionRecord
 from minikafka.wire.schema import Message
 
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 KRAFT_VERSION = "kraft.version"
 
-Reply = Callable[[int, Any], None]
+Reply = Callable[[int, Message], None]
 """Called with `now` and the response to a request."""
 
 
@@ -76,14 +76,14 @@ class Reconfiguration:
         records = [KRaftVersionRecord(k_raft_version=1), VoterSet(voters).record()]
         self.leader.write(control_batch(records, now), now)
 
-    def handle(self, request: Any, now: int, reply: Reply) -> None:
+    def handle(self, request: Message, now: int, reply: Reply) -> None:
         """Change the voters. Raises KafkaError if that is not possible now."""
-        match request.NAME:
-            case "AddRaftVoter":
+        match request:
+            case messages.add_raft_voter.AddRaftVoterRequest():
                 self._add(request, now, reply)
-            case "RemoveRaftVoter":
+            case messages.remove_raft_voter.RemoveRaftVoterRequest():
                 self._remove(request, now, reply)
-            case "UpdateRaftVoter":
+            case messages.update_raft_voter.UpdateRaftVoterRequest():
                 self._update(request, now, reply)
             case _:
                 raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"not a voter change: {request!r}")
@@ -100,11 +100,13 @@ class Reconfiguration:
         raft.addresses[request.voter_id] = listeners[0].host, listeners[0].port
         change = self._change = Change(request, reply, -1)
 
-        def on_versions(now: int, response: Any) -> None:
+        def on_versions(now: int, response: ApiVersionsResponse | KafkaError) -> None:
             if self._change is not change:
                 return  # this node has resigned in the meantime
-            failed = isinstance(response, KafkaError) or response.error_code
-            features = [] if failed else response.supported_features
+            if isinstance(response, KafkaError) or response.error_code:
+                self.finish(ErrorCode.REQUEST_TIMED_OUT, now)
+                return
+            features = response.supported_features
             levels = [(e.min_version, e.max_version) for e in features if e.name == KRAFT_VERSION]
             voter = Voter(
                 request.voter_id, request.voter_directory_id, listeners, *levels or [(0, 0)]
@@ -112,9 +114,7 @@ class Reconfiguration:
             level = raft.log.history.latest.kraft_version
             progress = self.leader.followers.of(voter)
             timeout_us = raft.config.controller_quorum_fetch_timeout_ms * MS
-            if failed:
-                self.finish(ErrorCode.REQUEST_TIMED_OUT, now)
-            elif not voter.kraft_versions[0] <= level <= voter.kraft_versions[1]:
+            if not voter.kraft_versions[0] <= level <= voter.kraft_versions[1]:
                 self.finish(ErrorCode.INVALID_REQUEST, now)
             elif progress.caught_up_at < now - timeout_us:
                 self.finish(ErrorCode.REQUEST_TIMED_OUT, now)  # it would delay commits

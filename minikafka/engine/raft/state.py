@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from random import Random
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.peers import Answered, Peers
@@ -29,7 +29,21 @@ from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import fetch
 from minikafka.wire.messages.common import LeaderEndpoint, LeaderIdAndEpoch, NodeEndpoint
-from minikafka.wire.schema import Message
+from minikafka.wire.schema import Message, R, RequestFor
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages import begin_quorum_epoch, end_quorum_epoch, fetch_snapshot, vote
+
+    QuorumResponse = (
+        vote.VoteResponse
+        | begin_quorum_epoch.BeginQuorumEpochResponse
+        | end_quorum_epoch.EndQuorumEpochResponse
+        | fetch.FetchResponse
+        | fetch_snapshot.FetchSnapshotResponse
+    )
+
+    class QuorumRequest(RequestFor[QuorumResponse], Protocol):
+        cluster_id: str | None
 
 
 class Role(Enum):
@@ -50,7 +64,8 @@ ELECTIONS = "quorum"
 DISK_POLL_US = 1000
 """How often a node checks whether a flush has finished."""
 
-Then = Callable[[int, int, Any], object]
+T = TypeVar("T")
+Then = Callable[[int, int, T | KafkaError], object]
 """Called with `now`, the other node's id, and the partition in its response or a KafkaError."""
 
 
@@ -280,8 +295,8 @@ class State(ABC):
         self,
         now: int,
         node_id: int,
-        request: Any,
-        then: Then = lambda now, node_id, response: None,
+        request: QuorumRequest,
+        then: Then[Any] = lambda now, node_id, response: None,
         lane: str = ELECTIONS,
     ) -> None:
         """Send a request about the metadata partition.
@@ -291,27 +306,35 @@ class State(ABC):
         """
         role_changes = self.role_changes
 
-        def on_response(now: int, response: Any) -> None:
+        def on_response(now: int, response: QuorumResponse | KafkaError) -> None:
             if self.role_changes != role_changes:
                 return
-            if not isinstance(response, KafkaError):
-                for each in response.node_endpoints:
-                    self.addresses[each.node_id] = each.host, each.port
-                topics = response.responses if hasattr(response, "responses") else response.topics
-                if response.error_code or not topics:
-                    response = KafkaError(response.error_code)
-                else:
-                    response = topics[0].partitions[0]
-                    leader = getattr(response, "current_leader", response)
-                    if self.learn(leader.leader_epoch, leader.leader_id, now):
-                        return
-            then(now, node_id, response)
+            if isinstance(response, KafkaError):
+                then(now, node_id, response)
+                return
+            for endpoint in response.node_endpoints:
+                self.addresses[endpoint.node_id] = endpoint.host, endpoint.port
+            topics = (
+                response.responses if isinstance(response, fetch.FetchResponse) else response.topics
+            )
+            if response.error_code or not topics:
+                then(now, node_id, KafkaError(response.error_code))
+                return
+            result = topics[0].partitions[0]
+            leader: Any = getattr(result, "current_leader", result)
+            if not self.learn(leader.leader_epoch, leader.leader_id, now):
+                then(now, node_id, result)
 
         request.cluster_id = self.context.cluster_id
         self.send(now, node_id, request, on_response, lane)
 
     def send(
-        self, now: int, node_id: int, request: Message, then: Answered, lane: str = ELECTIONS
+        self,
+        now: int,
+        node_id: int,
+        request: RequestFor[R],
+        then: Answered[R],
+        lane: str = ELECTIONS,
     ) -> None:
         timeout_ms = self.config.controller_quorum_request_timeout_ms
         self.context.peers.send(now, node_id, request, then, lane, timeout_ms)
@@ -334,7 +357,10 @@ class State(ABC):
             **{"records": b"", **fields},
         )
         topic = fetch.FetchableTopicResponse(METADATA_TOPIC, TOPIC_ID, [data])
-        endpoints = [NodeEndpoint(each.node_id, each.host, each.port) for each in self._endpoints()]
+        endpoints = [
+            NodeEndpoint(endpoint.node_id, endpoint.host, endpoint.port)
+            for endpoint in self._endpoints()
+        ]
         return fetch.FetchResponse(responses=[topic], node_endpoints=endpoints)
 
     def _endpoints(self) -> list[LeaderEndpoint]:

@@ -40,6 +40,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import (
     FetchPartition,
     FetchRequest,
+    FetchResponse,
     FetchTopic,
     ForgottenTopic,
     PartitionData,
@@ -49,6 +50,7 @@ from minikafka.wire.messages.list_offsets import (
     EARLIEST,
     ListOffsetsPartition,
     ListOffsetsRequest,
+    ListOffsetsResponse,
     ListOffsetsTopic,
 )
 
@@ -103,7 +105,7 @@ class Fetcher:
 
     def _pause(self, partitions: Iterable[Partition], now: int, longest_us: int = NEVER) -> None:
         """Skip these partitions for replica.fetch.backoff.ms, capped at `longest_us`."""
-        paused = [each for each in partitions if each in self.partitions]
+        paused = [partition for partition in partitions if partition in self.partitions]
         self._paused.update(paused)
         for partition in paused:
             self._forget(partition)
@@ -132,11 +134,11 @@ class Fetcher:
     def _throttle(self, now: int, excess_us: int) -> None:
         """Pause throttled partitions that are out of sync while the rate is too high."""
         throttled = [
-            each
-            for each in self.partitions
-            if each not in self._paused
-            and self.replicas.copying.covers(each.topic, each.index)
-            and self.replicas.node_id not in each.isr
+            partition
+            for partition in self.partitions
+            if partition not in self._paused
+            and self.replicas.copying.covers(partition.topic, partition.index)
+            and self.replicas.node_id not in partition.isr
         ]
         self._pause(throttled, now, excess_us)
 
@@ -148,7 +150,7 @@ class Fetcher:
             return
         config, cluster = self.replicas.config, self.replicas.joined
         if self._session_epoch == FULL:
-            included = [each for each in self.partitions if each not in self._paused]
+            included = [partition for partition in self.partitions if partition not in self._paused]
             forgotten = []
         else:
             included, forgotten = list(self._changed), list(self._dropped)
@@ -180,7 +182,7 @@ class Fetcher:
             topics[name].partitions.append(wanted)
         return list(topics.values())
 
-    def _on_response(self, now: int, response: Any) -> None:
+    def _on_response(self, now: int, response: FetchResponse | KafkaError) -> None:
         """Handle the leader's result for each partition, and fetch again."""
         if isinstance(response, KafkaError) or response.error_code != ErrorCode.NONE:
             self._session_epoch = FULL  # the old id is still sent, so the leader can drop it
@@ -189,7 +191,10 @@ class Fetcher:
                 ErrorCode.INVALID_FETCH_SESSION_EPOCH,
             )
             if not is_lost:
-                self._pause([each for each in self.partitions if each not in self._paused], now)
+                self._pause(
+                    [partition for partition in self.partitions if partition not in self._paused],
+                    now,
+                )
             self._is_busy = False
             self._send_soon(now)
             return
@@ -267,14 +272,14 @@ class Fetcher:
     def _request_start_offsets(self, partitions: list[Partition], now: int) -> None:
         """Ask where the leader's log starts, because our end offset is out of its range."""
         self._pause(partitions, now)  # until the response arrives or the backoff ends
-        epochs = {each: each.leader_epoch for each in partitions}
+        epochs = {partition: partition.leader_epoch for partition in partitions}
         topics: dict[str, ListOffsetsTopic] = {}
         for partition, epoch in epochs.items():
             topic = topics.setdefault(partition.topic, ListOffsetsTopic(partition.topic, []))
             topic.partitions.append(ListOffsetsPartition(partition.index, epoch, EARLIEST))
         request = ListOffsetsRequest(replica_id=self.replicas.node_id, topics=list(topics.values()))
 
-        def then(now: int, response: Any) -> None:
+        def then(now: int, response: ListOffsetsResponse | KafkaError) -> None:
             if isinstance(response, KafkaError):
                 return  # the fetch is retried after the pause
             for topic in response.topics:

@@ -12,7 +12,6 @@ AlterPartitionManager.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from minikafka.engine.replica.cluster import Cluster
 from minikafka.engine.replica.leadership import Proposal
@@ -22,6 +21,7 @@ from minikafka.node import MS
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.alter_partition import (
     AlterPartitionRequest,
+    AlterPartitionResponse,
     BrokerState,
     PartitionData,
     PartitionResult,
@@ -87,7 +87,10 @@ class IsrChanges:
             )
 
     def _on_response(
-        self, now: int, response: Any, proposals: dict[Key, tuple[Partition, Proposal]]
+        self,
+        now: int,
+        response: AlterPartitionResponse | KafkaError,
+        proposals: dict[Key, tuple[Partition, Proposal]],
     ) -> None:
         if not isinstance(response, KafkaError) and response.error_code == 0:
             for topic in response.topics:
@@ -110,7 +113,7 @@ def request_of(
             PartitionData(
                 partition_index=index,
                 leader_epoch=proposal.leader_epoch,
-                new_isr_with_epochs=[BrokerState(*each) for each in members],
+                new_isr_with_epochs=[BrokerState(*member) for member in members],
                 partition_epoch=proposal.partition_epoch,
             )
         )

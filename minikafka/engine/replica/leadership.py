@@ -118,9 +118,9 @@ class Leadership:
             self._settle(image.isr, image.partition_epoch)
         known = self.followers
         self.followers = {
-            each: known.get(each) or Follower(now if each in image.isr else LONG_AGO)
-            for each in image.replicas
-            if each != image.leader
+            replica: known.get(replica) or Follower(now if replica in image.isr else LONG_AGO)
+            for replica in image.replicas
+            if replica != image.leader
         }
 
     def joining(self) -> list[int]:
@@ -163,13 +163,13 @@ class Leadership:
                 lagging.add(node_id)
         if self.proposal is not None or lagging.isdisjoint(self.isr):
             return None
-        return tuple(each for each in self.isr if each not in lagging)
+        return tuple(replica for replica in self.isr if replica not in lagging)
 
     def propose(self, isr: tuple[int, ...], leader_epoch: int, broker_epoch: int) -> Proposal:
         """Propose a new ISR; `broker_epoch` is the leader's own."""
         epochs = (
-            self.followers[each].broker_epoch if each in self.followers else broker_epoch
-            for each in isr
+            self.followers[replica].broker_epoch if replica in self.followers else broker_epoch
+            for replica in isr
         )
         proposal = self.proposal = Proposal(
             isr, tuple(epochs), leader_epoch, self.partition_epoch, len(isr) > len(self.isr)

@@ -135,10 +135,10 @@ class ReplicaManager:
                 self._set_aside(log, now, reason)
         self.has_lost_records = False
         """Whether a log was damaged, incomplete or missing when the broker started."""
-        for topic, index, each in image.partitions_of(self.node_id):
+        for topic, index, state in image.partitions_of(self.node_id):
             key = topic.name, index
             own, stored = found.get(key), checkpointed.get(key)
-            if self._lacks_records(each, own, stored):
+            if self._lacks_records(state, own, stored):
                 self.has_lost_records = True
                 self._report_lost_end(key, own, stored or 0)
         if self.has_lost_records:
@@ -384,8 +384,8 @@ class ReplicaManager:
             topic = self.image.topics_by_id.get(topic_id)
             if topic is not None and self.node_id in topic.partitions[index].replicas:
                 indexes.setdefault(topic_id, []).append(index)
-        for topic_id, each in indexes.items():
-            self._open(self.image.topics_by_id[topic_id], each, now)
+        for topic_id, partition_indexes in indexes.items():
+            self._open(self.image.topics_by_id[topic_id], partition_indexes, now)
         discarded = self.logs.discarded
         self._rename(list(islice(discarded, self._take(len(discarded), now))), now)
         if self._uncreated or discarded:
@@ -556,9 +556,9 @@ class ReplicaManager:
         committed. A stand-alone broker writes the file only for Kafka's tools.
         """
         offsets = {
-            (each.topic, each.index): each.high_watermark
-            for each in self
-            if len(each.image.replicas) > 1 or self.cluster is None
+            (partition.topic, partition.index): partition.high_watermark
+            for partition in self
+            if len(partition.image.replicas) > 1 or self.cluster is None
         }
         if offsets != self._checkpointed or self.logs.ends.has_new_lines:
             self._checkpointed = offsets
@@ -640,6 +640,6 @@ class ReplicaManager:
 
 def _maybe_accept_gap(log: Log, leadership: Leadership) -> None:
     """If all followers wait at gaps, no replica has the records of the last of these gaps."""
-    ends = [each.log_end_offset for each in leadership.followers.values()]
+    ends = [follower.log_end_offset for follower in leadership.followers.values()]
     if all(any(end in gap for gap in log.missing) for end in ends):
         accept_gaps(log, [gap for gap in log.missing if max(ends) in gap])

@@ -280,7 +280,10 @@ class Partition:
             return False
         ends, joining = {}, []
         if leadership.followers:
-            ends = {node_id: each.log_end_offset for node_id, each in leadership.followers.items()}
+            ends = {
+                node_id: follower.log_end_offset
+                for node_id, follower in leadership.followers.items()
+            }
             joining = leadership.joining()
         committed = self.rules.high_watermark(
             self.high_watermark, log.log_end_offset, ends, leadership.isr, joining,

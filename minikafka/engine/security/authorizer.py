@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
 from itertools import compress
-from typing import Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.security.acls import Operation, PatternType, Permission, ResourceType
@@ -23,6 +23,10 @@ from minikafka.rules.access import Acl
 from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata_records import AccessControlEntryRecord
+
+if TYPE_CHECKING:
+    from minikafka.wire.messages.delete_acls import DeleteAclsFilter
+    from minikafka.wire.messages.describe_acls import DescribeAclsRequest
 
 MAX_ANSWERS = 50_000
 LONGEST_NAME = 255
@@ -55,10 +59,10 @@ class Authorizer:
         if answer is None:
             answer = any(
                 self.rules.is_allowed(
-                    principal, canonical(host), operation.name, each, self._candidates(kind, each),
-                    self.super_users, self.allow_if_no_acl,
+                    principal, canonical(host), operation.name, resource,
+                    self._candidates(kind, resource), self.super_users, self.allow_if_no_acl,
                 )
-                for each in (self._examples(kind) if name is None else [name])
+                for resource in (self._examples(kind) if name is None else [name])
             )  # fmt: skip
             if len(self._answers) >= MAX_ANSWERS:
                 self._answers.clear()
@@ -68,22 +72,22 @@ class Authorizer:
 
     def _index(self) -> None:
         self._by_name, self._answers, self._indexed = {}, {}, self.image.acl_changes
-        for each in acls_of(self.image):
+        for record in acls_of(self.image):
             acl = Acl(
-                Permission(each.permission_type).name,
-                each.principal,
-                Operation(each.operation).name,
-                each.resource_name,
-                PatternType(each.pattern_type).name,
-                canonical(each.host),
+                Permission(record.permission_type).name,
+                record.principal,
+                Operation(record.operation).name,
+                record.resource_name,
+                PatternType(record.pattern_type).name,
+                canonical(record.host),
             )
-            self._by_name.setdefault((each.resource_type, acl.name), []).append(acl)
+            self._by_name.setdefault((record.resource_type, acl.name), []).append(acl)
         self._lengths = sorted({len(name) for _, name in self._by_name})
 
     def _candidates(self, kind: ResourceType, name: str) -> list[Acl]:
         prefixes = [name[:length] for length in self._lengths if length <= len(name)]
         names = dict.fromkeys(["*", *prefixes])
-        return [acl for each in names for acl in self._by_name.get((kind, each), ())]
+        return [acl for candidate in names for acl in self._by_name.get((kind, candidate), ())]
 
     def _examples(self, kind: ResourceType) -> Iterator[str]:
         """Names that stand for all others: one that only "*" covers, and one for each pattern."""
@@ -106,7 +110,9 @@ def canonical(host: str) -> str:
 
 
 def acls_of(image: MetadataImage) -> list[AccessControlEntryRecord]:
-    return [each for each in image.security.values() if type(each) is AccessControlEntryRecord]
+    return [
+        record for record in image.security.values() if type(record) is AccessControlEntryRecord
+    ]
 
 
 class AclIndex:
@@ -114,22 +120,26 @@ class AclIndex:
 
     def __init__(self, image: MetadataImage) -> None:
         self.acls = acls_of(image)
-        self._groups: dict[tuple[bool, ...], dict[tuple[object, ...], list[Any]]] = {}
+        self._groups: dict[
+            tuple[bool, ...], dict[tuple[object, ...], list[AccessControlEntryRecord]]
+        ] = {}
 
-    def candidates(self, wanted: Any) -> list[AccessControlEntryRecord]:
+    def candidates(
+        self, wanted: DescribeAclsRequest | DeleteAclsFilter
+    ) -> list[AccessControlEntryRecord]:
         """The ACLs with the filter's principal and host, and with a name that it may select."""
         name = wanted.resource_name_filter
         names = [name]
         if name is not None and wanted.pattern_type_filter == PatternType.MATCH:
             names = [*dict.fromkeys(["*", *(name[:length] for length in self._lengths)])]
         rest = wanted.principal_filter, wanted.host_filter
-        given = tuple(each is not None for each in (name, *rest))
+        given = tuple(term is not None for term in (name, *rest))
         if given not in self._groups:
             groups = self._groups[given] = {}
             for acl in self.acls:
                 terms = acl.resource_name, acl.principal, acl.host
                 groups.setdefault(tuple(compress(terms, given)), []).append(acl)
-        keys = (tuple(compress((each, *rest), given)) for each in names)
+        keys = (tuple(compress((candidate, *rest), given)) for candidate in names)
         return [acl for key in keys for acl in self._groups[given].get(key, ())]
 
     @cached_property
@@ -138,7 +148,9 @@ class AclIndex:
 
 
 def matching(
-    image: MetadataImage, wanted: Any, index: AclIndex | None = None
+    image: MetadataImage,
+    wanted: DescribeAclsRequest | DeleteAclsFilter,
+    index: AclIndex | None = None,
 ) -> list[AccessControlEntryRecord]:
     """The ACLs that a filter of DescribeAcls or DeleteAcls selects. Raises KafkaError."""
     pattern, name = wanted.pattern_type_filter, wanted.resource_name_filter

@@ -103,7 +103,7 @@ class TransactionCoordinator(Coordinator[TransactionConfig, "Shard"]):
         producer: tuple[str, int, int],
         partitions: Sequence[tuple[str, int]],
         version: int,
-        reply: Reply,
+        reply: Reply[object],
         now: int,
     ) -> None:
         """Add partitions to the transaction of a transactional id, producer id and epoch."""
@@ -142,7 +142,7 @@ class TransactionCoordinator(Coordinator[TransactionConfig, "Shard"]):
                 )
                 for partition, first in sequences.items()
             }
-            return {partition: each for partition, each in found.items() if each is not None}
+            return {partition: code for partition, code in found.items() if code is not None}
 
         def on_answer(now: int, errors: Errors) -> None:
             refused = {}
@@ -163,5 +163,5 @@ class TransactionCoordinator(Coordinator[TransactionConfig, "Shard"]):
         elif leader < 0:
             on_answer(now, {})
         else:
-            partitions = [(each.topic, each.index) for each in asked]
+            partitions = [(partition.topic, partition.index) for partition in asked]
             self._verifications.ask(leader, producer, partitions, adds, on_answer, now)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from struct import Struct as Layout
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from minikafka.engine.coordinator.shard import UnknownType
 from minikafka.record.builder import BatchBuilder
@@ -98,13 +98,13 @@ def decode_record(key: bytes | None, value: bytes | None) -> Transaction:
         raise MalformedFrame(f"key {key!r} has no type")
     if kind := _NUMBER.unpack_from(key)[0]:
         raise UnknownType(kind)
-    name: Any = decode(TransactionLogKey, 0, key, _NUMBER.size)
+    name = decode(TransactionLogKey, 0, key, _NUMBER.size)
     if value is None:
         return Transaction(name.transactional_id, -1, -1, 0, "Dead")
     version = _NUMBER.unpack_from(value)[0] if len(value) >= _NUMBER.size else -1
     if version not in TransactionLogValue.VERSIONS:
         raise MalformedFrame(f"TransactionLogValue has no version {version}")
-    found: Any = decode(TransactionLogValue, version, value, _NUMBER.size)
+    found = decode(TransactionLogValue, version, value, _NUMBER.size)
     if not 0 <= found.transaction_status <= STATES.index("Dead"):
         raise MalformedFrame(f"there is no transaction status {found.transaction_status}")
     topics = found.transaction_partitions or ()

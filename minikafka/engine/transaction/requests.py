@@ -13,15 +13,16 @@ next one. See Kafka's AddPartitionsToTxnManager and TransactionMarkerChannelMana
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import Any
+from typing import Any, Generic, TypeVar
 
-from minikafka.engine.coordinator.context import CoordinatorContext, Reply
+from minikafka.engine.coordinator.context import CoordinatorContext
 from minikafka.engine.peers import Peers
 from minikafka.engine.transaction.records import TopicPartition, Transaction
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.add_partitions_to_txn import (
     AddPartitionsToTxnRequest,
+    AddPartitionsToTxnResponse,
     AddPartitionsToTxnTopic,
     AddPartitionsToTxnTransaction,
 )
@@ -30,16 +31,20 @@ from minikafka.wire.messages.write_txn_markers import (
     WritableTxnMarker,
     WritableTxnMarkerTopic,
     WriteTxnMarkersRequest,
+    WriteTxnMarkersResponse,
 )
+from minikafka.wire.schema import M, RequestFor
 
 TIMEOUT_MS = 5_000
 RETRY_MS = 20
 
 Errors = dict[TopicPartition, int]
 """The error code for each partition. One without an entry got no answer."""
+Then = Callable[[int, Errors], None]
+Item = TypeVar("Item")
 
 
-class Queues:
+class Queues(Generic[Item, M]):
     """Sends one kind of request. Each `then` is called with the `Errors` for its item."""
 
     LANE: str
@@ -47,16 +52,16 @@ class Queues:
     def __init__(self, context: CoordinatorContext[Any], peers: Peers) -> None:
         self.context = context
         self.peers = peers
-        self._queued: dict[int, list[tuple[Hashable, Any, Reply]]] = {}
+        self._queued: dict[int, list[tuple[Hashable, Item, Then]]] = {}
         """By node id. It has an entry while a request is in flight."""
 
-    def _request(self, items: list[Any]) -> Any:
+    def _request(self, items: list[Item]) -> RequestFor[M]:
         raise NotImplementedError
 
-    def _errors(self, response: Any) -> dict[Hashable, Errors]:
+    def _errors(self, response: M) -> dict[Hashable, Errors]:
         raise NotImplementedError
 
-    def _enqueue(self, now: int, node_id: int, key: Hashable, item: Any, then: Reply) -> None:
+    def _enqueue(self, now: int, node_id: int, key: Hashable, item: Item, then: Then) -> None:
         """`key` identifies the item's part of the response."""
         is_busy = node_id in self._queued
         self._queued.setdefault(node_id, []).append((key, item, then))
@@ -64,7 +69,7 @@ class Queues:
             self._send(now, node_id)
 
     def _send(self, now: int, node_id: int) -> None:
-        taken: dict[Hashable, tuple[Any, Reply]] = {}
+        taken: dict[Hashable, tuple[Item, Then]] = {}
         queued, self._queued[node_id] = self._queued[node_id], []
         for key, item, then in queued:
             if key in taken:
@@ -72,7 +77,7 @@ class Queues:
             else:
                 taken[key] = item, then
 
-        def on_response(now: int, response: Any) -> None:
+        def on_response(now: int, response: M | KafkaError) -> None:
             errors = {} if isinstance(response, KafkaError) else self._errors(response)
             if self._queued[node_id]:
                 self._send(now, node_id)
@@ -85,7 +90,7 @@ class Queues:
         self.peers.send(now, node_id, request, on_response, self.LANE, TIMEOUT_MS)
 
 
-class Verifications(Queues):
+class Verifications(Queues[AddPartitionsToTxnTransaction, AddPartitionsToTxnResponse]):
     """Asks coordinators whether partitions belong to a transaction."""
 
     LANE = "verification"
@@ -96,32 +101,32 @@ class Verifications(Queues):
         producer: tuple[str, int, int],
         partitions: Sequence[TopicPartition],
         adds: bool,
-        then: Reply,
+        then: Then,
         now: int,
     ) -> None:
         """`producer` is a transactional id, a producer id and an epoch.
 
         With `adds`, the coordinator adds the partitions instead of only looking for them.
         """
-        topics = [AddPartitionsToTxnTopic(*each) for each in by_topic(partitions)]
+        topics = [AddPartitionsToTxnTopic(*topic) for topic in by_topic(partitions)]
         item = AddPartitionsToTxnTransaction(*producer, not adds, topics)
         self._enqueue(now, node_id, producer[0], item, then)
 
-    def _request(self, items: list[Any]) -> Any:
+    def _request(self, items: list[AddPartitionsToTxnTransaction]) -> AddPartitionsToTxnRequest:
         return AddPartitionsToTxnRequest(items)
 
-    def _errors(self, response: Any) -> dict[Hashable, Errors]:
+    def _errors(self, response: AddPartitionsToTxnResponse) -> dict[Hashable, Errors]:
         return {
             result.transactional_id: {
-                (topic.name, each.partition_index): each.partition_error_code
+                (topic.name, partition.partition_index): partition.partition_error_code
                 for topic in result.topic_results
-                for each in topic.results_by_partition
+                for partition in topic.results_by_partition
             }
             for result in response.results_by_transaction
         }
 
 
-class Markers(Queues):
+class Markers(Queues[WritableTxnMarker, WriteTxnMarkersResponse]):
     """Writes the markers of decided transactions, and retries until each is committed."""
 
     LANE = "markers"
@@ -148,9 +153,13 @@ class Markers(Queues):
 
         def send_to(leader: int, led: list[TopicPartition], now: int) -> None:
             def on_result(now: int, errors: Errors) -> None:
-                left = [each for each in led if not self._is_settled(each, errors.get(each))]
-                for each in {*led} - {*left}:
-                    del missing[each]
+                left = [
+                    partition
+                    for partition in led
+                    if not self._is_settled(partition, errors.get(partition))
+                ]
+                for partition in {*led} - {*left}:
+                    del missing[partition]
                 if left:
                     context.timers.at(now + RETRY_MS * MS, lambda now: send(left, now))
                 elif not missing:
@@ -161,7 +170,7 @@ class Markers(Queues):
                 return
             marker = WritableTxnMarker(
                 transaction.producer_id, transaction.epoch, transaction.state == "PrepareCommit",
-                [WritableTxnMarkerTopic(*each) for each in by_topic(led)],
+                [WritableTxnMarkerTopic(*topic) for topic in by_topic(led)],
                 coordinator_epoch, transaction.version,
             )  # fmt: skip
             self._enqueue(now, leader, transaction.producer_id, marker, on_result)
@@ -178,15 +187,15 @@ class Markers(Queues):
         topic = self.context.image.topics.get(partition[0])
         return topic is None or partition[1] not in topic.partitions
 
-    def _request(self, items: list[Any]) -> Any:
+    def _request(self, items: list[WritableTxnMarker]) -> WriteTxnMarkersRequest:
         return WriteTxnMarkersRequest(items)
 
-    def _errors(self, response: Any) -> dict[Hashable, Errors]:
+    def _errors(self, response: WriteTxnMarkersResponse) -> dict[Hashable, Errors]:
         return {
             result.producer_id: {
-                (topic.name, each.partition_index): each.error_code
+                (topic.name, partition.partition_index): partition.error_code
                 for topic in result.topics
-                for each in topic.partitions
+                for partition in topic.partitions
             }
             for result in response.markers
         }

@@ -26,7 +26,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from minikafka.engine.coordinator.context import Reply, attempt
+from minikafka.engine.coordinator.context import Reply, T, attempt
 from minikafka.engine.coordinator.shard import ShardBase, ShardLog
 from minikafka.engine.transaction.config import TransactionConfig
 from minikafka.engine.transaction.records import TopicPartition, Transaction, decode_record
@@ -83,9 +83,9 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
         self._apply(decode_record(record.key, record.value), record.offset)
 
     def _on_loaded(self, now: int) -> None:
-        for each in list(self.transactions.values()):
-            if each.state in PREPARED:
-                self._finish(each, now)
+        for transaction in list(self.transactions.values()):
+            if transaction.state in PREPARED:
+                self._finish(transaction, now)
 
     def close(self, now: int, error: KafkaError) -> None:
         self.is_closed = True
@@ -218,7 +218,7 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
         return (producer_id, epoch + is_raised) == (old.producer_id, old.epoch)
 
     def when_marked(
-        self, transactional_id: str, operation: Callable[[int], object], reply: Reply, now: int
+        self, transactional_id: str, operation: Callable[[int], T], reply: Reply[T], now: int
     ) -> None:
         """Respond with the result of an operation, after the markers that are being written."""
 
@@ -308,11 +308,19 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
     def abort_timed_out(self, now: int) -> None:
         """Abort the transactions that have been open for too long. A failure is retried later."""
         date_ms = (now - self.context.clock_lead_us()) // MS
-        for each in [each for each in self.transactions.values() if each.state == "Ongoing"]:
-            if self.rules.transaction_timed_out(date_ms - each.started_ms, each.timeout_ms):
-                self.emit("transaction_timed_out", transactional_id=each.transactional_id)
+        for transaction in [
+            transaction
+            for transaction in self.transactions.values()
+            if transaction.state == "Ongoing"
+        ]:
+            if self.rules.transaction_timed_out(
+                date_ms - transaction.started_ms, transaction.timeout_ms
+            ):
+                self.emit("transaction_timed_out", transactional_id=transaction.transactional_id)
                 try:
-                    self._fence(each, now, each.epoch if self.coordinator.version >= 2 else -1)
+                    self._fence(
+                        transaction, now, transaction.epoch if self.coordinator.version >= 2 else -1
+                    )
                 except KafkaError as error:
                     self.emit(self.NOT_WRITTEN, reason=str(error))
 
@@ -320,10 +328,11 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
         """Forget the ids that have not been used for `transactional.id.expiration.ms`."""
         date_ms = (now - self.context.clock_lead_us()) // MS
         expired = [
-            each._replace(state="Dead")
-            for each in self.transactions.values()
-            if date_ms - each.updated_ms >= self.config.transactional_id_expiration_ms
-            and self.rules.next_transaction_state(each.state, "expire", each.version) == "Dead"
+            transaction._replace(state="Dead")
+            for transaction in self.transactions.values()
+            if date_ms - transaction.updated_ms >= self.config.transactional_id_expiration_ms
+            and self.rules.next_transaction_state(transaction.state, "expire", transaction.version)
+            == "Dead"
         ]
-        for each in expired:  # one record in each batch, because an id can be long
-            self.maybe_write([each], now)
+        for transaction in expired:  # one record in each batch, because an id can be long
+            self.maybe_write([transaction], now)

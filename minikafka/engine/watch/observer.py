@@ -22,10 +22,10 @@ latter. Groups whose members are not consumers, such as Connect's, are left out.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 from minikafka.engine import alarms
 from minikafka.engine.admin import groups, quorum
@@ -36,19 +36,33 @@ from minikafka.engine.metadata.image import TOPIC_RESOURCE
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import describe_quorum, list_offsets
-from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescribeRequest
-from minikafka.wire.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
-from minikafka.wire.messages.describe_groups import DescribeGroupsRequest
+from minikafka.wire.messages.consumer_group_describe import (
+    ConsumerGroupDescribeRequest,
+    ConsumerGroupDescribeResponse,
+)
+from minikafka.wire.messages.describe_configs import (
+    DescribeConfigsRequest,
+    DescribeConfigsResource,
+    DescribeConfigsResponse,
+)
+from minikafka.wire.messages.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse
 from minikafka.wire.messages.describe_topic_partitions import (
     DescribeTopicPartitionsRequest,
+    DescribeTopicPartitionsResponse,
     TopicRequest,
 )
-from minikafka.wire.messages.list_groups import ListGroupsRequest
-from minikafka.wire.messages.metadata import MetadataRequest
-from minikafka.wire.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
+from minikafka.wire.messages.list_groups import ListGroupsRequest, ListGroupsResponse
+from minikafka.wire.messages.metadata import MetadataRequest, MetadataResponse
+from minikafka.wire.messages.offset_fetch import (
+    OffsetFetchRequest,
+    OffsetFetchRequestGroup,
+    OffsetFetchResponse,
+)
+from minikafka.wire.schema import R, RequestFor
 
 K = TypeVar("K")
 V = TypeVar("V")
+Described = TypeVar("Described", DescribeGroupsResponse, ConsumerGroupDescribeResponse)
 Key = tuple[str, int]
 """A topic and a partition index."""
 
@@ -91,7 +105,7 @@ class Answers(Generic[K, V]):
     def fresh(self, now: int) -> dict[K, V]:
         return {key: value for key, (at, value) in self.latest.items() if now - at < FRESH_US}
 
-    def keep(self, keys: Any) -> None:
+    def keep(self, keys: Container[K]) -> None:
         self.latest = {key: found for key, found in self.latest.items() if key in keys}
 
 
@@ -108,7 +122,9 @@ class Observer(ClientNode):
         self.min_isr: dict[str, int] = {}  # by topic
         self.log_starts: Answers[Key, int] = Answers()
         self.high_watermarks: Answers[Key, int] = Answers()
-        self.quorums: Answers[int, Any] = Answers()  # by the broker that was asked
+        self.quorums: Answers[int, describe_quorum.PartitionResult] = (
+            Answers()
+        )  # by the broker that was asked
         self.listings: Answers[int, list[str] | None] = Answers()  # by broker; None while it loads
         self.groups: Answers[str, groups.ConsumerGroupDescription] = Answers()
         self.commits: Answers[str, dict[Key, int]] = Answers()  # by group
@@ -166,11 +182,16 @@ class Observer(ClientNode):
         return connection is not None and not connection.in_flight
 
     def _ask(
-        self, now: int, broker: int, body: Any, then: Callable[[int, Any], None], lane: str = LANE
+        self,
+        now: int,
+        broker: int,
+        body: RequestFor[R],
+        then: Callable[[int, R], None],
+        lane: str = LANE,
     ) -> None:
         """Call `then` with the response. After an error, the answer just stays unknown."""
 
-        def on_response(now: int, response: Any) -> None:
+        def on_response(now: int, response: R | KafkaError) -> None:
             if not isinstance(response, KafkaError):
                 then(now, response)
 
@@ -211,12 +232,12 @@ class Observer(ClientNode):
                 self._ask(now, broker, body, partial(_note_offsets, answers))
 
     # --- partitions ---
-    def _on_metadata(self, broker: int, now: int, response: Any) -> None:
+    def _on_metadata(self, broker: int, now: int, response: MetadataResponse) -> None:
         self.addresses |= {each.node_id: f"{each.host}:{each.port}" for each in response.brokers}
         self.listed = {each.node_id: each.rack for each in response.brokers}
         before, self.partitions_at = self.partitions, now
         self.partitions = {
-            (topic.name, each.partition_index): Placement(
+            (topic.name or "", each.partition_index): Placement(
                 each.leader_id, each.leader_epoch, each.replica_nodes, each.isr_nodes
             )
             for topic in response.topics
@@ -234,7 +255,7 @@ class Observer(ClientNode):
             self._ask(now, broker, body, self._on_eligible)
         else:
             self._eligible = {}
-        self._ask_configs(now, broker, [topic.name for topic in response.topics])
+        self._ask_configs(now, broker, [topic.name or "" for topic in response.topics])
 
     def _count_change(self, key: Key, old: Placement, new: Placement) -> None:
         if new.isr == old.isr:
@@ -247,22 +268,22 @@ class Observer(ClientNode):
         else:  # with a larger ISR, the new leader may have joined it between two rounds
             self.changes[alarms.UNCLEAN_ELECTIONS] += len(old.isr) == len(new.isr) == 1
 
-    def _on_eligible(self, now: int, response: Any) -> None:
+    def _on_eligible(self, now: int, response: DescribeTopicPartitionsResponse) -> None:
         """A replica in the ELR has all committed records, so its election is clean (KIP-966)."""
         for topic in response.topics:
             for each in topic.partitions:
-                found = self.partitions.get(key := (topic.name, each.partition_index))
+                found = self.partitions.get(key := (topic.name or "", each.partition_index))
                 if found and found.epoch == each.leader_epoch:  # an election empties the ELR
                     self._eligible[key] = each.eligible_leader_replicas or []
 
     def _ask_configs(self, now: int, broker: int, topics: list[str]) -> None:
-        def on_configs(now: int, response: Any) -> None:
+        def on_configs(now: int, response: DescribeConfigsResponse) -> None:
             for result in response.results:
                 self._note_refusal(
                     result.error_code, "describe_configs on topics", alarms.UNDER_MIN_ISR.name
                 )
                 for config in result.configs:
-                    self.min_isr[result.resource_name] = int(config.value)
+                    self.min_isr[result.resource_name] = int(config.value or 0)
 
         self.min_isr = {topic: self.min_isr[topic] for topic in topics if topic in self.min_isr}
         is_slow_round = self._round % SLOW_ROUNDS == 0
@@ -273,14 +294,16 @@ class Observer(ClientNode):
         ]:
             self._ask(now, broker, DescribeConfigsRequest(resources), on_configs)
 
-    def _on_quorum(self, broker: int, now: int, response: Any) -> None:
+    def _on_quorum(
+        self, broker: int, now: int, response: describe_quorum.DescribeQuorumResponse
+    ) -> None:
         self._note_refusal(response.error_code, "describe on the cluster", "the controllers")
         for topic in response.topics:
             if not topic.partitions[0].error_code:
                 self.quorums.note(now, broker, topic.partitions[0])
 
     # --- groups ---
-    def _on_groups(self, broker: int, now: int, response: Any) -> None:
+    def _on_groups(self, broker: int, now: int, response: ListGroupsResponse) -> None:
         if response.error_code:
             self.listings.note(now, broker, None)
             return
@@ -308,21 +331,28 @@ class Observer(ClientNode):
                 self.groups.keep(self.groups.latest.keys() - gone)
                 self.commits.keep(self.groups.latest)
 
-    def _on_described(self, read: Callable[[Any], Any], now: int, response: Any) -> None:
+    def _on_described(
+        self,
+        read: Callable[[Described], groups.ConsumerGroupDescription | None],
+        now: int,
+        response: Described,
+    ) -> None:
         for each in response.groups:
             self._note_refusal(each.error_code, "describe on groups", "their members and lag")
             with suppress(KafkaError):
                 if group := read(type(response)(groups=[each])):
                     self.groups.note(now, group.group_id, group)
 
-    def _on_commits(self, now: int, response: Any) -> None:
+    def _on_commits(self, now: int, response: OffsetFetchResponse) -> None:
         for each in response.groups:
             with suppress(KafkaError):
                 found = groups.committed(each.group_id, each)
                 self.commits.note(now, each.group_id, {tp: at.offset for tp, at in found.items()})
 
 
-def _note_offsets(answers: Answers[Key, int], now: int, response: Any) -> None:
+def _note_offsets(
+    answers: Answers[Key, int], now: int, response: list_offsets.ListOffsetsResponse
+) -> None:
     for topic in response.topics:
         for each in topic.partitions:
             if not each.error_code:

@@ -222,11 +222,11 @@ def rehearse_case(snapshot: Snapshot, name: str) -> Case:
     if _quorum_loss(snapshot, nodes):
         harm = "has no controller, so it elects no leaders and changes no topics"
         findings.append(Weakness(None, harm, *_quorum_loss(snapshot, nodes)))
-    outcomes = {topic: _worst(each.values()) for topic, each in by_topic.items()}
-    for topic, each in by_topic.items():
-        if each:
-            tp = max(sorted(each), key=lambda tp: each[tp][::-1])
-            worst[tp] = each[tp][::-1]
+    outcomes = {topic: _worst(results.values()) for topic, results in by_topic.items()}
+    for topic, results in by_topic.items():
+        if results:
+            tp = max(sorted(results), key=lambda tp: results[tp][::-1])
+            worst[tp] = results[tp][::-1]
             if outcomes[topic].is_weak:
                 findings.append(Weakness(topic, str(outcomes[topic]), *_blame(snapshot, nodes, tp)))
     shown = max(worst, key=lambda tp: worst[tp], default=None)

@@ -6,6 +6,8 @@ Versions 0-4. v2 adds PRODUCER_FENCED (KIP-588), v3 is flexible, v4 adds TRANSAC
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import int16, int32, int64, string
 
@@ -15,6 +17,8 @@ class AddOffsetsToTxnRequest(Message, api_key=25, versions="0-4", flexible="3+")
     producer_id: int = int64()
     producer_epoch: int = int16()
     group_id: str = string()
+
+    RESPONSE: ClassVar[type[AddOffsetsToTxnResponse]]
 
 
 class AddOffsetsToTxnResponse(Message, answers=AddOffsetsToTxnRequest):

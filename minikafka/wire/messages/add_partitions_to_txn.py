@@ -6,6 +6,8 @@ transactions (KIP-890), v5 adds TRANSACTION_ABORTABLE.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, int64, string
 
@@ -29,6 +31,8 @@ class AddPartitionsToTxnRequest(Message, api_key=24, versions="0-5", flexible="3
     v3_and_below_producer_id: int = int64("0-3")
     v3_and_below_producer_epoch: int = int16("0-3")
     v3_and_below_topics: list[AddPartitionsToTxnTopic] = array(AddPartitionsToTxnTopic, "0-3")
+
+    RESPONSE: ClassVar[type[AddPartitionsToTxnResponse]]
 
 
 class AddPartitionsToTxnPartitionResult(Struct):

@@ -5,6 +5,8 @@ Versions 0-1. v1 may respond before the change is committed (KIP-1186).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, string, uint16, uuid
 
@@ -22,6 +24,8 @@ class AddRaftVoterRequest(Message, api_key=80, versions="0-1", flexible="0+"):
     voter_directory_id: bytes = uuid()
     listeners: list[Listener] = array(Listener)
     ack_when_committed: bool = boolean("1+", default=True)
+
+    RESPONSE: ClassVar[type[AddRaftVoterResponse]]
 
 
 class AddRaftVoterResponse(Message, answers=AddRaftVoterRequest):

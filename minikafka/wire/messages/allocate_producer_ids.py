@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import int16, int32, int64
 
@@ -12,6 +14,8 @@ from minikafka.wire.types import int16, int32, int64
 class AllocateProducerIdsRequest(Message, api_key=67, versions="0", flexible="0+"):
     broker_id: int = int32()
     broker_epoch: int = int64(default=-1)
+
+    RESPONSE: ClassVar[type[AllocateProducerIdsResponse]]
 
 
 class AllocateProducerIdsResponse(Message, answers=AllocateProducerIdsRequest):

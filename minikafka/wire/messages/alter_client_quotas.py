@@ -5,6 +5,8 @@ Versions 0-1. v1 is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, float64, int16, int32, string
 
@@ -28,6 +30,8 @@ class EntryData(Struct):
 class AlterClientQuotasRequest(Message, api_key=49, versions="0-1", flexible="1+"):
     entries: list[EntryData] = array(EntryData)
     validate_only: bool = boolean()
+
+    RESPONSE: ClassVar[type[AlterClientQuotasResponse]]
 
 
 class EntryResult(Struct):

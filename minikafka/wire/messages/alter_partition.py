@@ -6,6 +6,8 @@ Versions 2-3. v3 adds broker epochs, so that a restarted broker is not mistaken 
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, int64, uuid
 
@@ -33,6 +35,8 @@ class AlterPartitionRequest(Message, api_key=56, versions="2-3", flexible="0+"):
     broker_id: int = int32()
     broker_epoch: int = int64(default=-1)
     topics: list[TopicData] = array(TopicData)
+
+    RESPONSE: ClassVar[type[AlterPartitionResponse]]
 
 
 class PartitionResult(Struct):

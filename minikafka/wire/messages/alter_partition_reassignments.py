@@ -5,6 +5,8 @@ Versions 0-1. v1 can forbid changing the replication factor (KIP-860).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, string
 
@@ -23,6 +25,8 @@ class AlterPartitionReassignmentsRequest(Message, api_key=45, versions="0-1", fl
     timeout_ms: int = int32(default=60000)
     allow_replication_factor_change: bool = boolean("1+", default=True)
     topics: list[ReassignableTopic] = array(ReassignableTopic)
+
+    RESPONSE: ClassVar[type[AlterPartitionReassignmentsResponse]]
 
 
 class ReassignablePartitionResponse(Struct):

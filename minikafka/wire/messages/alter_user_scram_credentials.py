@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, bytes_, int8, int16, int32, string
 
@@ -25,6 +27,8 @@ class ScramCredentialUpsertion(Struct):
 class AlterUserScramCredentialsRequest(Message, api_key=51, versions="0-0", flexible="0+"):
     deletions: list[ScramCredentialDeletion] = array(ScramCredentialDeletion)
     upsertions: list[ScramCredentialUpsertion] = array(ScramCredentialUpsertion)
+
+    RESPONSE: ClassVar[type[AlterUserScramCredentialsResponse]]
 
 
 class AlterUserScramCredentialsResult(Struct):

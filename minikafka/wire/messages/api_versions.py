@@ -7,6 +7,8 @@ version returns UNSUPPORTED_VERSION in version 0, which every client can read.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, int64, string
 
@@ -14,6 +16,8 @@ from minikafka.wire.types import array, boolean, int16, int32, int64, string
 class ApiVersionsRequest(Message, api_key=18, versions="0-4", flexible="3+"):
     client_software_name: str = string("3+", ignorable=True)
     client_software_version: str = string("3+", ignorable=True)
+
+    RESPONSE: ClassVar[type[ApiVersionsResponse]]
 
 
 class ApiVersion(Struct):

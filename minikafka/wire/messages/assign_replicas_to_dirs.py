@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, uuid
 
@@ -27,6 +29,8 @@ class AssignReplicasToDirsRequest(Message, api_key=73, versions="0", flexible="0
     broker_id: int = int32()
     broker_epoch: int = int64(default=-1)
     directories: list[DirectoryData] = array(DirectoryData)
+
+    RESPONSE: ClassVar[type[AssignReplicasToDirsResponse]]
 
 
 class PartitionResult(Struct):

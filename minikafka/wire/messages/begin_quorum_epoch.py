@@ -5,6 +5,8 @@ Versions 0-1. v1 is flexible, names the receiver and adds the leader's addresses
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import ControllerListener, LeaderEndpoint
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string, uuid
@@ -27,6 +29,8 @@ class BeginQuorumEpochRequest(Message, api_key=53, versions="0-1", flexible="1+"
     voter_id: int = int32("1+", default=-1, ignorable=True)
     topics: list[TopicData] = array(TopicData)
     leader_endpoints: list[ControllerListener] = array(ControllerListener, "1+", ignorable=True)
+
+    RESPONSE: ClassVar[type[BeginQuorumEpochResponse]]
 
 
 class PartitionResult(Struct):

@@ -5,6 +5,8 @@ Versions 0-2. v1 adds failed directories (KIP-858), v2 cordoned ones (KIP-1066).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import array, boolean, int16, int32, int64, uuid
 
@@ -17,6 +19,8 @@ class BrokerHeartbeatRequest(Message, api_key=63, versions="0-2", flexible="0+")
     want_shut_down: bool = boolean()
     offline_log_dirs: list[bytes] = array(uuid, "1+", tag=0)
     cordoned_log_dirs: list[bytes] | None = array(uuid, "2+", nullable="2+", default=None, tag=1)
+
+    RESPONSE: ClassVar[type[BrokerHeartbeatResponse]]
 
 
 class BrokerHeartbeatResponse(Message, answers=BrokerHeartbeatRequest):

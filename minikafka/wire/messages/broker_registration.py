@@ -6,6 +6,8 @@ Versions 0-4. v2 adds log directories (KIP-858), v3 reports whether it was stopp
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.metadata_records import NodeListener, SupportedFeature
 from minikafka.wire.schema import Message
 from minikafka.wire.types import array, boolean, int16, int32, int64, string, uuid
@@ -21,6 +23,8 @@ class BrokerRegistrationRequest(Message, api_key=62, versions="0-4", flexible="0
     is_migrating_zk_broker: bool = boolean("1+")
     log_dirs: list[bytes] = array(uuid, "2+", ignorable=True)
     previous_broker_epoch: int = int64("3+", default=-1, ignorable=True)
+
+    RESPONSE: ClassVar[type[BrokerRegistrationResponse]]
 
 
 class BrokerRegistrationResponse(Message, answers=BrokerRegistrationRequest):

@@ -5,6 +5,8 @@ Versions 0-1. v1 adds the protocol of each member (KIP-1099).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string, struct, uuid
 
@@ -12,6 +14,8 @@ from minikafka.wire.types import array, boolean, int8, int16, int32, string, str
 class ConsumerGroupDescribeRequest(Message, api_key=69, versions="0-1", flexible="0+"):
     group_ids: list[str] = array(string)
     include_authorized_operations: bool = boolean()
+
+    RESPONSE: ClassVar[type[ConsumerGroupDescribeResponse]]
 
 
 class TopicPartitions(Struct):

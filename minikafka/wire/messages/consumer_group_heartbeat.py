@@ -5,6 +5,8 @@ Versions 0-1. v1 adds topic patterns, and lets members choose their ids (KIP-108
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string, struct, uuid
 
@@ -27,6 +29,8 @@ class ConsumerGroupHeartbeatRequest(Message, api_key=68, versions="0-1", flexibl
     topic_partitions: list[TopicPartitions] | None = array(
         TopicPartitions, nullable="0+", default=None
     )
+
+    RESPONSE: ClassVar[type[ConsumerGroupHeartbeatResponse]]
 
 
 class Assignment(Struct):

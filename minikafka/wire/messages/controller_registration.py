@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.metadata_records import NodeListener, SupportedFeature
 from minikafka.wire.schema import Message
 from minikafka.wire.types import array, boolean, int16, int32, string, uuid
@@ -16,6 +18,8 @@ class ControllerRegistrationRequest(Message, api_key=70, versions="0", flexible=
     zk_migration_ready: bool = boolean()
     listeners: list[NodeListener] = array(NodeListener)
     features: list[SupportedFeature] = array(SupportedFeature)
+
+    RESPONSE: ClassVar[type[ControllerRegistrationResponse]]
 
 
 class ControllerRegistrationResponse(Message, answers=ControllerRegistrationRequest):

@@ -5,6 +5,8 @@ Versions 0-3. v2 is flexible, v3 adds THROTTLING_QUOTA_EXCEEDED (KIP-599).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, string
 
@@ -25,6 +27,8 @@ class CreatePartitionsRequest(Message, api_key=37, versions="0-3", flexible="2+"
     topics: list[CreatePartitionsTopic] = array(CreatePartitionsTopic)
     timeout_ms: int = int32()
     validate_only: bool = boolean()
+
+    RESPONSE: ClassVar[type[CreatePartitionsResponse]]
 
 
 class CreatePartitionsTopicResult(Struct):

@@ -7,6 +7,8 @@ returns topic ids (KIP-516).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string, uuid
 
@@ -33,6 +35,8 @@ class CreateTopicsRequest(Message, api_key=19, versions="2-7", flexible="5+"):
     topics: list[CreatableTopic] = array(CreatableTopic)
     timeout_ms: int = int32(default=60_000)
     validate_only: bool = boolean("1+")
+
+    RESPONSE: ClassVar[type[CreateTopicsResponse]]
 
 
 class CreatableTopicConfigs(Struct):

@@ -5,6 +5,8 @@ Versions 1-3. v1 adds patterns (KIP-290), v2 is flexible, v3 adds users as resou
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, string
 
@@ -21,6 +23,8 @@ class DeleteAclsFilter(Struct):
 
 class DeleteAclsRequest(Message, api_key=31, versions="1-3", flexible="2+"):
     filters: list[DeleteAclsFilter] = array(DeleteAclsFilter)
+
+    RESPONSE: ClassVar[type[DeleteAclsResponse]]
 
 
 class DeleteAclsMatchingAcl(Struct):

@@ -5,6 +5,8 @@ Versions 0-2. v2 is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string
 
@@ -22,6 +24,8 @@ class DeleteRecordsTopic(Struct):
 class DeleteRecordsRequest(Message, api_key=21, versions="0-2", flexible="2+"):
     topics: list[DeleteRecordsTopic] = array(DeleteRecordsTopic)
     timeout_ms: int = int32()
+
+    RESPONSE: ClassVar[type[DeleteRecordsResponse]]
 
 
 class DeleteRecordsPartitionResult(Struct):

@@ -5,6 +5,8 @@ Versions 1-6. v4 is flexible, v5 adds error messages (KIP-599), v6 takes topic i
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string, uuid
 
@@ -18,6 +20,8 @@ class DeleteTopicsRequest(Message, api_key=20, versions="1-6", flexible="4+"):
     topics: list[DeleteTopicState] = array(DeleteTopicState, "6+")
     topic_names: list[str] = array(string, "0-5", ignorable=True)
     timeout_ms: int = int32()
+
+    RESPONSE: ClassVar[type[DeleteTopicsResponse]]
 
 
 class DeletableTopicResult(Struct):

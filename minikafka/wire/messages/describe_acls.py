@@ -5,6 +5,8 @@ Versions 1-3. v1 adds patterns (KIP-290), v2 is flexible, v3 adds users as resou
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, string
 
@@ -17,6 +19,8 @@ class DescribeAclsRequest(Message, api_key=29, versions="1-3", flexible="2+"):
     host_filter: str | None = string(nullable="0+")
     operation: int = int8()
     permission_type: int = int8()
+
+    RESPONSE: ClassVar[type[DescribeAclsResponse]]
 
 
 class AclDescription(Struct):

@@ -5,6 +5,8 @@ Versions 0-1. v1 is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, float64, int8, int16, int32, string
 
@@ -18,6 +20,8 @@ class ComponentData(Struct):
 class DescribeClientQuotasRequest(Message, api_key=48, versions="0-1", flexible="1+"):
     components: list[ComponentData] = array(ComponentData)
     strict: bool = boolean()
+
+    RESPONSE: ClassVar[type[DescribeClientQuotasResponse]]
 
 
 class EntityData(Struct):

@@ -5,6 +5,8 @@ Versions 0-2. v1 can list controllers instead (KIP-919), v2 can include fenced b
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string
 
@@ -13,6 +15,8 @@ class DescribeClusterRequest(Message, api_key=60, versions="0-2", flexible="0+")
     include_cluster_authorized_operations: bool = boolean()
     endpoint_type: int = int8("1+", default=1)
     include_fenced_brokers: bool = boolean("2+")
+
+    RESPONSE: ClassVar[type[DescribeClusterResponse]]
 
 
 class DescribeClusterBroker(Struct):

@@ -6,6 +6,8 @@ Versions 1-4. v1 adds a config's source and synonyms (KIP-226), v3 its type and 
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string
 
@@ -20,6 +22,8 @@ class DescribeConfigsRequest(Message, api_key=32, versions="1-4", flexible="4+")
     resources: list[DescribeConfigsResource] = array(DescribeConfigsResource)
     include_synonyms: bool = boolean("1+")
     include_documentation: bool = boolean("3+")
+
+    RESPONSE: ClassVar[type[DescribeConfigsResponse]]
 
 
 class DescribeConfigsSynonym(Struct):

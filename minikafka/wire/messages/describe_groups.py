@@ -6,6 +6,8 @@ flexible, v6 adds GROUP_ID_NOT_FOUND (KIP-1043).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, bytes_, int16, int32, string
 
@@ -13,6 +15,8 @@ from minikafka.wire.types import array, boolean, bytes_, int16, int32, string
 class DescribeGroupsRequest(Message, api_key=15, versions="0-6", flexible="5+"):
     groups: list[str] = array(string)
     include_authorized_operations: bool = boolean("3+")
+
+    RESPONSE: ClassVar[type[DescribeGroupsResponse]]
 
 
 class DescribedGroupMember(Struct):

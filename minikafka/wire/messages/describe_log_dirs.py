@@ -6,6 +6,8 @@ whether a directory is cordoned (KIP-1066).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, int64, string
 
@@ -17,6 +19,8 @@ class DescribableLogDirTopic(Struct):
 
 class DescribeLogDirsRequest(Message, api_key=35, versions="1-5", flexible="2+"):
     topics: list[DescribableLogDirTopic] | None = array(DescribableLogDirTopic, nullable="0+")
+
+    RESPONSE: ClassVar[type[DescribeLogDirsResponse]]
 
 
 class DescribeLogDirsPartition(Struct):

@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string
 
@@ -16,6 +18,8 @@ class TopicRequest(Struct):
 
 class DescribeProducersRequest(Message, api_key=61, versions="0-0", flexible="0+"):
     topics: list[TopicRequest] = array(TopicRequest)
+
+    RESPONSE: ClassVar[type[DescribeProducersResponse]]
 
 
 class ProducerState(Struct):

@@ -6,6 +6,8 @@ Versions 0-2. v1 reports when a replica last fetched (KIP-836), v2 adds director
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string, uint16, uuid
 
@@ -21,6 +23,8 @@ class TopicData(Struct):
 
 class DescribeQuorumRequest(Message, api_key=55, versions="0-2", flexible="0+"):
     topics: list[TopicData] = array(TopicData)
+
+    RESPONSE: ClassVar[type[DescribeQuorumResponse]]
 
 
 class ReplicaState(Struct):

@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, string, struct, uuid
 
@@ -22,6 +24,8 @@ class DescribeTopicPartitionsRequest(Message, api_key=75, versions="0-0", flexib
     topics: list[TopicRequest] = array(TopicRequest)
     response_partition_limit: int = int32(default=2000)
     cursor: Cursor | None = struct(Cursor, nullable="0+", default=None)
+
+    RESPONSE: ClassVar[type[DescribeTopicPartitionsResponse]]
 
 
 class DescribeTopicPartitionsResponsePartition(Struct):

@@ -5,12 +5,16 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string
 
 
 class DescribeTransactionsRequest(Message, api_key=65, versions="0-0", flexible="0+"):
     transactional_ids: list[str] = array(string)
+
+    RESPONSE: ClassVar[type[DescribeTransactionsResponse]]
 
 
 class TopicData(Struct):

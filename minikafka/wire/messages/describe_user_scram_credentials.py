@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, string
 
@@ -15,6 +17,8 @@ class UserName(Struct):
 
 class DescribeUserScramCredentialsRequest(Message, api_key=50, versions="0-0", flexible="0+"):
     users: list[UserName] | None = array(UserName, nullable="0+")
+
+    RESPONSE: ClassVar[type[DescribeUserScramCredentialsResponse]]
 
 
 class CredentialInfo(Struct):

@@ -5,6 +5,8 @@ Versions 0-2. v1 adds unclean elections (KIP-460), v2 is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, string
 
@@ -18,6 +20,8 @@ class ElectLeadersRequest(Message, api_key=43, versions="0-2", flexible="2+"):
     election_type: int = int8("1+")
     topic_partitions: list[TopicPartitions] | None = array(TopicPartitions, nullable="0+")
     timeout_ms: int = int32(default=60000)
+
+    RESPONSE: ClassVar[type[ElectLeadersResponse]]
 
 
 class PartitionResult(Struct):

@@ -7,6 +7,8 @@ Versions 0-1. v1 is flexible and adds directory ids and the leader's addresses (
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import ControllerListener, LeaderEndpoint
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string, uuid
@@ -36,6 +38,8 @@ class EndQuorumEpochRequest(Message, api_key=54, versions="0-1", flexible="1+"):
     cluster_id: str | None = string(nullable="0+", default=None)
     topics: list[TopicData] = array(TopicData)
     leader_endpoints: list[ControllerListener] = array(ControllerListener, "1+", ignorable=True)
+
+    RESPONSE: ClassVar[type[EndQuorumEpochResponse]]
 
 
 class PartitionResult(Struct):

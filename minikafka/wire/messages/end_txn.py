@@ -6,6 +6,8 @@ returns the next epoch (KIP-890).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import boolean, int16, int32, int64, string
 
@@ -15,6 +17,8 @@ class EndTxnRequest(Message, api_key=26, versions="0-5", flexible="3+"):
     producer_id: int = int64()
     producer_epoch: int = int16()
     committed: bool = boolean()
+
+    RESPONSE: ClassVar[type[EndTxnResponse]]
 
 
 class EndTxnResponse(Message, answers=EndTxnRequest):

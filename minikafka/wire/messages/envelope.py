@@ -5,6 +5,8 @@ Version 0. The inner request keeps its own header, including client id and corre
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import bytes_, int16
 
@@ -13,6 +15,8 @@ class EnvelopeRequest(Message, api_key=58, versions="0", flexible="0+"):
     request_data: bytes = bytes_()
     request_principal: bytes | None = bytes_(nullable="0+")
     client_host_address: bytes = bytes_()
+
+    RESPONSE: ClassVar[type[EnvelopeResponse]]
 
 
 class EnvelopeResponse(Message, answers=EnvelopeRequest):

@@ -9,6 +9,8 @@ ids (KIP-853), v18 the replica's high watermark (KIP-1166).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import (
@@ -71,6 +73,8 @@ class FetchRequest(Message, api_key=1, versions="4-18", flexible="12+"):
     topics: list[FetchTopic] = array(FetchTopic)
     forgotten_topics_data: list[ForgottenTopic] = array(ForgottenTopic, "7+")
     rack_id: str = string("11+", ignorable=True)
+
+    RESPONSE: ClassVar[type[FetchResponse]]
 
 
 class EpochEndOffset(Struct):

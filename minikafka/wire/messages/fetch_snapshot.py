@@ -5,6 +5,8 @@ Versions 0-1. v1 adds the reader's directory id and the leader's address (KIP-85
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import LeaderEndpoint
 from minikafka.wire.messages.fetch import SnapshotId
 from minikafka.wire.schema import Message, Struct
@@ -29,6 +31,8 @@ class FetchSnapshotRequest(Message, api_key=59, versions="0-1", flexible="0+"):
     replica_id: int = int32(default=-1)
     max_bytes: int = int32(default=0x7FFF_FFFF)
     topics: list[TopicSnapshot] = array(TopicSnapshot)
+
+    RESPONSE: ClassVar[type[FetchSnapshotResponse]]
 
 
 class CurrentLeader(Struct):

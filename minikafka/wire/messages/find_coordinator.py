@@ -6,6 +6,8 @@ Versions 0-6. v1 adds transactions (KIP-98), v3 is flexible, v4 asks for many ke
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, string
 
@@ -14,6 +16,8 @@ class FindCoordinatorRequest(Message, api_key=10, versions="0-6", flexible="3+")
     key: str = string("0-3")
     key_type: int = int8("1+")  # 0 group, 1 transaction, 2 share
     coordinator_keys: list[str] = array(string, "4+")
+
+    RESPONSE: ClassVar[type[FindCoordinatorResponse]]
 
 
 class Coordinator(Struct):

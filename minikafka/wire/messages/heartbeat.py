@@ -5,6 +5,8 @@ Versions 0-4. v3 adds static members (KIP-345), v4 is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import int16, int32, string
 
@@ -14,6 +16,8 @@ class HeartbeatRequest(Message, api_key=12, versions="0-4", flexible="4+"):
     generation_id: int = int32()
     member_id: str = string()
     group_instance_id: str | None = string("3+", nullable="3+", default=None)
+
+    RESPONSE: ClassVar[type[HeartbeatResponse]]
 
 
 class HeartbeatResponse(Message, answers=HeartbeatRequest):

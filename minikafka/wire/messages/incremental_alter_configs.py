@@ -6,6 +6,7 @@ Versions 0-1. v1 is flexible.
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import ClassVar
 
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string
@@ -35,6 +36,8 @@ class AlterConfigsResource(Struct):
 class IncrementalAlterConfigsRequest(Message, api_key=44, versions="0-1", flexible="1+"):
     resources: list[AlterConfigsResource] = array(AlterConfigsResource)
     validate_only: bool = boolean()
+
+    RESPONSE: ClassVar[type[IncrementalAlterConfigsResponse]]
 
 
 class AlterConfigsResourceResponse(Struct):

@@ -8,6 +8,8 @@ Kafka 4.3 marks version 6 (two-phase commit, KIP-939) as unstable, and does not 
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message
 from minikafka.wire.types import int16, int32, int64, string
 
@@ -17,6 +19,8 @@ class InitProducerIdRequest(Message, api_key=22, versions="0-5", flexible="2+"):
     transaction_timeout_ms: int = int32()
     producer_id: int = int64("3+", default=-1)
     producer_epoch: int = int16("3+", default=-1)
+
+    RESPONSE: ClassVar[type[InitProducerIdResponse]]
 
 
 class InitProducerIdResponse(Message, answers=InitProducerIdRequest):

@@ -7,6 +7,8 @@ adds a reason (KIP-800), v9 lets the leader skip the assignment (KIP-814).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, bytes_, int16, int32, string
 
@@ -25,6 +27,8 @@ class JoinGroupRequest(Message, api_key=11, versions="0-9", flexible="6+"):
     protocol_type: str = string()
     protocols: list[JoinGroupRequestProtocol] = array(JoinGroupRequestProtocol)
     reason: str | None = string("8+", nullable="8+", default=None, ignorable=True)
+
+    RESPONSE: ClassVar[type[JoinGroupResponse]]
 
 
 class JoinGroupResponseMember(Struct):

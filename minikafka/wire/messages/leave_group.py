@@ -5,6 +5,8 @@ Versions 0-5. v3 removes several members (KIP-345), v4 is flexible, v5 adds a re
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string
 
@@ -19,6 +21,8 @@ class LeaveGroupRequest(Message, api_key=13, versions="0-5", flexible="4+"):
     group_id: str = string()
     member_id: str = string("0-2")
     members: list[MemberIdentity] = array(MemberIdentity, "3+")
+
+    RESPONSE: ClassVar[type[LeaveGroupResponse]]
 
 
 class MemberResponse(Struct):

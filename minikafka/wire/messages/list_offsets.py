@@ -7,6 +7,8 @@ KIP-1005), v10 adds a timeout (KIP-1075), v11 finds the first offset not yet upl
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int8, int16, int32, int64, string
 
@@ -35,6 +37,8 @@ class ListOffsetsRequest(Message, api_key=2, versions="1-11", flexible="6+"):
     isolation_level: int = int8("2+")
     topics: list[ListOffsetsTopic] = array(ListOffsetsTopic)
     timeout_ms: int = int32("10+", ignorable=True)
+
+    RESPONSE: ClassVar[type[ListOffsetsResponse]]
 
 
 class ListOffsetsPartitionResponse(Struct):

@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string
 
@@ -19,6 +21,8 @@ class ListPartitionReassignmentsRequest(Message, api_key=46, versions="0-0", fle
     topics: list[ListPartitionReassignmentsTopics] | None = array(
         ListPartitionReassignmentsTopics, nullable="0+", default=None
     )
+
+    RESPONSE: ClassVar[type[ListPartitionReassignmentsResponse]]
 
 
 class OngoingPartitionReassignment(Struct):

@@ -9,6 +9,8 @@ DescribeCluster (KIP-700), v13 adds a top-level error (KIP-1102).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, string, uuid
 
@@ -26,6 +28,8 @@ class MetadataRequest(Message, api_key=3, versions="0-13", flexible="9+"):
     allow_auto_topic_creation: bool = boolean("4+", default=True)
     include_cluster_authorized_operations: bool = boolean("8-10")
     include_topic_authorized_operations: bool = boolean("8+")
+
+    RESPONSE: ClassVar[type[MetadataResponse]]
 
 
 class MetadataResponseBroker(Struct):

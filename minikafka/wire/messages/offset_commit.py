@@ -7,6 +7,8 @@ topic ids.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string, uuid
 
@@ -31,6 +33,8 @@ class OffsetCommitRequest(Message, api_key=8, versions="2-10", flexible="8+"):
     group_instance_id: str | None = string("7+", nullable="7+", default=None)
     retention_time_ms: int = int64("2-4", default=-1, ignorable=True)
     topics: list[OffsetCommitRequestTopic] = array(OffsetCommitRequestTopic)
+
+    RESPONSE: ClassVar[type[OffsetCommitResponse]]
 
 
 class OffsetCommitResponsePartition(Struct):

@@ -5,6 +5,8 @@ Version 0. Never flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string
 
@@ -21,6 +23,8 @@ class OffsetDeleteRequestTopic(Struct):
 class OffsetDeleteRequest(Message, api_key=47, versions="0-0"):
     group_id: str = string()
     topics: list[OffsetDeleteRequestTopic] = array(OffsetDeleteRequestTopic)
+
+    RESPONSE: ClassVar[type[OffsetDeleteResponse]]
 
 
 class OffsetDeleteResponsePartition(Struct):

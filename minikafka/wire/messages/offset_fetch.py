@@ -7,6 +7,8 @@ Versions 1-10. v2 asks for all topics with null and adds a group-level error, v5
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, int64, string, uuid
 
@@ -38,6 +40,8 @@ class OffsetFetchRequest(Message, api_key=9, versions="1-10", flexible="6+"):
     )
     groups: list[OffsetFetchRequestGroup] = array(OffsetFetchRequestGroup, "8+")
     require_stable: bool = boolean("7+")
+
+    RESPONSE: ClassVar[type[OffsetFetchResponse]]
 
 
 class OffsetFetchResponsePartition(Struct):

@@ -6,6 +6,8 @@ is flexible.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string
 
@@ -24,6 +26,8 @@ class OffsetForLeaderTopic(Struct):
 class OffsetForLeaderEpochRequest(Message, api_key=23, versions="2-4", flexible="4+"):
     replica_id: int = int32("3+", default=-2, ignorable=True)
     topics: list[OffsetForLeaderTopic] = array(OffsetForLeaderTopic)
+
+    RESPONSE: ClassVar[type[OffsetForLeaderEpochResponse]]
 
 
 class EpochEndOffset(Struct):

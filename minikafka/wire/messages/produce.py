@@ -11,6 +11,8 @@ version.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import (
@@ -44,6 +46,8 @@ class ProduceRequest(Message, api_key=0, versions="3-13", flexible="9+"):
     acks: int = int16()  # -1 all in-sync replicas, 1 the leader, 0 no response at all
     timeout_ms: int = int32()
     topic_data: list[TopicProduceData] = array(TopicProduceData)
+
+    RESPONSE: ClassVar[type[ProduceResponse]]
 
 
 class BatchIndexAndErrorMessage(Struct):

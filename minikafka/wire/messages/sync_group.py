@@ -5,6 +5,8 @@ Versions 0-5. v3 adds static members (KIP-345), v4 is flexible, v5 names the pro
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, bytes_, int16, int32, string
 
@@ -22,6 +24,8 @@ class SyncGroupRequest(Message, api_key=14, versions="0-5", flexible="4+"):
     protocol_type: str | None = string("5+", nullable="5+", default=None, ignorable=True)
     protocol_name: str | None = string("5+", nullable="5+", default=None, ignorable=True)
     assignments: list[SyncGroupRequestAssignment] = array(SyncGroupRequestAssignment)
+
+    RESPONSE: ClassVar[type[SyncGroupResponse]]
 
 
 class SyncGroupResponse(Message, answers=SyncGroupRequest):

@@ -6,6 +6,8 @@ TRANSACTION_ABORTABLE, v5 adds the group implicitly (KIP-890).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, int64, string
 
@@ -31,6 +33,8 @@ class TxnOffsetCommitRequest(Message, api_key=28, versions="0-5", flexible="3+")
     member_id: str = string("3+")
     group_instance_id: str | None = string("3+", nullable="3+", default=None)
     topics: list[TxnOffsetCommitRequestTopic] = array(TxnOffsetCommitRequestTopic)
+
+    RESPONSE: ClassVar[type[TxnOffsetCommitResponse]]
 
 
 class TxnOffsetCommitResponsePartition(Struct):

@@ -5,6 +5,8 @@ Versions 0-2. v1 adds downgrade types (KIP-778), v2 adds one error for all featu
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, string
 
@@ -20,6 +22,8 @@ class UpdateFeaturesRequest(Message, api_key=57, versions="0-2", flexible="0+"):
     timeout_ms: int = int32(default=60000)
     feature_updates: list[FeatureUpdateKey] = array(FeatureUpdateKey)
     validate_only: bool = boolean("1+")
+
+    RESPONSE: ClassVar[type[UpdateFeaturesResponse]]
 
 
 class UpdatableFeatureResult(Struct):

@@ -5,6 +5,8 @@ Version 0.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import ControllerListener, KRaftVersionFeature
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, int16, int32, string, struct, uuid
@@ -17,6 +19,8 @@ class UpdateRaftVoterRequest(Message, api_key=82, versions="0", flexible="0+"):
     voter_directory_id: bytes = uuid()
     listeners: list[ControllerListener] = array(ControllerListener)
     k_raft_version_feature: KRaftVersionFeature = struct(KRaftVersionFeature)
+
+    RESPONSE: ClassVar[type[UpdateRaftVoterResponse]]
 
 
 class CurrentLeader(Struct):

@@ -6,6 +6,8 @@ which is not binding (KIP-996).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.messages.common import LeaderEndpoint
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int16, int32, int64, string, uuid
@@ -33,6 +35,8 @@ class VoteRequest(Message, api_key=52, versions="0-2", flexible="0+"):
     cluster_id: str | None = string(nullable="0+", default=None)
     voter_id: int = int32("1+", default=-1, ignorable=True)
     topics: list[TopicData] = array(TopicData)
+
+    RESPONSE: ClassVar[type[VoteResponse]]
 
 
 class PartitionResult(Struct):

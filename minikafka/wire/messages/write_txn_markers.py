@@ -5,6 +5,8 @@ Versions 1-2. v1 is flexible, v2 adds the transaction version (KIP-1228).
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from minikafka.wire.schema import Message, Struct
 from minikafka.wire.types import array, boolean, int8, int16, int32, int64, string
 
@@ -25,6 +27,8 @@ class WritableTxnMarker(Struct):
 
 class WriteTxnMarkersRequest(Message, api_key=27, versions="1-2", flexible="1+"):
     markers: list[WritableTxnMarker] = array(WritableTxnMarker)
+
+    RESPONSE: ClassVar[type[WriteTxnMarkersResponse]]
 
 
 class WritableTxnMarkerPartitionResult(Struct):

@@ -6,12 +6,11 @@ from typing import Any
 import pytest
 
 import minikafka as mk
-from minikafka.engine.broker.api_table import APIS, SAME
+from minikafka.engine.broker.api_table import APIS, CONTROLLER, SAME
 from minikafka.engine.broker.broker import Broker, import_handler
-from minikafka.engine.controller.controller import Controller
 from minikafka.engine.metadata.image import LOGGER_RESOURCE
 from minikafka.node import Channel, Request, Response
-from minikafka.wire.errors import ErrorCode
+from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import NODE_API_KEYS, REQUESTS
 from minikafka.wire.messages.incremental_alter_configs import (
     AlterableConfig,
@@ -28,8 +27,18 @@ def test_each_row_matches_its_message_and_names_handlers_that_exist() -> None:
         assert api.on_controller or not api.is_forwarded
         for name in {api.on_broker, api.on_controller} - {None, SAME}:
             assert name is not None and callable(import_handler(name))
-            if name.startswith("Controller."):
-                assert hasattr(Controller, name.removeprefix("Controller."))
+
+
+def test_the_controller_decides_every_request_that_the_table_gives_it() -> None:
+    controller = mk.Simulator(1).broker().node.controller
+    for key, api in APIS.items():
+        try:
+            _, response = controller.handle(REQUESTS[key](), 0)
+        except KafkaError as error:
+            is_known = "not a controller request" not in error.message
+        else:
+            is_known = type(response) is REQUESTS[key].RESPONSE
+        assert is_known == (CONTROLLER in (api.on_broker, api.on_controller)), api.name
 
 
 def test_a_handler_gets_the_parts_that_it_names() -> None:

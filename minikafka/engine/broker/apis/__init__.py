@@ -8,12 +8,12 @@ response. It returns None if it has called `respond` or `decide`, or has parked 
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
+from minikafka.wire.schema import Message
 
-Respond = Callable[[int, Request, Any], None]
+Respond = Callable[[int, Request, Message], None]
 """`Broker.respond`."""
-Decide = Callable[[int, Request, Sequence[Any], Callable[[KafkaError | None], Any]], None]
+Decide = Callable[[int, Request, Sequence[Message], Callable[[KafkaError | None], Message]], None]
 """`Broker.decide`."""

@@ -1,34 +1,28 @@
-"""Passes a request to the `Controller` method that its row in api_table.py names.
+"""Passes a request to the controller, and responds when its decision is committed.
 
-ElectLeaders ─► Controller.elect_leaders ─► records ─► committed ─► response
+ElectLeaders ─► Controller.handle ─► records ─► committed ─► response
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from minikafka.engine.broker.api_table import APIS
 from minikafka.engine.controller.controller import refuse
 from minikafka.node import Request
 from minikafka.wire.errors import KafkaError
+from minikafka.wire.schema import Message, error_response
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
 
 
-def handle(broker: Broker, now: int, request: Request) -> Any:
-    body = request.body
-    api = APIS[body.API_KEY]
-    method = str(api.on_broker or api.on_controller).removeprefix("Controller.")
+def handle(broker: Broker, now: int, request: Request) -> Message | None:
     try:
-        records, response = getattr(broker.controller_for(now, request), method)(body, now)
+        records, response = broker.controller_for(now, request).handle(request.body, now)
     except KafkaError as error:
-        refusal = body.RESPONSE(error_code=error.code)
-        if hasattr(refusal, "error_message"):
-            refusal.error_message = error.message
-        return refusal
+        return error_response(request.body, error)
 
-    def build_response(error: KafkaError | None) -> Any:
+    def build_response(error: KafkaError | None) -> Message:
         if error is not None:
             refuse(response, error, request.version)
         return response

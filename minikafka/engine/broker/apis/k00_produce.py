@@ -255,7 +255,9 @@ def refusal(
         index=index, error_code=error.code, base_offset=-1, error_message=error.message
     )
     if isinstance(error, RecordsRefused):
-        result.record_errors = [BatchIndexAndErrorMessage(*each) for each in error.record_errors]
+        result.record_errors = [
+            BatchIndexAndErrorMessage(*record_error) for record_error in error.record_errors
+        ]
     if error.code in ERRORS_WITH_LOG_START and not isinstance(error, NotOneBatch):
         result.log_start_offset = broker.replicas.partition(key, index).log.log_start_offset
     return result

@@ -12,7 +12,7 @@ The coordinator responds in the newest version's format, which is converted for 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import GROUP, TOPIC
 from minikafka.engine.security.acls import Operation
@@ -44,7 +44,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     for group in groups_of(broker, body, request.version):
         wanted.setdefault(group.group_id, []).append(group)
 
-    def reply(now: int, results: list[Any]) -> None:
+    def reply(now: int, results: list[list[OffsetFetchResponseGroup] | KafkaError]) -> None:
         fetched: list[OffsetFetchResponseGroup] = []
         for groups, result in zip(wanted.values(), results, strict=True):
             denial = broker.access.denial(request, Operation.DESCRIBE, GROUP, groups[0].group_id)

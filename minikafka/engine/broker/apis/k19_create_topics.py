@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import TOPIC
 from minikafka.engine.broker.settings.described import described_configs
@@ -28,6 +28,8 @@ from minikafka.wire.messages.create_topics import (
     CreateTopicsRequest,
     CreateTopicsResponse,
 )
+from minikafka.wire.messages.metadata_records import PartitionRecord, TopicRecord
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
@@ -43,7 +45,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     on_disk = str.lower if ignores_case(broker.files) else str
     counts = Counter(on_disk(topic.name) for topic in body.topics)
     results: dict[str, CreatableTopicResult] = {}
-    records: list[Any] = []
+    records: list[Message] = []
     describe = cache(partial(described_configs, broker.layers))  # most topics have the same configs
     for topic in body.topics:
         try:
@@ -51,16 +53,18 @@ def handle(broker: Broker, now: int, request: Request) -> None:
                 raise KafkaError(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")
             new_topic = new_topic_of(topic)
             planned = broker.plan_topic(new_topic)
-            quota.charge(planned[-1].partition_id + 1)
+            first, last = planned[0], planned[-1]
+            assert isinstance(first, TopicRecord) and isinstance(last, PartitionRecord)
+            quota.charge(last.partition_id + 1)
         except KafkaError as error:
             results[topic.name] = CreatableTopicResult(
                 name=topic.name, error_code=error.code, error_message=error.message
             )
             continue
-        results[topic.name] = created(new_topic, planned, describe(*new_topic.configs.items()))
+        results[topic.name] = created(first, last, describe(*new_topic.configs.items()))
         if not broker.access.allows(request, Operation.DESCRIBE_CONFIGS, TOPIC, topic.name):
             results[topic.name] = CreatableTopicResult(
-                topic.name, planned[0].topic_id, 0, None, ErrorCode.TOPIC_AUTHORIZATION_FAILED
+                topic.name, first.topic_id, 0, None, ErrorCode.TOPIC_AUTHORIZATION_FAILED
             )
         records += planned
     if len(records) > MAX_RECORDS:
@@ -98,14 +102,14 @@ def new_topic_of(topic: CreatableTopic) -> NewTopic:
 
 
 def created(
-    new_topic: NewTopic, planned: list[Any], configs: list[CreatableTopicConfigs]
+    topic: TopicRecord, last: PartitionRecord, configs: list[CreatableTopicConfigs]
 ) -> CreatableTopicResult:
-    """Describe a new topic from its planned records, even with `validate_only`."""
+    """Describe a new topic from its record and its last partition's, even with `validate_only`."""
     return CreatableTopicResult(
-        name=new_topic.name,
-        topic_id=planned[0].topic_id,
+        name=topic.name,
+        topic_id=topic.topic_id,
         error_message=None,
-        num_partitions=planned[-1].partition_id + 1,
-        replication_factor=len(planned[-1].replicas),
+        num_partitions=last.partition_id + 1,
+        replication_factor=len(last.replicas),
         configs=configs,
     )

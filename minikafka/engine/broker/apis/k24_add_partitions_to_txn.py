@@ -8,10 +8,10 @@ once, either to add partitions for a producer or only to verify that it has adde
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import TOPIC
-from minikafka.engine.coordinator.context import Reply
 from minikafka.engine.coordinator.coordinator import gather
 from minikafka.engine.metadata.image import INTERNAL_TOPICS
 from minikafka.engine.security.acls import Operation
@@ -56,7 +56,11 @@ def handle(broker: Broker, now: int, request: Request) -> None:
 
 
 def add(
-    broker: Broker, wanted: AddPartitionsToTxnTransaction, request: Request, reply: Reply, now: int
+    broker: Broker,
+    wanted: AddPartitionsToTxnTransaction,
+    request: Request,
+    reply: Callable[[int, AddPartitionsToTxnResult], None],
+    now: int,
 ) -> None:
     """Add or verify one transaction's partitions. `reply` gets its AddPartitionsToTxnResult."""
     producer = wanted.transactional_id, wanted.producer_id, wanted.producer_epoch
@@ -69,7 +73,7 @@ def add(
     }
     known = {tp for tp in partitions if tp[0] in topics and tp[1] in topics[tp[0]].partitions}
 
-    def code_of(partition: tuple[str, int], result: Any) -> ErrorCode:
+    def code_of(partition: tuple[str, int], result: object) -> ErrorCode:
         if partition[0] in denied:
             return ErrorCode.TOPIC_AUTHORIZATION_FAILED
         if partition not in known:
@@ -78,7 +82,7 @@ def add(
             return ErrorCode.TRANSACTION_ABORTABLE
         return error_for(result, version >= FENCED_VERSION)
 
-    def respond(now: int, result: Any) -> None:
+    def respond(now: int, result: object) -> None:
         results = [
             AddPartitionsToTxnTopicResult(
                 topic.name,

@@ -5,7 +5,7 @@ Versions: 0 to 4. KIPs: KIP-98, KIP-588 (PRODUCER_FENCED, from 2).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.coordinator.coordinator import java_hash
 from minikafka.engine.group.coordinator import TOPIC
@@ -27,7 +27,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     count = broker.groups.partition_count or broker.config.offsets_topic_num_partitions
     partition = TOPIC, abs(java_hash(body.group_id)) % count  # the topic may not exist yet
 
-    def reply(now: int, result: Any) -> None:
+    def reply(now: int, result: object) -> None:
         code = error_for(result, request.version >= FENCED_VERSION)
         broker.respond(now, request, AddOffsetsToTxnResponse(error_code=code))
 

@@ -8,12 +8,10 @@ records a little later.
 
 from __future__ import annotations
 
-from typing import Any
-
 from minikafka.engine.broker.apis import Respond
 from minikafka.engine.transaction.coordinator import TransactionCoordinator, error_for
 from minikafka.node import Request
-from minikafka.wire.errors import ErrorCode
+from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.end_txn import EndTxnRequest, EndTxnResponse
 
 FENCED_VERSION = 2
@@ -30,9 +28,9 @@ def handle(
     event = "commit" if body.committed else "abort"
     version = 2 if request.version >= NEW_EPOCH_VERSION else 0
 
-    def reply(now: int, result: Any) -> None:
+    def reply(now: int, result: tuple[int, int] | KafkaError) -> None:
         response = EndTxnResponse(error_code=error_for(result, request.version >= FENCED_VERSION))
-        if not response.error_code:
+        if not isinstance(result, KafkaError):
             response.producer_id, response.producer_epoch = result
         respond(now, request, response)
 

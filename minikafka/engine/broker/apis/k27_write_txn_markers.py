@@ -20,6 +20,7 @@ from minikafka.wire.messages.write_txn_markers import (
     WritableTxnMarkerPartitionResult,
     WritableTxnMarkerResult,
     WritableTxnMarkerTopicResult,
+    WriteTxnMarkersRequest,
     WriteTxnMarkersResponse,
 )
 
@@ -31,8 +32,9 @@ TIMEOUT_MS = 3_000
 
 
 def handle(broker: Broker, now: int, request: Request) -> WriteTxnMarkersResponse | None:
+    body: WriteTxnMarkersRequest = request.body
     response, waiting = WriteTxnMarkersResponse(), []
-    for marker in request.body.markers:
+    for marker in body.markers:
         topics = [WritableTxnMarkerTopicResult(topic.name, []) for topic in marker.topics]
         response.markers.append(WritableTxnMarkerResult(marker.producer_id, topics))
         for topic, results in zip(marker.topics, topics, strict=True):

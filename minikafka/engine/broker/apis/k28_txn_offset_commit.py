@@ -9,7 +9,7 @@ version 5 on, that also adds the partition to the transaction.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.apis.k08_offset_commit import existing, java_length
 from minikafka.engine.group.records import GroupRecord, OffsetCommitKey, OffsetCommitValue
@@ -54,7 +54,7 @@ def handle(broker: Broker, now: int, request: Request) -> TxnOffsetCommitRespons
     if not pending:
         return response
 
-    def reply(now: int, result: Any) -> None:
+    def reply(now: int, result: ErrorCode | KafkaError) -> None:
         for entry in pending:
             entry.error_code = error_for(result, knows_fenced=False)
         broker.respond(now, request, response)

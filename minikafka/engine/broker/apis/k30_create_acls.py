@@ -7,8 +7,9 @@ The response means that the ACLs are committed. Each broker applies them a momen
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.apis.k29_describe_acls import check_enabled
 from minikafka.engine.controller.controller import MAX_RECORDS, refuse
@@ -22,12 +23,19 @@ from minikafka.engine.security.acls import (
 from minikafka.engine.security.authorizer import acls_of
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.messages.create_acls import AclCreation, AclCreationResult, CreateAclsResponse
+from minikafka.wire.messages.create_acls import (
+    AclCreation,
+    AclCreationResult,
+    CreateAclsRequest,
+    CreateAclsResponse,
+)
 from minikafka.wire.messages.metadata_records import AccessControlEntryRecord
+from minikafka.wire.schema import Message
 from minikafka.wire.types import random_uuid
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
+    from minikafka.wire.messages.delete_acls import DeleteAclsResponse
 
 terms_of = attrgetter(*(field.name for field in AccessControlEntryRecord.FIELDS[1:]))
 """A record's values without its id."""
@@ -35,9 +43,10 @@ terms_of_new = attrgetter(*(field.name for field in AclCreation.FIELDS))
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
+    body: CreateAclsRequest = request.body
     known = set(map(terms_of, acls_of(broker.controller.image)))
     response, records = CreateAclsResponse(), []
-    for acl in request.body.creations:
+    for acl in body.creations:
         try:
             check_enabled(broker)
             check(acl)
@@ -51,10 +60,16 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     commit(broker, now, request, records, response)
 
 
-def commit(broker: Broker, now: int, request: Request, records: list[Any], response: Any) -> None:
+def commit(
+    broker: Broker,
+    now: int,
+    request: Request,
+    records: Sequence[Message],
+    response: CreateAclsResponse | DeleteAclsResponse,
+) -> None:
     """Commit the records and respond. If that fails, so do all results."""
 
-    def build_response(error: KafkaError | None) -> Any:
+    def build_response(error: KafkaError | None) -> Message:
         if error is not None:
             refuse(response, error, request.version)
         return response

@@ -15,6 +15,7 @@ from minikafka.wire.errors import KafkaError
 from minikafka.wire.messages.delete_acls import (
     DeleteAclsFilterResult,
     DeleteAclsMatchingAcl,
+    DeleteAclsRequest,
     DeleteAclsResponse,
 )
 from minikafka.wire.messages.metadata_records import RemoveAccessControlEntryRecord
@@ -24,10 +25,11 @@ if TYPE_CHECKING:
 
 
 def handle(broker: Broker, now: int, request: Request) -> None:
+    body: DeleteAclsRequest = request.body
     response = DeleteAclsResponse()
     removals: dict[bytes, RemoveAccessControlEntryRecord] = {}  # two filters may match one ACL
     index = AclIndex(broker.controller.image)
-    for wanted in request.body.filters:
+    for wanted in body.filters:
         try:
             check_enabled(broker)
             acls = matching(broker.controller.image, wanted, index)

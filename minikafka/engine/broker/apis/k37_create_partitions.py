@@ -9,7 +9,7 @@ keys map to different partitions, because the divisor in `hash(key) % partitions
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.controller.controller import MAX_RECORDS
 from minikafka.engine.controller.quotas import CONTROLLER_MUTATION_RATE
@@ -20,6 +20,7 @@ from minikafka.wire.messages.create_partitions import (
     CreatePartitionsResponse,
     CreatePartitionsTopicResult,
 )
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
@@ -34,7 +35,7 @@ def handle(broker: Broker, now: int, request: Request) -> None:
     quota = broker.quotas.changes(CONTROLLER_MUTATION_RATE, request, STRICT_VERSION, now)
     counts = Counter(topic.name for topic in body.topics)
     results: dict[str, CreatePartitionsTopicResult] = {}
-    records: list[Any] = []
+    records: list[Message] = []
     for topic in body.topics:
         assignments = topic.assignments
         brokers = None if assignments is None else [each.broker_ids for each in assignments]

@@ -10,19 +10,21 @@ Not done: issuing tokens.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.security.acls import Operation, ResourceType
 from minikafka.node import ANONYMOUS, Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.create_delegation_token import CreateDelegationTokenRequest
+from minikafka.wire.schema import Message
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
 
 
-def handle(broker: Broker, now: int, request: Request) -> Any:
-    return request.body.RESPONSE(error_code=error_of(broker, request))
+def handle(broker: Broker, now: int, request: Request) -> Message:
+    body: Message = request.body
+    return body.RESPONSE(error_code=error_of(broker, request))
 
 
 def error_of(broker: Broker, request: Request) -> ErrorCode:

@@ -21,6 +21,7 @@ from minikafka.wire.messages.alter_client_quotas import (
     EntryData,
     EntryResult,
 )
+from minikafka.wire.schema import Message
 
 
 def handle(controller: Controller, decide: Decide, now: int, request: Request) -> None:
@@ -28,7 +29,7 @@ def handle(controller: Controller, decide: Decide, now: int, request: Request) -
     entities = [entity_of(entry) for entry in body.entries]
     counts = Counter(entities)
     results = {}  # a duplicate entity gets one result
-    records: list[Any] = []
+    records: list[Message] = []
     for entity, entry in zip(entities, body.entries, strict=True):
         keys = Counter(op.key for op in entry.ops)
         result = EntryResult(error_message=None, entity=[EntityData(*named) for named in entity])

@@ -12,6 +12,7 @@ from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.describe_user_scram_credentials import (
     CredentialInfo,
+    DescribeUserScramCredentialsRequest,
     DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 )
@@ -21,14 +22,13 @@ from minikafka.wire.messages.metadata_records import UserScramCredentialRecord
 def handle(
     image: MetadataImage, now: int, request: Request
 ) -> DescribeUserScramCredentialsResponse:
+    body: DescribeUserScramCredentialsRequest = request.body
     known: dict[str, list[CredentialInfo]] = {}
     for each in image.security.values():
         if type(each) is UserScramCredentialRecord:
             known.setdefault(each.name, []).append(CredentialInfo(each.mechanism, each.iterations))
     results = []
-    for user, count in Counter(
-        [each.name for each in request.body.users or ()] or [*known]
-    ).items():
+    for user, count in Counter([each.name for each in body.users or ()] or [*known]).items():
         result = DescribeUserScramCredentialsResult(user, error_message=None)
         if count > 1:
             result.error_code = ErrorCode.DUPLICATE_RESOURCE

@@ -9,7 +9,6 @@ change one credential per user.
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any
 
 from minikafka.engine.broker.apis import Decide
 from minikafka.engine.controller.controller import Controller
@@ -18,18 +17,24 @@ from minikafka.engine.security.scram import MAX_ITERATIONS, MECHANISMS, MIN_ITER
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.alter_user_scram_credentials import (
+    AlterUserScramCredentialsRequest,
     AlterUserScramCredentialsResponse,
     AlterUserScramCredentialsResult,
     ScramCredentialDeletion,
     ScramCredentialUpsertion,
 )
 from minikafka.wire.messages.metadata_records import RemoveUserScramCredentialRecord
+from minikafka.wire.schema import Message
 
 NAMES = {number: name for name, number in MECHANISMS.items()}
 
 
 def handle(controller: Controller, decide: Decide, now: int, request: Request) -> None:
-    changes = [*request.body.deletions, *request.body.upsertions]
+    body: AlterUserScramCredentialsRequest = request.body
+    changes: list[ScramCredentialDeletion | ScramCredentialUpsertion] = [
+        *body.deletions,
+        *body.upsertions,
+    ]
     counts = Counter(change.name for change in changes)
     errors: dict[str, KafkaError] = {}
     records = []
@@ -51,7 +56,9 @@ def handle(controller: Controller, decide: Decide, now: int, request: Request) -
     decide(now, request, records, build_response)
 
 
-def plan(change: ScramCredentialDeletion | ScramCredentialUpsertion, image: MetadataImage) -> Any:
+def plan(
+    change: ScramCredentialDeletion | ScramCredentialUpsertion, image: MetadataImage
+) -> Message:
     """The record for this change. Raises KafkaError."""
     if not change.name:
         raise KafkaError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "a user name must not be empty")

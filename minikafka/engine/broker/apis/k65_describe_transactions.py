@@ -6,7 +6,7 @@ Versions: 0. KIPs: KIP-664.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import TOPIC
 from minikafka.engine.coordinator.coordinator import gather
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 def handle(broker: Broker, now: int, request: Request) -> None:
     names: list[str] = request.body.transactional_ids
 
-    def reply(now: int, results: list[Any]) -> None:
+    def reply(now: int, results: list[TransactionState | KafkaError]) -> None:
         states = [
             TransactionState(result.code, name) if isinstance(result, KafkaError) else result
             for name, result in zip(names, results, strict=True)

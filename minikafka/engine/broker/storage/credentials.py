@@ -10,7 +10,6 @@ import re
 from base64 import b64decode
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
 
 from minikafka.engine.broker.storage.identity import BOOTSTRAP
 from minikafka.engine.config import ConfigError
@@ -30,6 +29,7 @@ from minikafka.wire.messages.metadata_records import (
     decode_record,
     encode_record,
 )
+from minikafka.wire.schema import Message
 
 FIELD = r'(name|password|saltedpassword|salt|iterations)=(?:"([^"]*)"|([^,"]*))(?:,|$)'
 
@@ -58,7 +58,7 @@ def parse_credential(text: str, salt: bytes) -> UserScramCredentialRecord:
     return scram.credential(given["name"], found[1], salt, salted, iterations)
 
 
-def write_credentials(files: Files, credentials: Sequence[Any], now: int) -> None:
+def write_credentials(files: Files, credentials: Sequence[Message], now: int) -> None:
     """Write the file as a snapshot. Its feature levels are for Apache Kafka and its tools."""
     features = [each for each in bootstrap_records() if type(each) is FeatureLevelRecord]
     records = BatchBuilder()
@@ -73,7 +73,7 @@ def write_credentials(files: Files, credentials: Sequence[Any], now: int) -> Non
     file.close()
 
 
-def read_credentials(files: Files) -> list[Any]:
+def read_credentials(files: Files) -> list[Message]:
     """Raises OSError if the file is damaged."""
     file = files.open(BOOTSTRAP)
     data, found, end = file.read(0, file.size_bytes), [], 0

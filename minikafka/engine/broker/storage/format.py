@@ -24,7 +24,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from hashlib import sha256
 from random import Random
-from typing import Any
 
 from minikafka.engine.broker.settings.cluster_file import SERVERS, Membership
 from minikafka.engine.broker.settings.listeners import Endpoint, elements
@@ -50,6 +49,7 @@ from minikafka.wire.messages.control_records import (
     SnapshotFooterRecord,
     SnapshotHeaderRecord,
 )
+from minikafka.wire.schema import Message
 from minikafka.wire.types import random_uuid, uuid_from_text, uuid_text
 
 FIRST_VOTERS = SnapshotId(0, 0)
@@ -60,7 +60,11 @@ INITIAL = "--initial-controllers"
 
 
 def format_directory(
-    files: Files, identity: Identity, voters: VoterSet, now: int, credentials: Sequence[Any] = ()
+    files: Files,
+    identity: Identity,
+    voters: VoterSet,
+    now: int,
+    credentials: Sequence[Message] = (),
 ) -> None:
     """Write a node's initial files. Without `voters`, it discovers them later. `now` is in µs.
 
