@@ -117,7 +117,9 @@ class TransactionCalls(Calls):
         (id,) = strings("transactional_id", "transactional_id", [transactional_id])
         # Like any new producer. The timeout is never used, and no broker's limit is below 1 ms.
         body = messages.init_producer_id.InitProducerIdRequest(id, transaction_timeout_ms=1)
-        await self._call(TransactionalId(id), body, lambda response: _check(id, response))
+        await self._call(
+            TransactionalId(id), body, lambda response: _check(id, response.error_code)
+        )
 
     @waits
     async def describe_producers(

@@ -184,7 +184,10 @@ def _changes(body: Message, image: MetadataImage, voters: VoterSet) -> dict[Key,
             return {(topic.name,): topic for topic in body.topics if topic.name not in topics}
         case messages.delete_topics.DeleteTopicsRequest():
             keys = [*body.topic_names, *(topic.name or topic.topic_id for topic in body.topics)]
-            found = ((key, topics.get(key) or image.topics_by_id.get(key)) for key in keys)
+            found = (
+                (key, topics.get(key) if isinstance(key, str) else image.topics_by_id.get(key))
+                for key in keys
+            )
             return {(key,): topic for key, topic in found if topic is not None}
         case messages.create_partitions.CreatePartitionsRequest() if not body.validate_only:
             known = (topic for topic in body.topics if topic.name in topics)

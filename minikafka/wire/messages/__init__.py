@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from importlib import import_module
 from types import ModuleType
+from typing import TYPE_CHECKING
 
 from minikafka.wire.schema import Message
 
@@ -128,8 +129,47 @@ NODE_API_KEYS = tuple(_FILES_OF_NODES)
 """The APIs that only cluster nodes use."""
 
 
-def __getattr__(name: str) -> ModuleType:
-    """Import a submodule, such as `messages.vote`, on first access."""
-    if name not in _FILES.values() and name not in _FILES_OF_NODES.values():
-        raise AttributeError(name)
-    return import_module(f"{__name__}.{name}")
+if TYPE_CHECKING:  # the submodules that the engine loads on first access
+    from minikafka.wire.messages import (  # noqa: F401
+        add_raft_voter,
+        allocate_producer_ids,
+        alter_partition,
+        alter_partition_reassignments,
+        alter_user_scram_credentials,
+        api_versions,
+        assign_replicas_to_dirs,
+        begin_quorum_epoch,
+        broker_heartbeat,
+        broker_registration,
+        controller_registration,
+        create_acls,
+        create_partitions,
+        create_topics,
+        delete_acls,
+        delete_topics,
+        describe_acls,
+        describe_cluster,
+        describe_producers,
+        describe_quorum,
+        describe_transactions,
+        describe_user_scram_credentials,
+        elect_leaders,
+        end_quorum_epoch,
+        fetch_snapshot,
+        init_producer_id,
+        list_partition_reassignments,
+        list_transactions,
+        remove_raft_voter,
+        unregister_broker,
+        update_features,
+        update_raft_voter,
+        vote,
+        write_txn_markers,
+    )  # fmt: skip
+else:
+
+    def __getattr__(name: str) -> ModuleType:
+        """Import a submodule, such as `messages.vote`, on first access."""
+        if name not in _FILES.values() and name not in _FILES_OF_NODES.values():
+            raise AttributeError(name)
+        return import_module(f"{__name__}.{name}")
