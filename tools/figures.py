@@ -211,14 +211,16 @@ def consumer_group_figures() -> dict[str, str]:
 
 
 def readme_figures() -> dict[str, str]:
-    """The film of a failover, its still for reduced motion, and the real client, by file name."""
+    """The film of a failover, its still for reduced motion, the real client and the cluster."""
     losing = readme.failover("1", "With acks=1, kill the leader.")
     surviving = readme.failover('"all"', 'Run it again with acks="all".')
     retried = readme.real_client(WIDTH - 2 * MARGIN)
+    cluster = readme.cluster(WIDTH - 2 * MARGIN)
     found = {"failover-still.svg": svg(losing[-1], LIGHT)}
     for suffix, tokens in ("", LIGHT), ("-dark", DARK):
         found[f"failover{suffix}.svg"] = moving_svg(losing + surviving, hold_ms=500, tokens=tokens)
         found[f"real-client{suffix}.svg"] = svg(retried, tokens)
+        found[f"cluster{suffix}.svg"] = svg(cluster, tokens)
     return found
 
 

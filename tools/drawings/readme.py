@@ -1,7 +1,8 @@
-"""The README's two pictures. Each runs an example of the README, and draws the view at its end.
+"""The README's pictures. The first two run an example of the README, and draw the view at its end.
 
     the example's code │ Failover(sim)       played with acks=1, and again with acks="all"
     Offsets(sim)                             a still picture
+    Cluster()                                the view's built-in example
 
 The film has the steps and sentences of the view's own replay. A visitor may look for only a few
 seconds, so it begins with the fault, moves quickly, and rests on the result.
@@ -16,6 +17,7 @@ from typing import Any
 from pygments.lexers import PythonLexer
 from pygments.token import Comment, Keyword, Number, String
 
+from minikafka.viz import Cluster
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.shapes import Picture, Shape
 from minikafka.viz.render.theme import MONO
@@ -53,6 +55,11 @@ def view_of(code: str) -> View:
 def real_client(width: int) -> Picture:
     """This run takes real time, but its picture has no times, so it is always the same."""
     view = view_of(example("Offsets(sim)"))
+    return still(view.files, width=width, **view._shown)
+
+
+def cluster(width: int) -> Picture:
+    view = Cluster()
     return still(view.files, width=width, **view._shown)
 
 
