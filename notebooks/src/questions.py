@@ -238,7 +238,7 @@
 # designed for; what problem does Kafka solve; why is Kafka popular for real-time data; history -->
 #
 # See [00 · Why not just call the billing
-# service?](00_the_whole_game.ipynb#Why-not-just-call-the-billing-service?).
+# service?](00_the_whole_game.ipynb#Why-not-just-call-the-billing-service?)
 #
 # ### What is Kafka's architecture, and what are producers, consumers and brokers?
 #
@@ -251,7 +251,7 @@
 # <!-- Also asked as: main components; how does Kafka work; core APIs; ecosystem; core concepts;
 # brokers and clusters; topic, partition, offset and broker; flow of a message -->
 #
-# See [00 · How does it all fit together?](00_the_whole_game.ipynb#How-does-it-all-fit-together?).
+# See [00 · How does it all fit together?](00_the_whole_game.ipynb#How-does-it-all-fit-together?)
 #
 # ### Is Kafka a message queue or publish/subscribe?
 #
@@ -265,7 +265,7 @@
 # consumers get the same message; broadcast to all consumers; multiple consumer groups on one topic;
 # is a message deleted after it is consumed -->
 #
-# See [00 · How do I read it?](00_the_whole_game.ipynb#How-do-I-read-it?).
+# See [00 · How do I read it?](00_the_whole_game.ipynb#How-do-I-read-it?)
 #
 # ### Why is Kafka so fast, although it writes to disk?
 #
@@ -278,7 +278,7 @@
 # <!-- Also asked as: how Kafka reaches high throughput and low latency; performance; zero copy;
 # page cache; large volumes of data -->
 #
-# See [02 · Why is a log fast?](02_segments_and_indexes.ipynb#Why-is-a-log-fast?).
+# See [02 · Why is a log fast?](02_segments_and_indexes.ipynb#Why-is-a-log-fast?)
 #
 # ### Does Kafka push messages, or do consumers pull them?
 #
@@ -289,7 +289,7 @@
 # <!-- Also asked as: push or pull model; why polling; how consumers consume messages -->
 #
 # See [05 · What if there is nothing to
-# read?](05_the_fetcher.ipynb#What-if-there-is-nothing-to-read?).
+# read?](05_the_fetcher.ipynb#What-if-there-is-nothing-to-read?)
 #
 # ### What protocol does Kafka use, and can I use it over HTTP?
 #
@@ -301,7 +301,7 @@
 # <!-- Also asked as: wire protocol; communication between client and server; REST API; supported
 # programming languages -->
 #
-# See [03 · What must a request say?](03_the_wire.ipynb#What-must-a-request-say?).
+# See [03 · What must a request say?](03_the_wire.ipynb#What-must-a-request-say?)
 #
 # ### What does a message contain, and does it need a key?
 #
@@ -318,7 +318,7 @@
 # send to a specific partition -->
 #
 # See [01 · How does a key find its
-# partition?](01_the_log.ipynb#How-does-a-key-find-its-partition?).
+# partition?](01_the_log.ipynb#How-does-a-key-find-its-partition?)
 
 # %% [markdown]
 # ## When Kafka fits, and when it does not
@@ -335,7 +335,7 @@
 # <!-- Also asked as: when is RabbitMQ the better choice; compare with ActiveMQ, JMS, SQS or IBM MQ;
 # other messaging systems; traditional message broker -->
 #
-# See [00 · How do I read it?](00_the_whole_game.ipynb#How-do-I-read-it?).
+# See [00 · How do I read it?](00_the_whole_game.ipynb#How-do-I-read-it?)
 #
 # ### When is Kafka the wrong tool, and what are its disadvantages?
 #
@@ -404,7 +404,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # key; source of truth -->
 #
 # See [02 · How does the broker find an
-# offset?](02_segments_and_indexes.ipynb#How-does-the-broker-find-an-offset?).
+# offset?](02_segments_and_indexes.ipynb#How-does-the-broker-find-an-offset?)
 #
 # ### How do microservices communicate through Kafka?
 #
@@ -448,7 +448,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: why partitions; how partitioning works; scalability; parallelism; load
 # balancing -->
 #
-# See [00 · What if one log is not enough?](00_the_whole_game.ipynb#What-if-one-log-is-not-enough?).
+# See [00 · What if one log is not enough?](00_the_whole_game.ipynb#What-if-one-log-is-not-enough?)
 #
 # ### Does Kafka guarantee message ordering?
 #
@@ -460,7 +460,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: maintain or preserve order; messages out of order; FIFO; order across
 # partitions; global ordering -->
 #
-# See [01 · Which records must stay in order?](01_the_log.ipynb#Which-records-must-stay-in-order?).
+# See [01 · Which records must stay in order?](01_the_log.ipynb#Which-records-must-stay-in-order?)
 #
 # ### How many partitions should a topic have?
 #
@@ -474,7 +474,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # number of topics -->
 #
 # See [22 · Capacity planning: how many partitions and
-# brokers?](22_scaling_out.ipynb#Capacity-planning:-how-many-partitions-and-brokers?).
+# brokers?](22_scaling_out.ipynb#Capacity-planning:-how-many-partitions-and-brokers?)
 #
 # ### Can I increase or decrease the number of partitions?
 #
@@ -487,7 +487,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: add partitions to an existing topic; change the partition count; reduce or
 # remove partitions; repartition -->
 #
-# See [01 · What if you add partitions?](01_the_log.ipynb#What-if-you-add-partitions?).
+# See [01 · What if you add partitions?](01_the_log.ipynb#What-if-you-add-partitions?)
 #
 # ### Why does one partition get most of the messages?
 #
@@ -500,7 +500,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: hot partition; data skew; uneven or unbalanced distribution; all messages go
 # to the same partition -->
 #
-# See [01 · Do the partitions get equal work?](01_the_log.ipynb#Do-the-partitions-get-equal-work?).
+# See [01 · Do the partitions get equal work?](01_the_log.ipynb#Do-the-partitions-get-equal-work?)
 #
 # ### Should I use one topic or many?
 #
@@ -514,7 +514,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: topic design; topic per customer or user; naming convention; several event
 # types in one topic; rename a topic -->
 #
-# See [01 · Which records must stay in order?](01_the_log.ipynb#Which-records-must-stay-in-order?).
+# See [01 · Which records must stay in order?](01_the_log.ipynb#Which-records-must-stay-in-order?)
 #
 # ### How does Kafka store messages on disk?
 #
@@ -527,7 +527,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: log segments; storage internals; index files; commit log; where is the data
 # stored -->
 #
-# See [02 · When does a new file begin?](02_segments_and_indexes.ipynb#When-does-a-new-file-begin?).
+# See [02 · When does a new file begin?](02_segments_and_indexes.ipynb#When-does-a-new-file-begin?)
 #
 # ### What is the retention policy, and why are old messages not deleted?
 #
@@ -541,7 +541,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # retention; expiry, TTL; log cleanup -->
 #
 # See [02 · Retention: when is a record
-# deleted?](02_segments_and_indexes.ipynb#Retention:-when-is-a-record-deleted?).
+# deleted?](02_segments_and_indexes.ipynb#Retention:-when-is-a-record-deleted?)
 #
 # ### What is log compaction, and how do I delete a single message?
 #
@@ -556,7 +556,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 #
 # See [10 · Log compaction: keep the latest value of each
 # key](10_compaction.ipynb#Log-compaction:-keep-the-latest-value-of-each-key), and [10 · Tombstones:
-# how do you delete a key?](10_compaction.ipynb#Tombstones:-how-do-you-delete-a-key?).
+# how do you delete a key?](10_compaction.ipynb#Tombstones:-how-do-you-delete-a-key?)
 
 # %% [markdown]
 # ## Producers
@@ -572,7 +572,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: producer acknowledgments; acknowledgment levels; how does the producer know
 # that a write succeeded -->
 #
-# See [06 · What does acks=1 risk?](06_replication.ipynb#What-does-acks=1-risk?).
+# See [06 · What does acks=1 risk?](06_replication.ipynb#What-does-acks=1-risk?)
 #
 # ### Is send synchronous or asynchronous, and why are my messages not sent?
 #
@@ -586,7 +586,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # flush; produced messages never arrive at the broker; broker not receiving messages -->
 #
 # See [04 · Why does one order take so
-# long?](04_the_producer.ipynb#Why-does-one-order-take-so-long?).
+# long?](04_the_producer.ipynb#Why-does-one-order-take-so-long?)
 #
 # ### How do I tune a producer for high throughput or low latency?
 #
@@ -600,7 +600,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # performance tuning; important producer configurations; benchmark -->
 #
 # See [04 · Why wait at all?](04_the_producer.ipynb#Why-wait-at-all?), and [Experiments · At which
-# bandwidth does compression pay?](experiments.ipynb#At-which-bandwidth-does-compression-pay?).
+# bandwidth does compression pay?](experiments.ipynb#At-which-bandwidth-does-compression-pay?)
 #
 # ### What is an idempotent producer, and can retries change the order?
 #
@@ -614,7 +614,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # <!-- Also asked as: enable.idempotence; duplicates from producer retries; in-flight requests -->
 #
 # See [08 · Can a retry cause duplicate
-# messages?](08_failover.ipynb#Can-a-retry-cause-duplicate-messages?).
+# messages?](08_failover.ipynb#Can-a-retry-cause-duplicate-messages?)
 #
 # ### Which errors does the producer retry, and what if its buffer is full?
 #
@@ -629,7 +629,7 @@ for name in "ABA":  # A is busy with its first order while B polls
 # delivery timeout; QueueFullException; producer faster than the broker; producer when the broker is
 # down -->
 #
-# See [04 · What if the broker is down?](04_the_producer.ipynb#What-if-the-broker-is-down?).
+# See [04 · What if the broker is down?](04_the_producer.ipynb#What-if-the-broker-is-down?)
 #
 # ### What is the maximum message size, and how do I send a large message?
 #
@@ -701,7 +701,7 @@ for producer, topic in [(default, "orders"), (raised, "orders"), (raised, "video
 # current and committed offset -->
 #
 # See [09 · Where does the next owner
-# continue?](09_groups.ipynb#Where-does-the-next-owner-continue?).
+# continue?](09_groups.ipynb#Where-does-the-next-owner-continue?)
 #
 # ### Why is my consumer not receiving any messages?
 #
@@ -743,7 +743,7 @@ for number in range(1, 5):
 #
 # See [16 · Monitoring and troubleshooting: how do you look
 # closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?), and [12 · What
-# blocks a consumer?](12_exactly_once.ipynb#What-blocks-a-consumer?).
+# blocks a consumer?](12_exactly_once.ipynb#What-blocks-a-consumer?)
 #
 # ### Why does my consumer start from the beginning after a restart, and how do I skip to the latest messages?
 #
@@ -882,7 +882,7 @@ for call, what in [("subscribe", ["orders"]), ("assign", [("orders", 0)])]:
 # <!-- Also asked as: consumer goes down or dies; consumer failure and recovery; uncommitted offsets
 # in a rebalance -->
 #
-# See [09 · What if a member dies?](09_groups.ipynb#What-if-a-member-dies?).
+# See [09 · What if a member dies?](09_groups.ipynb#What-if-a-member-dies?)
 #
 # ### What is the difference between session.timeout.ms and max.poll.interval.ms?
 #
@@ -898,7 +898,7 @@ for call, what in [("subscribe", ["orders"]), ("assign", [("orders", 0)])]:
 # long processing time; pause and resume; consumer timeouts -->
 #
 # See [09 · What if a member dies?](09_groups.ipynb#What-if-a-member-dies?), and [09 · What if a
-# member is alive, but slow?](09_groups.ipynb#What-if-a-member-is-alive,-but-slow?).
+# member is alive, but slow?](09_groups.ipynb#What-if-a-member-is-alive,-but-slow?)
 #
 # ### How many messages does poll return, and how do I tune a consumer's fetches?
 #
@@ -914,7 +914,7 @@ for call, what in [("subscribe", ["orders"]), ("assign", [("orders", 0)])]:
 # <!-- Also asked as: poll loop; poll timeout; max.poll.records; fetch.min.bytes; batch consumption;
 # consumer throughput; make polling faster; important consumer configurations -->
 #
-# See [05 · Does each poll send a fetch?](05_the_fetcher.ipynb#Does-each-poll-send-a-fetch?).
+# See [05 · Does each poll send a fetch?](05_the_fetcher.ipynb#Does-each-poll-send-a-fetch?)
 #
 # ### What is a rebalance, and why does my group keep rebalancing?
 #
@@ -929,7 +929,7 @@ for call, what in [("subscribe", ["orders"]), ("assign", [("orders", 0)])]:
 # leaves; frequent rebalances; rebalance storm; rebalance listener -->
 #
 # See [09 · Rebalancing: what happens when a member
-# joins?](09_groups.ipynb#Rebalancing:-what-happens-when-a-member-joins?).
+# joins?](09_groups.ipynb#Rebalancing:-what-happens-when-a-member-joins?)
 #
 # ### Which partition assignment strategy makes rebalances cheaper?
 #
@@ -960,7 +960,7 @@ for call, what in [("subscribe", ["orders"]), ("assign", [("orders", 0)])]:
 # backpressure; producer faster than consumer; reduce or monitor lag; consumer falls behind -->
 #
 # See [16 · Monitoring and troubleshooting: how do you look
-# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?).
+# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?)
 #
 # ### How do I process messages in parallel with more workers than partitions?
 #
@@ -1004,7 +1004,7 @@ print(*sorted(finished), sep="\n")
 # <!-- Also asked as: delivery guarantees; delivery semantics; which guarantee for payments -->
 #
 # See [09 · Delivery semantics: commit first, or work
-# first?](09_groups.ipynb#Delivery-semantics:-commit-first,-or-work-first?).
+# first?](09_groups.ipynb#Delivery-semantics:-commit-first,-or-work-first?)
 #
 # ### Why do I get duplicate messages, and how do I avoid them?
 #
@@ -1048,7 +1048,7 @@ print(*sorted(finished), sep="\n")
 #
 # See [02 · What survives a power
 # failure?](02_segments_and_indexes.ipynb#What-survives-a-power-failure?), and [06 · How small can
-# the ISR become?](06_replication.ipynb#How-small-can-the-ISR-become?).
+# the ISR become?](06_replication.ipynb#How-small-can-the-ISR-become?)
 #
 # ### How do I retry a failed message, or send it to a dead letter queue?
 #
@@ -1083,7 +1083,7 @@ print(*sorted(finished), sep="\n")
 #
 # See [06 · How does the leader know who has an
 # order?](06_replication.ipynb#How-does-the-leader-know-who-has-an-order?), and [06 · What if a
-# follower stays away?](06_replication.ipynb#What-if-a-follower-stays-away?).
+# follower stays away?](06_replication.ipynb#What-if-a-follower-stays-away?)
 #
 # ### What is min.insync.replicas, and how many broker failures can Kafka tolerate?
 #
@@ -1098,7 +1098,7 @@ print(*sorted(finished), sep="\n")
 # <!-- Also asked as: replication factor versus min.insync.replicas; two of three brokers go down;
 # rack awareness; consistency versus availability; CAP theorem -->
 #
-# See [06 · How small can the ISR become?](06_replication.ipynb#How-small-can-the-ISR-become?).
+# See [06 · How small can the ISR become?](06_replication.ipynb#How-small-can-the-ISR-become?)
 #
 # ### How is Kafka fault tolerant, and what happens when a broker goes down?
 #
@@ -1114,7 +1114,7 @@ print(*sorted(finished), sep="\n")
 # unclean leader election; preferred replica; failover -->
 #
 # See [08 · What does the shop notice?](08_failover.ipynb#What-does-the-shop-notice?), and [08 ·
-# What if the last in-sync replica dies?](08_failover.ipynb#What-if-the-last-in-sync-replica-dies?).
+# What if the last in-sync replica dies?](08_failover.ipynb#What-if-the-last-in-sync-replica-dies?)
 
 # %% [markdown]
 # ## Everyday tasks
@@ -1192,7 +1192,7 @@ except mk.KafkaError as error:
 # ```
 #
 # See [16 · Monitoring and troubleshooting: how do you look
-# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?).
+# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?)
 #
 # ### Does Kafka create topics automatically, and why does a deleted topic come back?
 #
@@ -1237,7 +1237,7 @@ for name, topic in admin.describe_topics(admin.list_topics()).items():
 # ```
 #
 # See [16 · Monitoring and troubleshooting: how do you look
-# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?).
+# closer?](16_on_call.ipynb#Monitoring-and-troubleshooting:-how-do-you-look-closer?)
 #
 # ### How do I list, describe and delete consumer groups?
 #
@@ -1338,7 +1338,7 @@ for record in reader.poll(1_000):
 # <!-- Also asked as: KRaft versus ZooKeeper; KRaft mode; benefits of KRaft; Raft -->
 #
 # See [07 · Why does a leader need a
-# majority?](07_who_leads.ipynb#Why-does-a-leader-need-a-majority?).
+# majority?](07_who_leads.ipynb#Why-does-a-leader-need-a-majority?)
 #
 # ### What does the controller do, and how do I set up a KRaft cluster?
 #
@@ -1356,7 +1356,7 @@ for record in reader.poll(1_000):
 # brain; set up a multi-node cluster; broker id -->
 #
 # See [07 · Why not vote for every
-# partition?](07_who_leads.ipynb#Why-not-vote-for-every-partition?).
+# partition?](07_who_leads.ipynb#Why-not-vote-for-every-partition?)
 #
 # ### How do I add or remove a broker, or change the replication factor?
 #
@@ -1373,7 +1373,7 @@ for record in reader.poll(1_000):
 # work?](22_scaling_out.ipynb#Partition-reassignment:-how-does-the-new-broker-get-work?), [22 · How
 # do you increase the replication
 # factor?](22_scaling_out.ipynb#How-do-you-increase-the-replication-factor?), and [22 · How do you
-# retire a healthy broker?](22_scaling_out.ipynb#How-do-you-retire-a-healthy-broker?).
+# retire a healthy broker?](22_scaling_out.ipynb#How-do-you-retire-a-healthy-broker?)
 #
 # ### How many brokers do I need, and which hardware?
 #
@@ -1390,7 +1390,7 @@ for record in reader.poll(1_000):
 # of messages; broker tuning; network and I/O threads -->
 #
 # See [22 · Capacity planning: how many partitions and
-# brokers?](22_scaling_out.ipynb#Capacity-planning:-how-many-partitions-and-brokers?).
+# brokers?](22_scaling_out.ipynb#Capacity-planning:-how-many-partitions-and-brokers?)
 #
 # ### What happens when a broker's disk is full?
 #
@@ -1403,7 +1403,7 @@ for record in reader.poll(1_000):
 # <!-- Also asked as: broker runs out of disk space; free disk space; high disk usage -->
 #
 # See [02 · Retention: when is a record
-# deleted?](02_segments_and_indexes.ipynb#Retention:-when-is-a-record-deleted?).
+# deleted?](02_segments_and_indexes.ipynb#Retention:-when-is-a-record-deleted?)
 #
 # ### How do I monitor Kafka, and which metrics matter?
 #
@@ -1432,7 +1432,7 @@ for record in reader.poll(1_000):
 # broker version compatibility -->
 #
 # See [20 · Rolling restart: how do you upgrade without
-# downtime?](20_looking_after_a_broker.ipynb#Rolling-restart:-how-do-you-upgrade-without-downtime?).
+# downtime?](20_looking_after_a_broker.ipynb#Rolling-restart:-how-do-you-upgrade-without-downtime?)
 #
 # ### How do I secure Kafka, and share a cluster between teams?
 #
@@ -1446,7 +1446,7 @@ for record in reader.poll(1_000):
 # and rate limits -->
 #
 # See [21 · Security](21_who_may_do_what.ipynb), and [20 · Quotas: how do you throttle one
-# client?](20_looking_after_a_broker.ipynb#Quotas:-how-do-you-throttle-one-client?).
+# client?](20_looking_after_a_broker.ipynb#Quotas:-how-do-you-throttle-one-client?)
 #
 # ### How do I replicate to another data center, or back up Kafka?
 #
@@ -1568,7 +1568,7 @@ print("a new one without:", [order.get("currency") for order in orders])
 #
 # See [14 · Kafka Streams: KStream and KTable](14_streams.ipynb#Kafka-Streams:-KStream-and-KTable),
 # and [14 · Windowing and event time: when is a record too
-# late?](14_streams.ipynb#Windowing-and-event-time:-when-is-a-record-too-late?).
+# late?](14_streams.ipynb#Windowing-and-event-time:-when-is-a-record-too-late?)
 
 # %% [markdown]
 # ## Outside this course
