@@ -1,17 +1,21 @@
-"""minikafka: Apache Kafka in Python. To read a whole Kafka, begin with tiny/__init__.py.
+"""minikafka: Apache Kafka reimplemented in Python, for learning and testing.
 
-The public names are imported on first use, so that `import minikafka` costs nothing and a
-simulation never loads socket code.
+The same client classes work in the simulator and against a real broker:
 
       import minikafka as mk
 
-      sim = mk.Simulator(seed=7)                 # a world in virtual time …
+      sim = mk.Simulator(seed=7)                 # a simulation in virtual time
       broker = sim.broker()
       producer = sim.producer(linger_ms=5)
 
-      producer = mk.Producer("127.0.0.1:9092")   # … or a real one: the same object
+      producer = mk.Producer("127.0.0.1:9092")   # the same class, on real sockets
 
-PYTEST_DONT_REWRITE: with this word, pytest does not warn if the package was imported before it.
+To read the source of a small but complete Kafka, start with tiny/__init__.py.
+
+Public names are imported on first use, so `import minikafka` is fast and a simulation never loads
+socket code.
+
+PYTEST_DONT_REWRITE: this marker stops pytest from warning if minikafka was imported before pytest.
 """
 
 from __future__ import annotations

@@ -54,12 +54,14 @@ def duration_us(ms: float) -> int:
 
 @final
 class Channel:
-    """One connection between a client node and a server node.
+    """A connection between a client node and a server node.
 
-    Requests go from client to server, and responses return in request order. For a node, a channel
-    is only a key, which is compared by identity. A client creates one (`Channel("producer-1",
-    "127.0.0.1:9092")`) and sends requests on it; the world connects on the first one. A server gets
-    the channel with each request, and puts it into the response.
+    Requests travel from the client to the server, and responses come back in request order. Nodes
+    use a channel only as a key, and channels compare by identity.
+
+    A client creates a channel, such as `Channel("producer-1", "127.0.0.1:9092")`, and sends
+    requests on it. The simulator or socket driver opens the connection for the first request. A
+    server receives the channel with each request, and passes it back in the response.
     """
 
     __slots__ = (
@@ -71,7 +73,7 @@ class Channel:
         self.client = client
         self.server = server
         self.principal = ANONYMOUS
-        """Who the client is. Only a server reads it, and sets it after authentication."""
+        """The client's principal. Only the server uses it, and sets it after authentication."""
         self.is_authenticated = False  # a server with a secured listener has set `principal`
         self.tls: Any = None  # one of the client's `tls_configs`, if the channel is encrypted
         self.subject: str | None = None  # the name in the client's verified certificate
@@ -181,7 +183,7 @@ Message = Request | Response | Closed
 
 
 class Node:
-    """The base class of all brokers and clients: a state machine without a clock or a socket.
+    """The base class of all brokers and clients: a state machine with no clock or sockets.
 
         class Clock(mk.Node):
             def poll(self, now):
@@ -192,8 +194,8 @@ class Node:
         sim.host(Clock("clock"))
         sim.run(3_000)
 
-    A driver calls `start`, `receive`, `poll` and `stop`, and sends the messages in `outbox`.
-    docs/nodes.md describes the whole interface.
+    A driver (the simulator or the socket driver) calls `start`, `receive`, `poll` and `stop`, and
+    sends the messages that the node puts in `outbox`. See docs/nodes.md for the full interface.
     """
 
     # Slots, because CPython finds methods much more slowly if an object's `__dict__` has more than
@@ -204,18 +206,18 @@ class Node:
     )  # fmt: skip
 
     loggers = Loggers()
-    """Which events are logged. A node whose levels can be changed has its own instance."""
+    """Selects the events to log. A node with adjustable log levels has its own instance."""
     journal: Callable[[str, str, Mapping[str, Any]], None] | None = None
-    """Logs an event, given the node's name, the kind and the fields. Set by the world."""
+    """Logs an event, given the node's name, the kind and the fields. Set by the driver."""
 
     on_bug: Callable[[Message, Exception], None] | None = None
-    """Closes the connection of a request whose handling has raised. Set by the socket driver."""
+    """Closes a request's connection if handling it raised an error. Set by the socket driver."""
 
     served: Mapping[int, tuple[int, int]] = {}
-    """The first and the last version of each request that a server accepts, by API key. Any other
-    request closes its connection. `serve` fills this in."""
+    """The lowest and highest request version that a server accepts, by API key. Any other request
+    closes its connection. Use `serve` to add entries."""
     request_types: Mapping[int, type[Any]] = {}
-    """The classes of those requests. Kafka's own need not be listed."""
+    """The request classes, by API key. Kafka's standard requests need not be listed."""
 
     # A server's limits, which the socket driver enforces:
     max_request_bytes = (1 << 31) - 1
@@ -228,8 +230,8 @@ class Node:
 
     compression_type = "none"
     compressed_bytes = 0
-    """Reports how many bytes a codec has compressed. The simulator needs it, because no message
-    shows how long compression takes."""
+    """The number of bytes compressed so far. The simulator uses it to model compression time,
+    which it cannot infer from the messages."""
 
     def __init__(self, name: str, rules: Rules = None) -> None:
         self.name = name
@@ -238,10 +240,10 @@ class Node:
         self.calls: list[Callable[[], None]] = []
         """Application callbacks, such as delivery callbacks.
 
-        The world calls them after the turn, in order, one at a time and without a lock.
+        The driver runs them after the node's turn: in order, one at a time and without a lock.
         """
         self.tls_configs: tuple[Any, ...] = ()
-        """The SslConfigs for this node's channels. The world loads their files before `start`."""
+        """The SslConfigs for this node's channels. The driver loads their files before `start`."""
         # Set by the world in `World.host`, before `start`:
         self.random: Random = Random(name)
         self.entropy: Random | None = None  # on sockets, the operating system's generator
@@ -252,39 +254,42 @@ class Node:
         self.files: Files  # only for nodes that are hosted with files
 
     def serve(self, request: type[Any], first: int, last: int) -> None:
-        """Accept these versions of a request: one of Kafka's, or a `Message` class of your own."""
+        """Accept versions `first` to `last` of a request type.
+
+        `request` is one of Kafka's request classes, or your own `Message` class.
+        """
         self.served = {**self.served, request.API_KEY: (first, last)}
         self.request_types = {**self.request_types, request.API_KEY: request}
 
     def max_connections_from(self, address: str) -> int:
-        """A server's limit on the connections from one IP address."""
+        """Return the maximum number of connections that this server accepts from an IP address."""
         return NEVER
 
     def start(self, now: int) -> None:
-        """Called once, before all other methods."""
+        """Called once when the node starts, before the driver calls any other method."""
 
     def receive(self, now: int, message: Message) -> None:
-        """Handle a message; put new messages into `outbox`."""
+        """Handle an incoming message. Put any outgoing messages in `outbox`."""
         raise NotImplementedError
 
     def poll(self, now: int) -> int:
-        """Run the work that is due at `now`; return the time of the next poll, or `NEVER`.
+        """Do the work that is due at `now`, and return the time of the next poll, or `NEVER`.
 
-        Called after each round of `receive`, and at the returned time.
+        The driver calls this after each batch of `receive` calls, and at the returned time.
         """
         return NEVER
 
     is_leaving = False
-    """Whether the node has something left to do before `stop`."""
+    """Whether the node still has shutdown work to finish before `stop`."""
 
     def prepare_stop(self, now: int) -> None:
-        """Called once before a clean shutdown. The world continues while `is_leaving` is true."""
+        """Called once before a clean shutdown. `stop` follows when `is_leaving` is false."""
 
     def stop(self, now: int) -> None:
         """Called once at a clean shutdown, but not after a crash."""
 
     def report_bug(self, request: Request, error: Exception) -> None:
-        """Treat an exception in work that a request has deferred like one in `receive`."""
+        """Report an exception from deferred work on `request`, as if `receive` had raised it."""
         if self.on_bug is None:
             raise error
         self.on_bug(request, error)
@@ -293,7 +298,7 @@ class Node:
         """Called instead of `stop` when the process ends because of an OSError."""
 
     def random_bytes(self, count: int) -> bytes:
-        """Bytes for a nonce or a salt. Outside the simulator, nobody can predict them."""
+        """Return random bytes for a nonce or salt. They are predictable only in the simulator."""
         return (self.entropy or self.random).randbytes(count)
 
     def emit(self, kind: str, **fields: Any) -> None:
@@ -304,7 +309,10 @@ class Node:
             self.journal(self.name, kind, fields)
 
     def add_report(self, kind: str, **fields: Any) -> None:
-        """Record a fact for the account of a run. Unlike `emit`, this changes no event's id."""
+        """Record extra information in the trace's `reports`, for analysing the run later.
+
+        Unlike `emit`, this adds no event, so event ids are unaffected.
+        """
         if self.trace is not None:
             self.trace.add_report(self.name, kind, fields)
 

@@ -40,7 +40,12 @@ _POSSIBLE: dict[str, tuple[str, IsPossible]] = {}
 
 
 class RuleError(Exception):
-    """A replacement for a rule does not fit, has failed, or has returned an impossible result."""
+    """Raised when a replacement for a rule is invalid or fails.
+
+    Rules are the functions in `minikafka.rules` that make Kafka's decisions, and you can replace
+    them with the `rules` argument. Typical causes are an unknown rule name, or a function that has
+    the wrong signature, raises an exception or returns an impossible result.
+    """
 
 
 def _rule(

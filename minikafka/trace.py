@@ -79,14 +79,17 @@ _new_event: Callable[[type[Event], tuple[Any, ...]], Event] = tuple.__new__
 
 
 class Trace:
-    """The list of events, and the context (time and cause) in which the next one is added.
+    """The event log of a simulation, available as `sim.trace`.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         sim.trace.of("append")
 
-    The driver sets `now` and `cause` before it calls into a node; nodes only `add`.
+    Each event has a time, a node, a kind and a cause. Its id is its index in `events`.
+
+    A new event takes its time and cause from `now` and `cause`. The driver (such as the simulator)
+    sets those before it calls a node, so the node only has to call `add`.
     """
 
     __slots__ = (
@@ -107,7 +110,7 @@ class Trace:
         self.reports: list[Call] = []
         self.account: Any = None  # the latest result of `account_of`
         self.arrival: tuple[float, int] | None = None
-        """While a user of `sim.arrivals` is served: their arrival, and their wait until then."""
+        """During a call from `sim.arrivals`: the user's arrival time and the call's delay in µs."""
         self.now = 0
         self.cause = NO_CAUSE
         self.expected: tuple[str, str] | None = None
@@ -115,7 +118,7 @@ class Trace:
         self.listeners: list[Callable[[int, Event], None]] = []
 
     def add(self, node: str, kind: str, what: Any) -> int:
-        """Record an event at `self.now` with the current cause; returns its id."""
+        """Record an event with the current time and cause, and return its id."""
         if self.expected is not None:
             (first_node, first_kind), self.expected = self.expected, None
             self.cause = self.add(first_node, first_kind, {})
@@ -135,12 +138,15 @@ class Trace:
     def add_call(
         self, node: str, kind: str, what: dict[str, Any], after: int | None = None
     ) -> None:
-        """Record a call at `self.now`. By default, it follows the latest event."""
+        """Record an application's call, such as `send` or `poll`, in `calls` at the current time.
+
+        `after` is the id of the event that precedes the call, by default the latest event.
+        """
         after = len(self.events) - 1 if after is None else after
         self.calls.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
 
     def add_report(self, node: str, kind: str, what: dict[str, Any]) -> None:
-        """Record a report at `self.now`, after the latest event."""
+        """Record extra information from a node in `reports`, after the latest event."""
         after = len(self.events) - 1
         self.reports.append(tuple.__new__(Call, (self.now, node, kind, after, what)))
 
@@ -155,13 +161,13 @@ class Trace:
         return iter(self.events)
 
     def of(self, *kinds: str) -> list[Event]:
-        """The events of these kinds, in order. Warns about a kind that does not exist."""
+        """Return the events of the given kinds, in order. An unknown kind causes a warning."""
         if unknown := [kind for kind in kinds if kind not in KINDS]:
             warn_unknown("event kind", unknown, {*KINDS, *(event.kind for event in self.events)})
         return [event for event in self.events if event.kind in kinds]
 
     def causes(self, ident: int) -> list[int]:
-        """The ids of the events that led to event `ident`, in order; `ident` is the last."""
+        """Return the chain of event ids that led to event `ident`, ending with `ident` itself."""
         chain = []
         while ident != NO_CAUSE:
             chain.append(ident)
@@ -169,7 +175,7 @@ class Trace:
         return chain[::-1]
 
     def lines(self) -> Iterator[str]:
-        """The trace as NDJSON, with one event per line. The same run gives the same bytes."""
+        """Yield the trace as NDJSON, one line per event. Identical runs give identical output."""
         for ident, event in enumerate(self.events):
             yield json.dumps(to_json(ident, event), ensure_ascii=False, separators=(",", ":"))
 

@@ -39,10 +39,12 @@ class LogEnd(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """The outcome of a request.
+    """The outcome of a request, as returned by `SimulatedBroker.ask`.
 
-    `frame` is None if there was no response. `closed` says why the connection was closed, and is ""
-    if it is open. `missing_bytes` is how much of an incomplete frame the broker still expects.
+    - `frame`: the broker's first response, or None if it did not respond.
+    - `closed`: why the connection was closed, or "" if it is still open.
+    - `missing_bytes`: how many more bytes the broker expects, if the request frame is incomplete.
+    - `log_ends`: each partition's log end offset before and after the request.
     """
 
     frame: bytes | None

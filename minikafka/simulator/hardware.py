@@ -33,11 +33,18 @@ class Hardware:
 
         sim = mk.Simulator(hardware=mk.Hardware(flush_us=10_000))  # a slow disk
 
-    A story sets `sim.hardware = mk.Hardware(…)` in its first line, because a machine keeps the
-    hardware that it was created with.
+    A machine keeps the hardware that it was created with. In a story (a scenario function that is
+    given a simulator), set `sim.hardware = mk.Hardware(…)` on the first line.
 
-    Rates are in bytes per µs, the same as MB per second. The model is simple, so only the ratios
-    of simulated throughputs count.
+    Times are in microseconds, and rates are in bytes per microsecond, which equals MB per second.
+    The model is simple, so compare simulated throughputs only with each other.
+
+    - `request_us`: the processing time per incoming message.
+    - `cpu_bytes_per_us`: the processing rate for outgoing messages.
+    - `write_bytes_per_us`: the rate of writes to the page cache.
+    - `flush_us`: the fixed cost of an fsync.
+    - `flush_bytes_per_us`: the rate at which an fsync writes data to disk.
+    - `compress_bytes_per_us`: the compression rate of each codec. An unlisted codec takes no time.
     """
 
     request_us: float = 20.0
@@ -82,15 +89,17 @@ FREE = Hardware(
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """The latency, bandwidth and faults of one direction between two simulated machines.
+    """The latency, bandwidth and faults of a simulated network link, in one direction.
 
         sim = mk.Simulator(network=mk.Link(latency_us=5_000, loss=0.01))
 
-    `loss` is the probability that a message breaks its connection. TCP retransmits lost packets, so
-    a program sees real loss only as a reset: this message and those behind it are lost, and both
-    ends learn that the connection is closed.
-
-    With `duplicates`, each request arrives twice, as if a proxy had sent it again.
+    - `latency_us`: the one-way latency, in microseconds.
+    - `jitter_us`: the maximum random delay that is added to the latency.
+    - `bytes_per_us`: the bandwidth. The default is 1 Gbit/s.
+    - `loss`: the probability that a message breaks its connection. That message and the ones behind
+      it are lost, and both ends see the connection close. TCP retransmits lost packets, so a
+      connection reset is the only form in which an application sees real loss.
+    - `duplicates`: if True, every request arrives twice, as if a proxy had resent it.
     """
 
     latency_us: int = 200

@@ -57,7 +57,10 @@ class _Entered:
 
 
 class SimulatedHost(HidesInternals):
-    """A simulated machine: a node, its disk, and the time until which it is busy."""
+    """A simulated machine that runs one node, such as the client behind `producer.host`.
+
+    It holds the node and its disk, and tracks how long the node is busy.
+    """
 
     _INTERNAL = words_in(
         "arriving boot busy_until calling channels deliver due finish_sending guard is_engine "
@@ -155,10 +158,11 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def crash(self, *, torn: bool = False) -> None:
-        """Lose power: memory and unflushed data are lost; peers see a connection reset.
+        """Simulate a power failure, which loses in-memory state and unflushed data.
 
-        The current turn does not finish: its messages are not sent, although its flushed writes may
-        be on the disk. With `torn`, a random part of the unflushed data survives.
+        Peers see a connection reset. Work in progress is cut short: its messages are not sent,
+        although its flushed writes may be on disk. With `torn=True`, a random part of the unflushed
+        data survives.
         """
         self._die("crashed", {"torn": torn})
         if self.files is not None:
@@ -167,7 +171,7 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def kill(self) -> None:
-        """End the process as SIGKILL does. All its writes survive, flushed or not."""
+        """Kill the process, as SIGKILL does. All its writes survive, even unflushed ones."""
         self._die("killed", {})
 
     def _die(self, how: str, fields: dict[str, Any]) -> None:
@@ -193,7 +197,7 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def resume(self) -> None:
-        """Continue after `pause`. The node sees that time has passed."""
+        """Resume the node after `pause`. Its clock includes the time that it was paused."""
         if self.is_paused:
             self._sim.record(self.name, "resumed", {})
             self.is_paused = False
@@ -201,9 +205,10 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def restart(self) -> None:
-        """Start again after `kill`, `crash` or `close`, using the data on disk.
+        """Restart the node from the data on its disk, after `kill`, `crash` or `close`.
 
-        During a clean shutdown, this returns at once, and the node starts when that has ended.
+        If a clean shutdown is still in progress, this returns immediately, and the node starts when
+        the shutdown finishes.
         """
         if self._closing:
             self._after_close = self.boot
@@ -214,12 +219,15 @@ class SimulatedHost(HidesInternals):
 
     @recorded
     def close(self) -> None:
-        """Shut down cleanly: the node hands over its roles, and closes its files and connections.
+        """Shut the node down cleanly: hand over its roles, then close its files and connections.
 
-        This blocks until the node has stopped, except in a program, where no call may block. There,
-        a broker that hands over partitions stays `alive` until it has done so. Any other broker or
-        controller stops at once. The active controller then resigns only over connections that are
-        open, so the other voters may have to wait for their fetch timeout.
+        This blocks until the node has stopped, unless you call it from a program (see
+        `Simulator.process`), where blocking is not allowed. In that case:
+
+        - A broker that has partitions to hand over stays `alive` until the handover is complete.
+        - Any other broker or controller stops immediately. An active controller announces its
+          resignation only on connections that are already open, so the other voters may have to
+          wait for their fetch timeout.
         """
         sim, node = self._sim, self.node
         self._begin_close()
@@ -262,7 +270,7 @@ class SimulatedHost(HidesInternals):
 
     # --- Host --------------------------------------------------------------------
     def entered(self, turn: bool = True) -> _Entered:
-        """A `with` block in which a program may change its own node, which then gets a turn."""
+        """Return a context manager for modifying the node directly. The node runs afterwards."""
         spend()  # a loop around poll(timeout_ms=0) causes no events
         return _Entered(self, turn)
 
@@ -282,7 +290,7 @@ class SimulatedHost(HidesInternals):
             self._holds.pop().release()
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
-        """Let time pass until `done()` is true. Returns False after the timeout."""
+        """Advance time until `done()` is true. Returns False on a timeout."""
         sim = self._sim
         if is_beside(sim):
             return exclusively(sim.run_until, done, timeout_ms)
@@ -463,10 +471,13 @@ class ProcessHost(SimulatedHost):
 
 
 class SimulatedBroker(SimulatedHost):
-    """The machine of a broker or a controller, with its `name`, `node_id` and `address`.
+    """The simulated machine of a broker or controller.
 
-    `kill` ends its process, `crash` cuts its power, and `close` stops it cleanly. `restart` starts
-    it again after any of these. `pause` suspends it until `resume`. `node` is the broker itself.
+    `name`, `node_id` and `address` identify it, and `node` is the broker itself. To inject faults:
+
+    - `kill` kills the process, `crash` cuts the power, and `close` shuts down cleanly. After any of
+      these, `restart` starts the node again.
+    - `pause` suspends the process until `resume`.
     """
 
     node: Broker
@@ -487,7 +498,7 @@ class SimulatedBroker(SimulatedHost):
 
     @property
     def node_id(self) -> int:
-        """The number by which Kafka's metadata names this machine, such as 2 for broker-2."""
+        """The Kafka node id, such as 2 for broker-2."""
         return int(self.name.rpartition("-")[2])
 
     @property
@@ -499,14 +510,15 @@ class SimulatedBroker(SimulatedHost):
 
     @exclusive
     def statistics(self) -> Any:
-        """A snapshot of the broker's state, with the offsets of each of its partitions."""
+        """Return a snapshot of the broker's state, including the offsets of its partitions."""
         return self.node.statistics()
 
     @exclusive
     def ask(self, frame: bytes) -> Answer:
-        """Show how the broker would respond to these bytes (frames with their size prefixes).
+        """Return how the broker would respond to raw request bytes, without affecting it.
 
-        The broker is not affected: the bytes go to a new broker on a copy of its disk.
+        `frame` holds one or more request frames, each with its size prefix. They are sent to a
+        temporary broker that runs on a copy of this machine's disk.
         """
         from minikafka.engine.broker.broker import Broker
         from minikafka.simulator.dry_run import ask

@@ -83,7 +83,10 @@ Parcel = tuple[Callable[..., None], Any, int]
 
 
 class Network(HidesInternals):
-    """All links. `set_link("a", "b", Link(loss=0.1))` changes one direction from now on."""
+    """The links between a simulator's nodes, available as `sim.network`.
+
+    For example, `set_link("a", "b", Link(loss=0.1))` makes the link from "a" to "b" lossy.
+    """
 
     _INTERNAL = words_in("cut direction forget heal held latency_us place places recording starts")
 
@@ -106,10 +109,12 @@ class Network(HidesInternals):
 
     @exclusive
     def set_link(self, source: Target, target: Target, link: Link) -> None:
-        """Change the latency, bandwidth or loss of one direction, including its open connections.
+        """Set the latency, bandwidth and faults of the link from `source` to `target`.
 
-        Each end is a machine, a client or a process, or its name or address. `sim.heal` does not
-        undo this. To undo it, set the link that `default_link` returns.
+        The change applies to that direction only, and includes connections that are already open.
+        Each end is a machine, a client or a process, or its name or address.
+
+        `sim.heal` does not undo the change. To undo it, set the link that `default_link` returns.
         """
         source, target = (
             end.partition(":")[0] if isinstance(end, str) else end for end in (source, target)
@@ -172,7 +177,7 @@ class Network(HidesInternals):
         return self._links.get((source, target)) or self.default_link(source, target)
 
     def default_link(self, source: Target, target: Target) -> Link:
-        """The link of a direction that `set_link` has not changed."""
+        """Return the `Link` from `source` to `target`, ignoring changes made with `set_link`."""
         near, far = self._defaults
         if near is far:
             return near

@@ -101,7 +101,10 @@ LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it
 
 
 class Copy(NamedTuple):
-    """The result of `Simulator.cluster_like`."""
+    """The result of `Simulator.cluster_like`.
+
+    `hosts` holds the new cluster's machines, and `not_copied` lists what could not be copied.
+    """
 
     hosts: list[SimulatedBroker]
     not_copied: Sequence[str]
@@ -115,25 +118,33 @@ def _checked(hardware: Hardware | None) -> Hardware:
 
 
 class Simulator(Transport, HidesInternals):
-    """A world of nodes in virtual time.
+    """A deterministic simulation of Kafka brokers, clients and their network, in virtual time.
 
         sim = mk.Simulator(seed=7)
         sim.cluster(brokers=3)
         sim.producer().send("orders", b"tea").result().offset  # 0
         sim.run(60_000)  # a minute of virtual time
 
-    - Start nodes with `broker`, `cluster`, `producer`, `consumer`, `admin` and `process`.
-    - Let a running cluster grow with `add_broker`.
-    - Let time pass with `run` and `run_until`, in milliseconds. `sim.now` is in microseconds.
-    - Cause faults with `leader_of(topic).kill()`, `client.host.kill()`, `isolate` and `cut`.
-    - Look at the run with `records` and `reads`, or end a notebook's cell with `sim`.
-    - Compare settings with `sweep`, after `from minikafka.lab import sweep`.
-    - In a function, Tab needs the type: `def story(sim: mk.Simulator)`.
+    - Start brokers with `broker` or `cluster`, and extend a running cluster with `add_broker`.
+    - Create clients with `producer`, `consumer` and `admin`. Run an application with `process`.
+    - Advance time with `run` and `run_until`, which take milliseconds. The current time, `sim.now`,
+      is in microseconds.
+    - Inject faults with `leader_of(topic).kill()`, `client.host.kill()`, `isolate` and `cut`.
+    - Inspect the run with `records` and `reads`, or end a notebook cell with `sim` for an overview.
+    - Compare settings with `sweep` (`from minikafka.lab import sweep`). It runs a story: a function
+      that takes a simulator and runs a scenario in it. For Tab completion inside a story, annotate
+      the argument: `def story(sim: mk.Simulator)`.
 
-    `seed` determines all random choices. `trace` keeps every event in `sim.trace` (None when off,
-    which is faster). `network` is the link that all pairs use unless `sim.network.set_link` says
-    otherwise, or a name such as "one rack"; `hardware` is the cost model for every machine. `rules`
-    replaces functions of `minikafka.rules` by name, for all brokers and clients of this simulator.
+    Arguments:
+
+    - `seed`: determines all random choices, so the same seed reproduces the same run.
+    - `bytes_on_wire`: encode and decode every message, instead of passing it as an object.
+    - `trace`: record every event in `sim.trace`. If False, runs are faster and `sim.trace` is None.
+    - `network`: the default `Link` between nodes, or a preset: "one rack", "one region" or "two
+      regions". Change individual links with `sim.network.set_link`.
+    - `hardware`: the processor and disk speeds of every machine, as a `Hardware`.
+    - `rules`: replacements for rules, by name. Rules are the functions in `minikafka.rules` that
+      make Kafka's decisions. The replacements apply to all brokers and clients in this simulator.
     """
 
     _INTERNAL = words_in(
@@ -171,7 +182,7 @@ class Simulator(Transport, HidesInternals):
         self.delivered = 0
         """Messages that have arrived so far."""
         self.fired = 0
-        """Timers that have fired, including the program's own (`call_later`)."""
+        """Timers that have fired so far, including calls scheduled with `call_later`."""
         self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
         self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
@@ -223,12 +234,12 @@ class Simulator(Transport, HidesInternals):
 
     @property
     def count(self) -> int:
-        """The number of events so far: delivered messages and fired timers."""
+        """The number of messages delivered and timers fired so far."""
         return self.delivered + self.fired
 
     @property
     def hardware(self) -> Hardware:
-        """The `Hardware` that each new machine gets. A story can set it in its first line."""
+        """The `Hardware` for new machines. Set it before you start them, at the top of a story."""
         return self._hardware
 
     @hardware.setter
@@ -245,7 +256,12 @@ class Simulator(Transport, HidesInternals):
     def host(
         self, node: Node, *, listen: str | None = None, files: Files | None = None
     ) -> SimulatedHost:
-        """Run one node (`World.host`). For a broker that can crash and restart, use `server`."""
+        """Run a `Node` on a new simulated machine, and return the machine.
+
+        A server needs a `listen` address such as "server:9092". `files` is the machine's disk, a
+        `MemoryFiles`. This method implements `World.host`. For a broker that can crash and restart,
+        use `server`.
+        """
         disk = files if isinstance(files, MemoryFiles) else None
         if not isinstance(node, Node):
             raise TypeError(f"node must be a Node, not {node!r}; sim.producer() creates a client")
@@ -263,9 +279,11 @@ class Simulator(Transport, HidesInternals):
 
     @recorded
     def server(self, make: Callable[[], Node], node_id: int = 1) -> SimulatedBroker:
-        """Start a broker of your own as broker-N, at "broker-N:9092" and with an empty disk.
+        """Start your own broker implementation on an empty disk, and return its machine.
 
-        `make` returns a new node. Each restart calls it again, so only the disk is kept.
+        `make` must return a new `Node`. It is called again at every restart, so only the data on
+        disk survives. The broker is named broker-N, where N is `node_id`, and listens at
+        "broker-N:9092".
         """
         if isinstance(make, Node) or not callable(make):
             raise TypeError(f"make must create a node, such as `lambda: MyNode()`, not {make!r}")
@@ -288,15 +306,18 @@ class Simulator(Transport, HidesInternals):
     @recorded
     @lists_configs(BrokerConfig)
     def broker(self, node_id: int = 1, **configs: Any) -> SimulatedBroker:
-        """Start a stand-alone broker as broker-N, at "broker-N:9092", and return its machine.
+        """Start a stand-alone broker, and return its machine.
 
             sim = mk.Simulator(seed=7)
             broker = sim.broker(num_partitions=3)
             broker.crash()
             broker.restart()
 
-        `configs` are Kafka's broker configs in snake case. Each such broker is a cluster of its
-        own. For brokers that share their topics, use `cluster` and `add_broker`.
+        The broker is named broker-N, where N is `node_id`, and listens at "broker-N:9092".
+        `configs` are Kafka's broker configs in snake case.
+
+        Each stand-alone broker is a separate cluster. For brokers that share their topics, use
+        `cluster` and `add_broker`.
         """
         from minikafka.engine.broker.broker import Broker
 
@@ -330,22 +351,23 @@ class Simulator(Transport, HidesInternals):
         name: str = "",
         **configs: Any,
     ) -> list[SimulatedBroker]:
-        """Start a cluster of brokers 1, 2, …
+        """Start a cluster, wait until it is ready, and return its machines, brokers first.
 
             sim = mk.Simulator(seed=7)
             brokers = sim.cluster(brokers=3, default_replication_factor=3, min_insync_replicas=2)
             brokers[0].crash()
 
-        By default, the first three are also its controllers. `controllers` adds that many dedicated
-        controllers instead, with the next ids.
+        - `brokers`: the number of brokers. Their node ids start at 1.
+        - `controllers`: the number of dedicated controllers, whose ids follow the brokers' ids.
+          With the default of 0, the first three brokers also act as controllers.
+        - `racks`: the rack of each broker, in order of node id.
+        - `name`: required for a second cluster. With `name="west"`, the nodes are named
+          west-broker-1 and so on, and clients and processes connect to them with `cluster="west"`.
+          By default, they connect to the first cluster.
+        - `configs`: Kafka configs in snake case, applied to every node.
 
-        `racks` names the racks of brokers 1, 2, … `configs` apply to every node. The internal
-        topics of groups and transactions get three replicas, or fewer if there are fewer brokers.
-
-        A second cluster needs a `name`. The nodes of "west" are west-broker-1, …, and clients and
-        processes choose it with `cluster="west"`. They use the first cluster by default.
-
-        Returns their machines when the cluster is ready, brokers first.
+        The internal topics for consumer offsets and transaction state default to three replicas, or
+        one per broker in a smaller cluster.
         """
         if TYPE_CHECKING:
             config_keywords.cluster(**configs)
@@ -362,14 +384,14 @@ class Simulator(Transport, HidesInternals):
             sim.cluster(brokers=3)
             sim.add_broker().name  # 'broker-4'
 
-        It takes the next free node id, and is no controller. As in Kafka, it stays empty until you
-        create partitions, or move some to it with `Admin.reassign_partitions`.
+        The broker takes the next free node id, and is not a controller. As in Kafka, it stays empty
+        until you create partitions or move some to it with `Admin.reassign_partitions`.
 
-        `cluster` is the name of a cluster; the default is the first one. The broker has the configs
-        that this cluster was started with, unless `configs` replace them.
+        `cluster` selects a cluster by name, and defaults to the first one. The broker inherits the
+        configs that the cluster was started with, and `configs` override them.
 
-        Registering needs a majority of the controllers. If it has not succeeded after 60 s, this
-        raises a KafkaError, and the simulator has no new broker.
+        Registration requires a majority of the controllers. If it does not succeed within 60 s,
+        this method raises KafkaError and no broker is added.
         """
         if TYPE_CHECKING:
             config_keywords.cluster(**configs)
@@ -379,10 +401,13 @@ class Simulator(Transport, HidesInternals):
     def cluster_like(
         self, source: Snapshot | Admin | FilePath | str, topics: Iterable[str] = (), name: str = ""
     ) -> Copy:
-        """Start a copy of a real cluster, with its nodes, racks, topics, replicas and main configs.
+        """Start a cluster with the nodes, racks, topics, replicas and main configs of a real one.
 
-        `source` is an address, an `Admin`, a `Snapshot`, or a snapshot's file. With `topics`, only
-        these are copied. The result lists what was `not_copied`. The real cluster is only read.
+        `source` is the real cluster's address, an `Admin` connected to it, a `Snapshot`, or the
+        path of a snapshot file. The real cluster is never modified. Pass `topics` to copy only
+        those topics.
+
+        The result has the new machines in `hosts`, and lists what was left out in `not_copied`.
         """
         snapshot = Snapshot.of(source, topics)
         configs = {FAST_FAILOVER: "false", **snapshot.configs}
@@ -446,7 +471,7 @@ class Simulator(Transport, HidesInternals):
         return [host for host in hosts if host.cluster == name]
 
     def address(self, cluster: str | None = None) -> str:
-        """The `bootstrap.servers` of the cluster with this name, or of the first one."""
+        """Return the `bootstrap.servers` value for the named cluster, by default the first one."""
         if hosts := self._servers(cluster):
             return ",".join(each.address for each in hosts if each.address)  # only the brokers
         if cluster is None:
@@ -454,11 +479,11 @@ class Simulator(Transport, HidesInternals):
         raise ValueError(f"there is no such cluster: call sim.cluster(name={cluster!r}) first")
 
     def cluster_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
-        """One cluster's broker and controller machines, in the order in which they were added."""
+        """Return a cluster's broker and controller machines, in the order they were added."""
         return [host for host in self._servers(cluster) if isinstance(host, SimulatedBroker)]
 
     def broker_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
-        """Like `cluster_hosts`, but without dedicated controllers."""
+        """Return a cluster's broker machines: `cluster_hosts` without the dedicated controllers."""
         return [host for host in self.cluster_hosts(cluster) if host.address]
 
     @recorded
@@ -476,10 +501,12 @@ class Simulator(Transport, HidesInternals):
             producer = sim.producer(linger_ms=20)
             producer.send("orders", b"tea").result().offset  # 0
 
-        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
-        producer-1, producer-2, … The keywords of `Producer`, such as `value_serializer`, work too,
-        and so does a dict with Kafka's names: sim.producer({"linger.ms": 20}).
-        `producer.host.kill()` ends it as SIGKILL does.
+        Pass configs as keywords, or as a dict with Kafka's names:
+        `sim.producer({"linger.ms": 20})`. The other keyword arguments of `Producer`, such as
+        `value_serializer`, also work. `client_id` defaults to producer-1, producer-2 and so on.
+        `cluster` selects a cluster by name, and defaults to the first one.
+
+        To kill the producer as SIGKILL would, call `producer.host.kill()`.
         """
         if TYPE_CHECKING:
             config_keywords.producer(**configs)
@@ -502,12 +529,14 @@ class Simulator(Transport, HidesInternals):
             consumer.subscribe("orders")
             [record.value for record in consumer.poll(10_000)]  # [b'tea']
 
-        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
-        consumer-1, consumer-2, … The keywords of `Consumer`, such as `value_deserializer`, work
-        too, and so does a dict with Kafka's names: sim.consumer({"group.id": "billing"}).
+        Pass configs as keywords, or as a dict with Kafka's names:
+        `sim.consumer({"group.id": "billing"})`. The other keyword arguments of `Consumer`, such as
+        `value_deserializer`, also work. `client_id` defaults to consumer-1, consumer-2 and so on.
+        `cluster` selects a cluster by name, and defaults to the first one.
 
-        `consumer.close()` leaves its group, and `consumer.host.kill()` ends it without that.
-        If open consumers share the id "a", their machines are named a, a#2, a#3, …
+        `consumer.close()` leaves the group, whereas `consumer.host.kill()` kills the consumer
+        without leaving. If several open consumers share the client id "a", their machines are named
+        a, a#2, a#3 and so on.
         """
         if TYPE_CHECKING:
             config_keywords.consumer(**configs)
@@ -524,8 +553,8 @@ class Simulator(Transport, HidesInternals):
             sim.broker()
             sim.admin().create_topics([mk.NewTopic("orders", partitions=3)])
 
-        `cluster` is the name of a cluster; the default is the first one. `client_id` defaults to
-        admin-1, admin-2, …
+        `client_id` defaults to admin-1, admin-2 and so on. `cluster` selects a cluster by name, and
+        defaults to the first one.
         """
         if TYPE_CHECKING:
             config_keywords.admin(**configs)
@@ -547,7 +576,7 @@ class Simulator(Transport, HidesInternals):
         return ours | configs
 
     def problem_with(self, servers: object) -> str:
-        """Internal: why a client with these `bootstrap.servers` would find no broker, or ""."""
+        """Internal: explain why these `bootstrap.servers` reach no broker, or return ""."""
         addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
         if not addresses or any(address in self._hosts for address in addresses):
             return ""
@@ -560,9 +589,12 @@ class Simulator(Transport, HidesInternals):
     def process(
         self, program: Program[Any], name: str | None = None, cluster: str | None = None
     ) -> Process:
-        """Start `async def program(app)` as a process. It runs whenever time advances.
+        """Start a program as a simulated process, and return the `Process`.
 
-        The default name is the function's name with a number. `help(mk.App)` has an example.
+        A program is an application written as `async def program(app)`. It runs whenever time
+        advances. See `help(mk.App)` for an example.
+
+        `name` defaults to the function's name followed by a number.
         """
         kind = name_of(program)
         name = self._name(kind) if name is None else name
@@ -607,7 +639,7 @@ class Simulator(Transport, HidesInternals):
         ]
 
     def listen(self, port: int = 0) -> Listener:
-        """Open the brokers to real clients, in any language. Time then passes at its real speed.
+        """Let real Kafka clients, in any language, connect to the simulated brokers.
 
             sim = mk.Simulator(seed=7)
             leader, _, _ = sim.cluster(brokers=3, fast_failover_enable=False)
@@ -615,18 +647,26 @@ class Simulator(Transport, HidesInternals):
                 print(kafka.bootstrap_servers)  # such as 127.0.0.1:40123
                 leader.kill()
 
-        Faults, tables and views name a real client by its `client.id`, and a fault reaches all
-        clients with that id in its process. `fast_failover_enable=False` selects Apache Kafka's
-        slower failover. Without `with`, it goes on until `close()`, or until the next `listen`.
-        Port 0 is any free one, and only this machine can connect. See docs/listening.md.
+        The simulator runs in real time while it listens. Without `with`, it listens until you call
+        `close()` on the result, or call `listen` again. The default `port` of 0 picks a free port.
+        Only clients on this machine can connect.
 
-        - An error in the background, such as one in a scheduled function, ends the listener. The
-          next `run` or `close` raises it.
-        - Never wait for a real client in a scheduled function, because the cluster stands still.
-        - Records get the real date from now on. Earlier ones, those of `tiny.Producer`, and other
-          times such as `app.now_ms` count from 1970.
-        - `mk.script` and `mk.asyncio_program` are refused meanwhile. Other programs run in a
-          background thread, so they need `check_same_thread=False` for SQLite.
+        Faults, tables and views (notebook diagrams) identify a real client by its `client.id`. A
+        fault affects all clients that use that id within one process. To match Apache Kafka's
+        slower failover, create the cluster with `fast_failover_enable=False` (see
+        docs/design.md#apache-kafkas-failover). docs/listening.md is the full guide.
+
+        Restrictions:
+
+        - An exception in the background, for example in a scheduled function, stops the listener.
+          The next `run` or `close` raises it.
+        - Never wait for a real client in a scheduled function: the cluster is frozen while that
+          function runs.
+        - Records produced after this call get real timestamps. Earlier records, records from
+          `tiny.Producer`, and other times such as `app.now_ms` still count from 1970.
+        - Programs made with `mk.script` or `mk.asyncio_program` cannot run while the simulator
+          listens. Other programs run in a background thread, so they must open SQLite databases
+          with `check_same_thread=False`.
         """
         from minikafka.simulator.listening.refusals import check_listen
 
@@ -644,7 +684,7 @@ class Simulator(Transport, HidesInternals):
         return f"{kind}-{number}"
 
     def random_for(self, name: str) -> Random:
-        """A random generator that depends only on the seed and this name."""
+        """Return a random number generator that depends only on the simulator's seed and `name`."""
         return Random(f"{self.seed}/{name}")
 
     # --- faults ------------------------------------------------------------------------
@@ -652,15 +692,17 @@ class Simulator(Transport, HidesInternals):
     def leader_of(
         self, topic: str, partition: int = 0, *, cluster: str | None = None
     ) -> SimulatedBroker:
-        """The machine of the broker that leads a partition.
+        """Return the machine of the broker that leads a partition.
 
             sim = mk.Simulator(seed=7)
             sim.cluster(brokers=3)
             sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
             sim.leader_of("orders").kill()
 
-        The newest committed metadata decides, so a dead leader is returned until the controller has
-        replaced it. No time passes. Raises ValueError if the partition is unknown or has no leader.
+        The result comes from the latest committed metadata, so a dead leader is still returned
+        until the controller replaces it. This call does not advance time.
+
+        Raises ValueError if the partition does not exist or has no leader.
         """
         self.address(cluster)  # raises an error if there is no such cluster
         host: SimulatedBroker = leaders.leader_of(self.cluster_hosts(cluster), topic, partition)
@@ -668,15 +710,19 @@ class Simulator(Transport, HidesInternals):
 
     @exclusive
     def active_controller(self, *, cluster: str | None = None) -> SimulatedBroker:
-        """The machine of the controller that leads the quorum, and so chooses the other leaders.
+        """Return the machine of the active controller, which leads the KRaft quorum.
 
             sim = mk.Simulator(seed=7)
             sim.cluster(brokers=3)
             sim.active_controller().pause()
 
-        It is the living leader with the highest epoch, so a paused one is returned until another
-        has been elected. No time passes. Raises ValueError if nobody leads, as during an election,
-        so wait for one with `run`, and not with this method in `run_until`.
+        The active controller chooses the partition leaders. This method returns the live quorum
+        leader with the highest epoch, so a paused leader is still returned until another is
+        elected. It does not advance time.
+
+        Raises ValueError if the quorum has no leader, for example during an election. For that
+        reason, wait for an election with `run`, not with a `run_until` condition that calls this
+        method.
         """
         self.address(cluster)  # raises an error if there is no such cluster
         host: SimulatedBroker = leaders.active_controller(self.cluster_hosts(cluster))
@@ -684,15 +730,17 @@ class Simulator(Transport, HidesInternals):
 
     @exclusive
     def isolate(self, target: Target) -> None:
-        """Cut off a machine, a client or a process, or the one with this name, until `heal`.
+        """Partition a machine, client or process from the cluster until `heal` is called.
 
             sim = mk.Simulator(seed=7)
             sim.cluster(brokers=3)
             sim.isolate(sim.active_controller())
 
-        A broker or a controller loses the other servers of its cluster, but clients still reach it.
-        A client or a process loses all brokers, and so do the clients that share its links (`cut`).
-        A broker that `add_broker` starts meanwhile cannot reach it either.
+        `target` is the object or its name. A broker or controller is cut off from the other servers
+        in its cluster, but clients can still reach it. A client or process is cut off from all
+        brokers, along with any clients that share its network links (see `cut`).
+
+        The network partition also applies to brokers that `add_broker` starts while it lasts.
         """
         name = self._name_of(target)
         warn_unknown("node", [name], self.starts)
@@ -714,14 +762,18 @@ class Simulator(Transport, HidesInternals):
 
     @exclusive
     def cut(self, source: Target, target: Target, *, both_ways: bool = True) -> None:
-        """Block all messages between two machines, clients or processes, until `heal`.
+        """Block all messages between two machines, clients or processes until `heal` is called.
 
-        As with TCP, the nodes are not notified, and connections stay open. Messages sent in the
-        meantime arrive afterwards, even if their sender has closed the connection. Names work too,
-        such as "broker-1" or a `client.id`, and an unknown one causes a warning.
+        As with TCP, neither side is notified and connections stay open. Blocked messages arrive
+        after `heal`, even if their sender has closed the connection by then. With
+        `both_ways=False`, only messages from `source` to `target` are blocked.
 
-        Clients share their links if they have one simulated process or one `client.id`. But a
-        second simulated consumer or real process with the id "a" is "a#2", and has its own links.
+        You can also pass names, such as "broker-1" or a `client.id`. An unknown name causes a
+        warning.
+
+        Clients share their network links if they run in the same simulated process or use the same
+        `client.id`. The exception is a second simulated consumer, or a second real process, with an
+        id such as "a": it is named "a#2" and has its own links.
         """
         names = self._name_of(source), self._name_of(target)
         warn_unknown("node", names, self.starts)
@@ -730,7 +782,11 @@ class Simulator(Transport, HidesInternals):
 
     @exclusive
     def heal(self, source: Target | None = None, target: Target | None = None) -> None:
-        """Undo `cut` and `isolate`: between two nodes, around one node, or everywhere."""
+        """Heal network partitions created by `cut` and `isolate`.
+
+        Pass two nodes to heal the links between them, one node to heal all of its links, or no
+        arguments to heal the whole network.
+        """
         names = [self._name_of(each) for each in (source, target) if each is not None]
         warn_unknown("node", names, self.starts)
         self._heal(tuple(map(self.network.place, names)))
@@ -762,15 +818,16 @@ class Simulator(Transport, HidesInternals):
     # --- time ------------------------------------------------------------------------
     @recorded
     def run(self, ms: float) -> None:
-        """Advance time by `ms` milliseconds. While the simulator listens, that takes as long."""
+        """Advance virtual time by `ms` milliseconds. During `listen`, this waits in real time."""
         self.run_until(None, milliseconds(ms, "ms"))
 
     @recorded
     def call_later(self, delay_ms: float, call: Callable[[], object]) -> None:
         """Schedule `call` to run after `delay_ms` of virtual time.
 
-        `call` may do anything, and may even block. Other blocking calls cannot return until it has,
-        so use `process` for loops. Its exceptions propagate from the call that advanced the time.
+        `call` may do anything, including block. However, no other blocking call can return until
+        `call` does, so use `process` for loops. An exception in `call` propagates from the method
+        that was advancing time.
         """
         function("call", call, "broker.crash")
         delay_ms = milliseconds(delay_ms, "delay_ms")
@@ -794,14 +851,17 @@ class Simulator(Transport, HidesInternals):
     def arrivals(
         self, per_ms: float, call: Callable[[], object], name: str | None = None
     ) -> Callable[[], None]:
-        """Call `call` at random times, `per_ms` times per millisecond on average, from now on.
+        """Call `call` at random times from now on, `per_ms` times per millisecond on average.
 
-        This is a Poisson process, which models independent users: the intervals are exponentially
-        distributed. `name` selects the random generator; the default is a new one. Returns a
-        function that stops the arrivals. An exception from `call` stops them too.
+        Each call models the arrival of an independent user. The arrivals are a Poisson process, so
+        the intervals between them are exponentially distributed. `name` selects the random number
+        generator (see `random_for`); by default, a new one is used.
 
-        The calls run one at a time, so one that blocks makes the next ones late. `max.block.ms` and
-        a sweep's latencies still count from each user's arrival, but `sim.now` is the later time.
+        Returns a function that stops the arrivals. An exception in `call` also stops them.
+
+        The calls run one at a time, so a call that blocks delays the following ones. For a delayed
+        call, `max.block.ms` and the latencies in a sweep still count from the user's arrival, but
+        `sim.now` is the time at which the call actually runs.
         """
         function("call", call, "buy")
         per_ms = plain(per_ms)
@@ -814,33 +874,43 @@ class Simulator(Transport, HidesInternals):
     @exclusive
     @without_collections()
     def records(self, *, text: bool = False) -> list[dict[str, Any]]:
-        """One row for each record that was sent. The rows are dicts, which print as a table.
+        """Return one row per record sent, as a list of dicts that prints as a table.
 
             sim = mk.Simulator(seed=7)
             sim.broker()
             sim.producer().send("orders", b"tea").result()
             sim.records(text=True)[0]["value"]  # 'tea'
 
-        Keys and values are bytes. With `text`, they are strings, with an escape for each byte that
-        is not UTF-8. None means that a time has not come, or that another library hides a fact.
-        A real client's `sent_ms` and `latency_ms` count from the record's timestamp, if plausible.
+        Keys and values are bytes. With `text=True`, they are decoded as UTF-8, and invalid bytes
+        are escaped. The columns are:
 
-        - `record`: the number of the row.
-        - `producer`, `topic`, `partition`, `offset`, `key`, `value`: who sent what, and to where.
-        - `fate`: stored, written twice, lost, aborted, deleted, waiting, failed or dropped.
-        - `sent_ms`, `left_ms`, `acknowledged_ms`: when `send` was called, when the first request
-          with the record left, and when the producer got the acknowledgement.
-        - `latency_ms`: the time from `send`, or from its user's arrival, to the acknowledgement.
-        - `error`: the name of the error that the producer has reported, or "". For a real client,
-          it is a broker's latest error for a record that has no acknowledgement.
-        - `left_because`: why its batch was ready, such as linger, full or flush.
-        - `waited_for`: what then held it back for the longest time, such as leader or connection.
-        - `attempts`, `copies`: how many requests have carried it, and how often the log has it.
-        - `ever_lost`: whether any leader has lacked it after its acknowledgement.
-        - `transaction`: open, committed or aborted, if it was written in one.
+        - `record`: the row number.
+        - `producer`, `topic`, `partition`, `offset`, `key`, `value`: the record's sender,
+          destination and contents.
+        - `fate`: the record's outcome: stored, written twice, lost, aborted, deleted, waiting,
+          failed or dropped. docs/experiments.md#records-and-reads defines these.
+        - `sent_ms`: when `send` was called.
+        - `left_ms`: when the first request containing the record was sent.
+        - `acknowledged_ms`: when the producer received the acknowledgement.
+        - `latency_ms`: the time from `send` to the acknowledgement. With `arrivals`, it counts from
+          the user's arrival.
+        - `error`: the name of the error that the producer reported, or "". For a real client, it is
+          the latest error from a broker, if the record was not acknowledged.
+        - `left_because`: why the record's batch became ready to send, such as linger, full or
+          flush.
+        - `waited_for`: what delayed the batch longest after that, such as leader or connection.
+        - `attempts`: how many requests contained the record.
+        - `copies`: how many times the record appears in the log.
+        - `ever_lost`: whether the record was ever missing from a leader after it was acknowledged.
+        - `transaction`: open, committed or aborted, if the record was written in a transaction.
 
-        With kafka-python and aiokafka, a record gets its row only once it has left. Polars needs
-        `infer_schema_length=None` if a column begins with 100 Nones, or mixes numbers and text.
+        None means that the event has not happened yet, or that a third-party client does not reveal
+        the information. With kafka-python and aiokafka, a record appears only once it has been sent
+        in a request. For a real client (see `listen`), `sent_ms` and `latency_ms` are based on the
+        record's timestamp, if that is plausible.
+
+        To load the rows into Polars, pass `infer_schema_length=None` if a column starts with 100
+        Nones, or mixes numbers and text.
         """
         from minikafka.simulator.account.tables import as_text, records_table
 
@@ -850,15 +920,19 @@ class Simulator(Transport, HidesInternals):
     @exclusive
     @without_collections()
     def reads(self, *, text: bool = False) -> list[dict[str, Any]]:
-        """One row for each time that a consumer got a record.
+        """Return one row per delivery of a record to a consumer, as a list of dicts.
 
-        Keys and values are bytes. With `text`, they are strings, as in `records`.
+        Keys and values are bytes. With `text=True`, they are strings, as in `records`. The columns
+        are:
 
-        - `record`: the number of its row in `records`.
-        - `consumer`, `group`, `topic`, `partition`, `offset`, `key`, `value`: who got what.
-        - `fetched_ms`, `read_ms`: when it reached the consumer, and when `poll` returned it.
-        - `latency_ms`: the time from its `send`, or from its user's arrival, to `read_ms`.
-        - `lag`: how many offsets of its partition were readable after it, at that time.
+        - `record`: the record's row number in `records`.
+        - `consumer`, `group`: the consumer that received the record, and its group.
+        - `topic`, `partition`, `offset`, `key`, `value`: the record's position and contents.
+        - `fetched_ms`: when the record reached the consumer.
+        - `read_ms`: when `poll` returned the record.
+        - `latency_ms`: the time from `send` to `read_ms`. With `arrivals`, it counts from the
+          user's arrival.
+        - `lag`: how many later offsets in the partition were readable when the record was read.
         """
         from minikafka.simulator.account.tables import as_text, reads_table
 
@@ -873,13 +947,14 @@ class Simulator(Transport, HidesInternals):
         return self.trace
 
     def run_until(self, done: Callable[[], bool] | None, timeout_ms: float | None = None) -> bool:
-        """Run until `done()` is true (returns True) or `timeout_ms` of virtual time elapses.
+        """Advance time until `done()` is true, or until `timeout_ms` of virtual time has passed.
 
-        `done` may have side effects: it is not called again once it has returned True. If it is
-        None, only the timeout applies.
+        Returns True if the condition was met, and False on a timeout. `done` may have side effects,
+        because it is not called again after it returns True. If `done` is None, only the timeout
+        applies.
 
-        Raises Deadlock when there is no timeout and no events remain. Ctrl-C takes effect between
-        two events, so the simulation can continue afterwards.
+        Raises Deadlock if there is no timeout and no events remain. Ctrl-C takes effect between
+        events, so you can continue the simulation afterwards.
         """
         if self.recording.current is not None:  # `@recorded` would slow down every blocking call
             return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))

@@ -72,7 +72,7 @@ class Transport:
 
     @property
     def servers(self) -> Mapping[str, SimulatedHost]:
-        """Internal: the machines that listen, by address."""
+        """Internal: the server machines, keyed by the addresses they listen on."""
         return self._hosts
 
     def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
@@ -81,9 +81,10 @@ class Transport:
         heappush(self._heap, (time, self.pushed, action, message, cause))
 
     def withdraw(self, after: int, last: int) -> None:
-        """Internal: remove messages by number, because their sender died before they left.
+        """Internal: remove messages whose sender died before it could send them.
 
-        `Closed` notifications are still delivered.
+        This removes the heap entries numbered from `after + 1` to `last`. `Closed` notifications
+        are still delivered.
         """
         self._heap[:] = [
             entry
@@ -93,7 +94,7 @@ class Transport:
         heapify(self._heap)
 
     def withdraw_requests(self, after: int) -> None:
-        """Internal: remove the requests that were pushed after this number, and nothing else."""
+        """Internal: remove the requests numbered above `after`, and keep all other heap entries."""
         self._heap[:] = [
             entry
             for entry in self._heap
@@ -102,7 +103,7 @@ class Transport:
         heapify(self._heap)
 
     def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
-        """Internal: trace an external action on a machine, which causes the next events."""
+        """Internal: trace an external action on a machine, as the cause of the next events."""
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)
@@ -266,10 +267,10 @@ class Transport:
     # --- faults of one message ---
     @recorded
     def lose(self, sent: int) -> bool:
-        """Drop an in-flight message, identified by the id of its "sent" event.
+        """Drop an in-flight message. `sent` is the id of its "sent" event in the trace.
 
-        Its connection breaks, as on a link with `loss`, so the messages behind it are lost too.
-        Returns False if it is not in flight.
+        The message's connection breaks, as on a link with `loss`, so the messages behind it are
+        lost too. Returns False if the message is not in flight.
         """
         found = self._find_in_flight(sent)
         if found is None:
@@ -288,9 +289,10 @@ class Transport:
 
     @recorded
     def delay(self, sent: int, ms: float) -> bool:
-        """Delay a message in flight by `ms` milliseconds. Later messages do not overtake it.
+        """Delay an in-flight message by `ms` milliseconds.
 
-        Returns False if it is not in flight.
+        `sent` is the id of the message's "sent" event in the trace. Later messages on the same
+        connection do not overtake it. Returns False if the message is not in flight.
         """
         found = self._find_in_flight(sent)
         if found is None:
@@ -308,10 +310,11 @@ class Transport:
 
     @recorded
     def repeat(self, sent: int) -> bool:
-        """Deliver a request a second time, as if a proxy had sent it again.
+        """Deliver an in-flight request twice, as if a proxy had resent it.
 
-        The copy uses its own connection, which closes when the copy arrives, so its response is
-        dropped. Returns False if the message is not in flight, or is a response.
+        `sent` is the id of the request's "sent" event in the trace. The duplicate uses its own
+        connection, which closes on arrival, so the response to it is dropped. Returns False if the
+        message is not in flight, or is a response.
         """
         found = self._find_in_flight(sent)
         if found is None or self.trace is None:

@@ -1,14 +1,15 @@
-"""A real broker for other projects' tests. It works with any client and can inject faults.
+"""A real broker for your project's tests. It works with any client and can inject faults.
 
     with run_broker() as kafka:
         kafka.fail_produce("NOT_ENOUGH_REPLICAS")
         Producer({"bootstrap.servers": kafka.bootstrap_servers}).produce(kafka.topic(), b"tea")
 
-`pytest_plugin.py` wraps it in a fixture; docs/testing.md is the user guide.
+The pytest plugin (`pytest_plugin.py`) provides the broker as a fixture. See docs/testing.md for the
+user guide.
 
-The broker is a process rather than a thread, because tests change the process that they run in:
-they stop its clock, replace its file system, block its sockets, fork it, and measure the coverage
-of its threads. This file only sends commands to the broker's standard input:
+The broker runs in a child process rather than a thread, because tests interfere with their own
+process: they freeze its clock, replace its file system, block its sockets, fork it, and measure
+coverage in its threads. This module only sends commands to the child's standard input:
 
     test process (this file)                     broker process (__main__.py, faults.py)
     [1, "start", []]                       ──►
@@ -17,11 +18,12 @@ of its threads. This file only sends commands to the broker's standard input:
                                            ◄──   [2, "ok", null]
     (end of input)                         ──►   stops, and deletes its files
 
-The input also ends when the test process is killed, so the broker never outlives it. No command can
-be sent over the network, and an ordinary broker does not import this package.
+Standard input also closes if the test process is killed, so the broker never outlives the tests.
+Commands cannot be sent over the network, and an ordinary broker does not import this package.
 
-`stop` and `kill` end the process with a command, because Windows has no signals for that. A new
-process takes over the files at once, so they are still deleted at the end, and waits for "start".
+`stop` and `kill` also use a command to end the process, because Windows has no suitable signals. A
+new process immediately takes over the files, so that they are still deleted at the end, and waits
+for the "start" command.
 """
 
 from __future__ import annotations
@@ -54,14 +56,14 @@ _with_faults: set[RunningBroker] = set()
 
 
 class Fault:
-    """An injected fault. A test can check that it was triggered.
+    """An injected fault. Use `count` to check that it was triggered.
 
         with run_broker() as kafka, mk.Producer(kafka.bootstrap_servers) as producer:
             fault = kafka.fail_produce("NOT_ENOUGH_REPLICAS")
             producer.send(kafka.topic(), b"tea").result()  # the retry succeeds
             assert fault.count == 1
 
-    The methods of `RunningBroker` return one.
+    Returned by the `RunningBroker` methods that affect future requests, such as `fail_produce`.
     """
 
     def __init__(self, name: str, get_count: Callable[[], int]) -> None:
@@ -78,15 +80,18 @@ class Fault:
 
 
 class RunningBroker:
-    """A broker or a cluster at `bootstrap_servers`, which is also its `str()`.
+    """A running test broker or cluster, with methods to inject faults.
 
         def test_orders(minikafka):  # the pytest fixture is a RunningBroker
             with mk.Producer(minikafka.bootstrap_servers) as producer:
                 assert producer.send(minikafka.topic(), b"tea").result().offset == 0
 
-    A fault affects the next `times` matching requests, or all of them until `heal` if `times=None`.
-    With a `client_id`, it affects only clients with that `client.id`. `api` is a Kafka request
-    name, such as "Produce", "Fetch" or "OffsetCommit".
+    Clients connect to `bootstrap_servers`, and `str()` returns the same address. Several fault
+    methods share these arguments:
+
+    - `api`: the name of a Kafka API, such as "Produce", "Fetch" or "OffsetCommit".
+    - `client_id`: affect only clients with this `client.id`. By default, any client is affected.
+    - `times`: how many matching requests to affect. With None, the fault lasts until `heal`.
     """
 
     def __init__(self, process: subprocess.Popen[str], security: Security | None = None) -> None:
@@ -116,10 +121,11 @@ class RunningBroker:
     def client_configs(
         self, user: str | None = None, client: str = "minikafka", mechanism: str = "SCRAM-SHA-256"
     ) -> dict[str, Any]:
-        """Return the address and the security configs with which this user connects.
+        """Return the configs that a client needs to connect as `user`, including the address.
 
-        `client` is "minikafka", "confluent-kafka" or "kafka-python". If the broker has TLS but no
-        `users`, any name gets a client certificate.
+        `client` selects the library whose config names are used: "minikafka", "confluent-kafka" or
+        "kafka-python". If the broker has TLS but no `users`, you can pass any name as `user`, and
+        get a client certificate for that name.
         """
         servers = "bootstrap.servers" if client == "confluent-kafka" else "bootstrap_servers"
         security = self._security.client_configs(user, client, mechanism)
@@ -127,7 +133,7 @@ class RunningBroker:
 
     @property
     def ca_file(self) -> str | None:
-        """With `tls=True`, the PEM file of the authority that clients have to trust."""
+        """The path of the CA certificate (PEM) that clients must trust, or None without TLS."""
         return self._security.ca_file
 
     # --- faults that wait for a request -------------------------------------------------------
@@ -139,23 +145,23 @@ class RunningBroker:
         client_id: str | None = None,
         times: int | None = 1,
     ) -> Fault:
-        """Reject the next Produce request with this Kafka error, given by name or number.
+        """Reject the next Produce request with a Kafka error, given by name or error code.
 
-        Its records are not written. With a `topic`, records for other topics are still written.
+        The rejected records are not written. If you pass `topic`, only the records for that topic
+        are rejected, and the others are written as usual.
         """
         return self._inject("fail_produce", error, topic, client_id, times)
 
     def delay_response(
         self, api: str, ms: float, *, client_id: str | None = None, times: int | None = 1
     ) -> Fault:
-        """Handle the next matching request as usual, but send its response `ms` milliseconds
-        late."""
+        """Handle the next matching request, but delay its response by `ms` milliseconds."""
         return self._inject("delay_response", api, ms, client_id, times)
 
     def lose_request(
         self, api: str, *, client_id: str | None = None, times: int | None = 1
     ) -> Fault:
-        """Drop the next matching request unprocessed, and break its connection."""
+        """Drop the next matching request without handling it, and close its connection."""
         return self._inject("lose_request", api, client_id, times)
 
     def lose_response(
@@ -165,10 +171,10 @@ class RunningBroker:
         return self._inject("lose_response", api, client_id, times)
 
     def fence_producer(self, topic: str, *, client_id: str | None = None) -> Fault:
-        """Fence the idempotent producers that have sent records to this topic.
+        """Fence the idempotent producers that have sent records to `topic`.
 
-        All their later batches get INVALID_PRODUCER_EPOCH. New producers are not affected. Raises
-        ValueError if there is no such producer.
+        All later batches from those producers are rejected with INVALID_PRODUCER_EPOCH. New
+        producers are not affected. Raises ValueError if no producer matches.
         """
         return self._inject("fence_producer", topic, client_id)
 
@@ -185,32 +191,36 @@ class RunningBroker:
         return int(self._call("break_connections", client_id))
 
     def end_session(self, group: str, *, client_id: str | None = None) -> None:
-        """Remove members from their group, as if their sessions had timed out.
+        """Remove members from a consumer group, as if their sessions had timed out.
 
-        Raises ValueError if there is no such member.
+        All members are removed, unless you pass `client_id`. Raises ValueError if no member
+        matches.
         """
         self._call("end_session", group, client_id)
 
     def move_leader(self, topic: str, partition: int = 0) -> int:
-        """Make the next replica the partition's leader, and return its broker id.
+        """Move a partition's leadership to the next replica, and return that broker's id.
 
-        Raises ValueError if there is only one replica: this fault needs a cluster.
+        This requires a cluster. Raises ValueError if the partition has only one replica.
         """
         return int(self._call("move_leader", topic, partition))
 
     # --- outages ------------------------------------------------------------------------------
     def stop(self) -> None:
-        """Stop cleanly, until `restart`. Injected faults end. In a cluster, all brokers stop."""
+        """Shut down cleanly, and stay down until `restart`.
+
+        In a cluster, all brokers stop. Injected faults are cleared.
+        """
         self._leave(is_clean=True)
 
     def kill(self) -> None:
-        """Like `stop`, but the process ends at once, so the broker has to recover its logs."""
+        """Like `stop`, but without a clean shutdown, so the broker must recover its logs."""
         self._leave(is_clean=False)
 
     def restart(self) -> None:
-        """Start again with the same address and data. A running broker is stopped first.
+        """Restart the broker with the same address and data, and wait until it is ready.
 
-        Returns when the broker is ready. Raises OSError if another program has taken its port.
+        A running broker is stopped first. Raises OSError if another process has taken its port.
         """
         with self._lock:
             self.stop()
@@ -279,17 +289,22 @@ class RunningBroker:
 def run_broker(
     *, users: Mapping[str, str] | None = None, tls: bool = False, **configs: object
 ) -> Iterator[RunningBroker]:
-    """Run a broker for the duration of a `with` block.
+    """Run a broker for the duration of a `with` block, and yield a `RunningBroker`.
 
         with run_broker() as kafka, mk.Producer(kafka.bootstrap_servers) as producer:
             producer.send(kafka.topic(), b"tea")
 
-    `configs` are the settings of a server.properties file, in snake case:
-    `run_broker(num_partitions=3)`. The files are deleted at the end, unless `log_dirs` is given.
-    `help(mk.local_broker)` lists the settings, and shows how to keep a broker for several cells.
+    - `users`: a mapping of user names to passwords. If given, clients must authenticate with SASL
+      PLAIN or SCRAM.
+    - `tls`: whether to encrypt connections.
+    - `configs`: broker configs as in server.properties, but in snake case, for example
+      `run_broker(num_partitions=3)`.
 
-    With `users`, which maps names to passwords, clients have to log in with PLAIN or SCRAM. With
-    `tls`, connections are encrypted. `client_configs` returns what a client needs.
+    With `users` or `tls`, `RunningBroker.client_configs` returns the configs that a client needs.
+    The broker's files are deleted at the end of the block, unless you pass `log_dirs`.
+
+    `help(mk.local_broker)` lists the configs, and shows how to keep a broker running across several
+    notebook cells.
     """
     with run_cluster(1, users=users, tls=tls, **configs) as broker:
         yield broker
@@ -303,12 +318,13 @@ def run_cluster(
     tls: bool = False,
     **configs: object,
 ) -> Iterator[RunningBroker]:
-    """Like `run_broker`, for a cluster. Topics get 3 replicas if there are enough brokers.
+    """Run a cluster for the duration of a `with` block, and yield a `RunningBroker`.
 
         with run_cluster(brokers=3) as kafka:
             kafka.move_leader(kafka.topic())
 
-    All brokers run in one child process.
+    Topics default to three replicas, or one per broker in a smaller cluster. All brokers run in one
+    child process. See `run_broker` for the other arguments.
     """
     # In a list, a path is one directory even if it contains a comma.
     configs = {name: [at] if isinstance(at, os.PathLike) else at for name, at in configs.items()}
@@ -350,7 +366,7 @@ def _write(process: subprocess.Popen[str], line: str) -> None:
 
 
 def heal_all() -> None:
-    """Clear the faults on all running brokers. The plug-in calls this after each test."""
+    """Clear the faults on all running brokers. The pytest plugin calls this after each test."""
     for broker in list(_with_faults):
         with suppress(RuntimeError, OSError):  # the next use of the broker reports these
             broker.heal()

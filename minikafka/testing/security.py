@@ -1,7 +1,8 @@
-"""Users and certificates for a test's broker, and the configs with which clients reach it.
+"""Users, TLS certificates and the matching client configs for a test broker.
 
-Clients use one listener. The brokers and their own admin client use another one, as a super user
-with a random password, so that a test's ACLs cannot lock them out.
+Clients connect to one listener. The brokers and their internal admin client use a second listener,
+where they authenticate as a super user with a random password, so that a test's ACLs cannot lock
+them out.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ NAMES = {
 
 
 class Security:
-    """The test's side. It keeps the certificates in `directory`."""
+    """A test broker's users and certificates. The certificates are stored in `directory`."""
 
     def __init__(self, users: Mapping[str, str] | None, tls: bool, directory: str) -> None:
         self.users = dict(users or {})

@@ -94,7 +94,12 @@ def muted() -> Iterator[None]:
 
 
 class Process(HidesInternals):
-    """A program in the simulator. When it has ended, it has a `result` or an `error`."""
+    """A running program in the simulator, as returned by `Simulator.process`.
+
+    A program is an application that the simulator can kill, pause and restart, usually an
+    `async def program(app)`. When it ends, `result` holds its return value, or `error` holds the
+    exception that it failed with.
+    """
 
     _INTERNAL = words_in(
         "databases deaths exit_calls had_handler handles_sigterm has_run has_threads "
@@ -122,7 +127,7 @@ class Process(HidesInternals):
 
     @property
     def state(self) -> str:
-        """One of "running", "paused", "ended", "failed" and "killed"."""
+        """The current state: "running", "paused", "ended", "failed" or "killed"."""
         return self._run.state
 
     @property
@@ -132,7 +137,7 @@ class Process(HidesInternals):
 
     @property
     def is_paused(self) -> bool:
-        """Whether it has been paused, and waits for `resume`."""
+        """Whether the process is paused, waiting for `resume`."""
         return self._run.state == "paused"
 
     @property
@@ -152,15 +157,15 @@ class Process(HidesInternals):
         self.is_recovering = False
         """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
         self.is_stopped = False
-        """Whether it has got SIGTERM since its start. It may still be running."""
+        """Whether the process has received SIGTERM since it started. It may still be running."""
         self._run = _Run(self._sim, self)
 
     @recorded
     def kill(self) -> None:
-        """End the process as SIGKILL does. No more of its code runs, not even `finally` blocks.
+        """Kill the process, as SIGKILL does. No more of its code runs, not even `finally` blocks.
 
-        The SQLite connections that it has opened lose their transactions and their locks. A program
-        that kills or pauses its own process stops at its next `await`.
+        Its SQLite connections lose their open transactions and release their locks. If a program
+        kills or pauses its own process, it stops at its next `await`.
         """
         if self.alive:
             self.killed_at.append(self._run.line())
@@ -171,29 +176,37 @@ class Process(HidesInternals):
 
     @recorded
     def on_exit(self, call: Callable[[], object]) -> None:
-        """Call `call` each time that the process is killed, fails or ends.
+        """Register `call` to run every time the process is killed, fails or ends.
 
-        Use it for what the story shares with the program: `process.on_exit(db.rollback)`.
+        Use it to clean up resources that your test shares with the program, for example
+        `process.on_exit(db.rollback)`.
         """
         function("call", call, "db.rollback")
         self.exit_calls.append(call)
 
     @recorded
     def kill_at_step(self, number: int | None) -> None:
-        """Kill the process at this step from now on, counted from 1. None cancels that.
+        """Kill the process at step `number`, counting from now. Pass None to cancel.
 
-        If an `await` has just begun, the requests that the program has made are not sent. Those
-        that a library has already written to its socket with acks=0 still arrive.
+        A step is a point at which a kill can happen, such as the start or the end of an `await`
+        that waits. The next step is number 1.
+
+        If the kill happens at the start of an `await`, the requests that the program just made are
+        not sent. However, `acks=0` requests that a client library has already written to its socket
+        still arrive.
         """
         self._run.steps_left, self._run.stops_at_step = plain(number) or 0, False
 
     @recorded
     def stop(self, step: int | None = None) -> None:
-        """Send SIGTERM, now or at a step. Without a handler for it, that is the same as `kill`.
+        """Send SIGTERM, either now or at the given step (see `kill_at_step`).
 
-        Only `mk.script` and `mk.asyncio_program` can have a handler. They get 30 s to end, and
-        whatever they raise is no failure. To stop an `async def program(app)` cleanly, let it
-        return, for example when a flag is set. Its consumers then leave their groups.
+        If the program has no SIGTERM handler, this is the same as `kill`. Only programs made with
+        `mk.script` or `mk.asyncio_program` can have a handler. They have 30 s to exit before they
+        are killed, and an exception in that time does not count as a failure.
+
+        To stop an `async def program(app)` cleanly, make it return, for example by setting a flag
+        that it checks. Its consumers then leave their groups.
         """
         if step:
             self._run.steps_left, self._run.stops_at_step = plain(step), True
@@ -236,14 +249,14 @@ class Process(HidesInternals):
 
     @recorded
     def resume(self) -> None:
-        """Continue after `pause`."""
+        """Resume the program and its clients after `pause`."""
         if self.is_paused:
             self._run.change("running", "process_resumed", "resume")
             self._run.check_soon()
 
     @recorded
     def restart(self) -> None:
-        """Call the program again, with new clients, after it has ended or was killed."""
+        """Run the program again with new clients, after it has ended, failed or been killed."""
         if self.alive:
             raise ValueError(f"{self.name} is running")
         self._start()

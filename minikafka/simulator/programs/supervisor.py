@@ -13,7 +13,7 @@ RESTARTS, KAFKA_RESTARTS = 3, 30
 
 @recorded
 def supervise(sim: Simulator, process: Process) -> list[BaseException]:
-    """Restart a process one second after each failure. Returns a list that collects its errors.
+    """Restart a simulated process one second after each failure.
 
         async def greet(app):
             await app.producer().send("greetings", b"hello")
@@ -23,9 +23,12 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
         errors = mk.supervise(sim, sim.process(greet))
         sim.run(5_000)
 
-    It restarts the process 30 times after a KafkaError, and 3 times after other errors. A
-    KafkaError does not count while a node is down or paused, or a link is cut. A process that was
-    killed, or has ended without an error, is not restarted.
+    Returns a list to which each of the process's errors is appended.
+
+    The process is restarted up to 30 times after a KafkaError, and up to 3 times after other
+    errors. A KafkaError does not count towards the limit if it happens while a broker or controller
+    is down or paused, or while a network link is cut. A process that is killed, or that ends
+    without an error, is not restarted.
     """
     if not isinstance(process, Process):
         raise TypeError(f"process must be the result of sim.process(…), not {process!r}")

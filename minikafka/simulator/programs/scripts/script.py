@@ -22,7 +22,7 @@ def script(
     env: Mapping[str, str] | None = None,
     modules: Mapping[str, Any] | None = None,
 ) -> Program[None]:
-    """Make a program of a Python script that uses kafka-python or aiokafka. The simulator runs it.
+    """Wrap a Python script that uses kafka-python or aiokafka, so that the simulator can run it.
 
         from pathlib import Path
 
@@ -32,54 +32,75 @@ def script(
         sim.process(mk.script("hello.py", "tea"))
         sim.run(61_000)
 
-    `mk.script("-m", "billing")` runs a module or a package, as `python -m billing` does.
-    `address` is what the script calls Kafka, such as "kafka:9092"; separate several with commas.
-    `env` adds environment variables. `modules` has fake modules by the name that the script
-    imports, such as `{"requests": fake}`. They survive a restart, and its own modules begin afresh.
+    Returns a program: an application that you start with `sim.process`, and can then kill and
+    restart. confluent-kafka cannot run in the simulator; docs/test-your-service.md shows how to
+    test it against a real broker.
 
-    confluent-kafka cannot run in the simulator; docs/test-your-service.md shows how to test it on a
-    real broker. Raises FileNotFoundError, SyntaxError for the script's own, and ImportError if the
-    module is missing or kafka-python is too old.
+    - `path`: the script's file. To run a module or package as `python -m billing` does, use
+      `mk.script("-m", "billing")`.
+    - `arguments`: the script's command-line arguments.
+    - `address`: the Kafka address that the script connects to, such as "kafka:9092". Separate
+      several addresses with commas.
+    - `env`: additional environment variables.
+    - `modules`: fake modules, keyed by the name that the script imports, such as
+      `{"requests": fake}`. Fake modules keep their state across restarts, whereas the script's own
+      modules are imported afresh.
 
-    A script differs from a real process in these points:
+    Raises FileNotFoundError if the file does not exist, SyntaxError if the script has a syntax
+    error, and ImportError if the module is missing or kafka-python is too old.
 
-    - `socket.create_connection` to Kafka's address succeeds while any broker runs, but carries no
-      data. Other checks of that port are refused.
-    - A wait inside the operating system ends after 3 s, in an error with its line: `input`, a pipe,
-      a queue of `multiprocessing`, `selectors`, or a real lock. On Windows and outside the main
-      thread, only a message names the line. You also get only a message for many shorter waits, or
-      if the wait is inside a library's import or another real thread is busy. A wait in C code that
-      holds the GIL is not seen. A fake module must not hold a real lock while it sleeps.
-    - The calls in a script's own modules are compiled with a hook. It shows in postponed
-      annotations, as `__stand_ins__.call`.
-    - The line at a kill is that of the thread with the latest step, which may be an unrelated one.
-    - If a script signals itself, the handler runs in the sender's thread. If it exits there, the
-      script ends at once, as with `os._exit`. SIGINT raises no `KeyboardInterrupt`, and
-      `signal.alarm` never fires.
-    - An exit flushes what `open` has returned, but closes no wrapper such as a `GzipFile`. Close it
-      yourself.
-    - Other settings of the process, such as the locale and the umask, stay as the script leaves
-      them.
-    - At an exit, the `finally` blocks of daemon threads and of unfinished tasks begin, unlike in a
-      real process.
-    - A thread that ends inside a `try` with a bare `except` is never freed, so a long search of
-      such a script needs more memory.
-    - This is no sandbox. It does not see an earlier connection, or the sockets of a C library such
-      as a database driver.
-    - `from time import sleep` gets virtual time in your own modules, but not in an installed
+    An installed pure-Python package counts as the script's own if it contains the script, imports a
+    Kafka client, or was installed with `pip install .`. Django and `prometheus_client` are also
+    imported afresh. To share any of these with your test instead, pass it in `modules`. Django is
+    also shared if the test has configured it. All other libraries are imported only once, and would
+    hold on to the first run's fake modules. So fake the package that your own code imports, not a
+    dependency of that package.
+
+    A script differs from a real process in the following ways.
+
+    Network and isolation:
+
+    - `socket.create_connection` to the Kafka address succeeds as long as any broker is running, but
+      the socket carries no data. Other ways of probing that port are refused.
+    - The simulator is not a sandbox. It does not intercept connections that were opened earlier, or
+      the sockets of a C library such as a database driver.
+    - Some process-wide settings, such as the locale and the umask, are not restored after the
+      script changes them.
+    - Calls in the script's own modules are compiled with a hook, which is visible in postponed
+      annotations as `__stand_ins__.call`.
+
+    Time and blocking:
+
+    - `from time import sleep` uses virtual time in your own modules, but not in an installed
       package that was imported earlier.
-    - While the service runs, other threads of your process see the simulated wall clock and
-      `random` too.
-    - It is never killed at a file's `write`, `flush` or `close`, at a library's call of a fake
-      module, or in a transaction of the story's own SQLite connection. Add a `time.sleep` there.
-    - A kill discards its latest requests, unless they have `acks=0`. At a call inside a fake
-      module's `with` block, it gives that block a `ConnectionError`, so that it can roll back.
+    - While the script is running, other threads in your process also see the simulated wall clock
+      and `random`.
+    - If the script blocks in the operating system for 3 s, it fails with an error that gives the
+      line. Examples are `input`, a pipe, a `multiprocessing` queue, `selectors` and a real lock. A
+      fake module must therefore not hold a real lock while it sleeps.
+    - You get only a message instead of that error on Windows, outside the main thread, for many
+      shorter waits, for a wait during a library's import, or if another real thread is busy. A wait
+      in C code that holds the GIL is not detected.
 
-    An installed package of pure Python counts as the script's own if it has the script, imports a
-    Kafka client, or was installed with `pip install .`. To share such a package, Django or
-    `prometheus_client` with the test, pass it in `modules`. Django is also shared if the test has
-    configured it. Any other library is imported once, and would keep the first run's fake modules,
-    so replace the package that your own code imports.
+    Kills, signals and exits:
+
+    - A script is never killed at a file's `write`, `flush` or `close`, at a call from a library to
+      a fake module, or during a transaction on an SQLite connection that your test opened. To allow
+      a kill at such a point, add a `time.sleep` there.
+    - A kill discards the script's latest requests, except those with `acks=0`.
+    - If a kill happens at a call inside a fake module's `with` block, the context manager receives
+      a `ConnectionError`, so that it can roll back.
+    - The line reported for a kill comes from the thread that most recently reached a step (a point
+      at which a kill can happen). That may be an unrelated thread.
+    - If a script sends a signal to itself, the handler runs in the sending thread. If the handler
+      exits there, the script ends immediately, as with `os._exit`. SIGINT does not raise
+      `KeyboardInterrupt`, and `signal.alarm` never fires.
+    - An exit flushes the files returned by `open`, but does not close wrappers such as `GzipFile`.
+      Close those yourself.
+    - At an exit, the `finally` blocks of daemon threads and unfinished tasks start to run, which
+      they would not in a real process.
+    - A thread that ends inside a `try` with a bare `except` is never freed, so a long `search` on
+      such a script uses more memory.
     """
     with needs("mk.script", "lab"):
         from minikafka.simulator.programs.scripts import clients
