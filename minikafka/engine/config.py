@@ -39,14 +39,14 @@ Value = bool | int | float | str | tuple[str, ...] | None
 
 
 class ConfigError(ValueError):
-    """A config is unknown, or its value has the wrong type or exceeds a limit.
+    """Raised for an unknown config, or for a value that has the wrong type or is out of range.
 
         try:
             mk.Producer("127.0.0.1:9092", lingre_ms=5)
         except mk.ConfigError as error:
             print(error)
 
-    For an unknown name, the message suggests the most similar one.
+    If the name is unknown, the message suggests the closest match.
     """
 
 

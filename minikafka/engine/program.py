@@ -74,7 +74,7 @@ class Runner(World, Protocol):
 
 
 class App:
-    """A program's argument. It provides everything that differs between simulator and sockets.
+    """The argument passed to a program, which provides its clients, clock and random numbers.
 
         async def greet(app):
             producer = app.producer()
@@ -83,14 +83,18 @@ class App:
 
         mk.run(greet, "127.0.0.1:9092")
 
-    `mk.run` and `sim.process` create it, and close its clients when the program ends.
+    A program is an `async def` function that takes an `App`. Because `app` hides the differences
+    between the simulator and real sockets, the same program runs on both.
+
+    `mk.run` and `sim.process` create the `App`, and close its clients when the program ends.
     """
 
     def __init__(self, runner: Runner, servers: Servers, name: str, random: Random) -> None:
         self.name = name
         """The name of the process. It stays the same after a restart."""
         self.random = random
-        """In the simulator, it depends on the seed, the name and the number of restarts."""
+        """A random number generator. In the simulator, it is seeded from the simulator's seed, the
+        process name and the number of restarts."""
         self._runner, self._servers = runner, servers
         self._clients: list[_Client] = []
         self._children: list[Child] = []
@@ -98,49 +102,52 @@ class App:
         self._mistake: str | None = None  # about a call that was dropped without `await`
 
     def producer(self, given: Servers | None = None, /, **configs: Any) -> AsyncProducer:
-        """A `Producer` for this program. Its waiting methods must be awaited.
+        """Create a `Producer` for this program. Use `await` with any method that can block.
 
-        `help(mk.Producer)` lists the configs.
+        See `help(mk.Producer)` for the configs.
         """
         if TYPE_CHECKING:
             config_keywords.producer(**configs)
         return self._client(AsyncProducer, "producer", given, configs)
 
     def consumer(self, given: Servers | None = None, /, **configs: Any) -> AsyncConsumer:
-        """A `Consumer` for this program. Its waiting methods must be awaited.
+        """Create a `Consumer` for this program. Use `await` with any method that can block.
 
-        `help(mk.Consumer)` lists the configs.
+        See `help(mk.Consumer)` for the configs.
         """
         if TYPE_CHECKING:
             config_keywords.consumer(**configs)
         return self._client(AsyncConsumer, "consumer", given, configs)
 
     def admin(self, given: Servers | None = None, /, **configs: Any) -> AsyncAdmin:
-        """An `Admin` for this program. Its methods must be awaited.
+        """Create an `Admin` client for this program. Use `await` with all its methods.
 
-        `help(mk.Admin)` lists the configs.
+        See `help(mk.Admin)` for the configs.
         """
         if TYPE_CHECKING:
             config_keywords.admin(**configs)
         return self._client(AsyncAdmin, "admin", given, configs)
 
     def configure(self, configs: Mapping[str, Any]) -> None:
-        """Set defaults, such as a password, for the clients and children that are created later."""
+        """Set default configs, such as a password, for clients and child programs created later."""
         merged = given_configs(self._servers, {}), as_override(configs)
         self._servers = {k.replace("_", "."): v for each in merged for k, v in each.items()}
 
     @property
     def now_ms(self) -> float:
-        """The time, on the clock of record timestamps."""
+        """The current time in milliseconds, on the clock that is used for record timestamps."""
         return self._runner.now_ms()
 
     @property
     def alive(self) -> bool:
-        """False once the simulator has killed the process. Only other code can see that."""
+        """False once the simulator has killed this process.
+
+        A killed program stops running, so only code outside the program can see False.
+        """
         return hasattr(self, "_runner")
 
     def sleep(self, ms: float) -> Awaitable[None]:
-        """Wait for `ms` milliseconds. The clients keep working meanwhile."""
+        """Sleep for `ms` milliseconds. The program's clients keep running in the background."""
 
         async def sleep() -> None:
             await self._runner.wait(None, never, max(0, milliseconds(ms, "ms")))
@@ -148,16 +155,17 @@ class App:
         return self.call(partial(sleep))
 
     def blocking(self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
-        """Call a function that blocks, such as a query, and return its result.
+        """Call a blocking function, such as a database query, and return its result.
 
-        On sockets it runs in a thread. In the simulator it takes no virtual time.
+        On real sockets, `work(*arguments)` runs in a thread. In the simulator, it takes no virtual
+        time.
         """
         return self.call(partial(self._runner.blocking, partial(work, *arguments)))
 
     async def until(self, condition: Callable[[], object], timeout_ms: float = inf) -> bool:
-        """Wait until `condition()` is true. Returns False after the timeout.
+        """Wait until `condition()` is true. Return True if it is, or False on a timeout.
 
-        It checks after 1 ms, and then less and less often, but at least every 100 ms.
+        The condition is polled at intervals that grow from 1 ms to 100 ms.
         """
         deadline, pause_ms = self.now_ms + plain(timeout_ms), 1.0
         while not condition():
@@ -168,12 +176,15 @@ class App:
         return True
 
     def spawn(self, program: Program[Any]) -> Child:
-        """Run another program in this process. It is cancelled when this one ends.
+        """Start another program in this process, and return a `Child` handle for it.
 
-        The child has its own `app` and clients, and takes turns with its parent at each `await`.
-        `child.cancel()` raises an exception where it waits. Wait for its end with `await
-        app.until(lambda: not child.alive)`, and then read `child.result` or `child.error`. Its
-        exception is not logged, and does not end the parent.
+        The child gets its own `app` and clients. It runs concurrently with its parent, switching at
+        each `await`, and is cancelled when the parent ends. To cancel it earlier, call
+        `child.cancel()`, which raises an exception at the child's current `await`.
+
+        To wait for the child, use `await app.until(lambda: not child.alive)`, and then read
+        `child.result` or `child.error`. An exception in the child is not logged, and does not stop
+        the parent.
         """
         name_of(program)
         app = App(self._runner, self._servers, self.name, self.random)
@@ -206,7 +217,7 @@ class App:
 
     # --- for the clients and the runners ---
     def call(self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
-        """Wrap a call of a waiting method, in order to notice a missing `await`."""
+        """Wrap a call that must be awaited, to detect a missing `await`. For internal use."""
         self._raise_mistake()
         return _Call(self, start)
 
@@ -218,8 +229,8 @@ class App:
     async def run(self, program: Program[T]) -> T:
         """Run the program, and then close its clients.
 
-        After an exception, a consumer neither commits nor calls a listener, because the program
-        may not have finished with its records.
+        If the program raises an exception, its consumers close without committing or calling
+        rebalance callbacks, because it may not have finished processing its records.
         """
         try:
             started = program(self)
@@ -272,7 +283,10 @@ class _Naming:
 
 
 class Child:
-    """A program from `App.spawn`. Afterwards, its parent should check `result` or `error`."""
+    """A handle for a program started with `App.spawn`.
+
+    Once `alive` is False, the parent should check `result` or `error`.
+    """
 
     def __init__(self, app: App, program: Program[Any]) -> None:
         self.alive = True
@@ -284,12 +298,15 @@ class Child:
 
     @property
     def error(self) -> Exception | None:
-        """The exception that has ended the child, if any."""
+        """The exception that ended the child, or None."""
         self._is_checked = not self.alive
         return self._error
 
     def cancel(self) -> None:
-        """Raise an exception where the child waits, so that its `finally` blocks run."""
+        """Cancel the child by raising an exception at its current `await`.
+
+        The child's `finally` blocks still run.
+        """
         cancel, self._cancel = self._cancel, None
         if cancel is not None:
             cancel()
@@ -330,7 +347,7 @@ class AsyncioProgram:
 
 
 def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
-    """Make a program of `async def main(bootstrap_servers)`, which uses asyncio and aiokafka.
+    """Turn `async def main(bootstrap_servers)`, written for asyncio and aiokafka, into a program.
 
         import asyncio
 
@@ -342,13 +359,18 @@ def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
         sim.process(mk.asyncio_program(main))
         sim.run(61_000)
 
-    In the simulator, it gets a simulated event loop, clock and network (docs/test-your-service.md).
-    It has these limits there, which a script from `mk.script` does not have:
+    Run the result with `sim.process` or `mk.run`. In the simulator, `main` gets a simulated event
+    loop, clock and network (see docs/test-your-service.md).
 
-    - It is never killed inside `time.sleep` or an executor's job, so a search misses a commit that
-      comes before such work ends. FastStream can commit in that way if a handler is not `async`.
-    - It cannot start a thread, so aiosqlite and kafka-python do not run. Neither does uvloop.
-    - A search sends it no SIGTERM, and gives it three partitions only in one run without faults.
+    Compared with `mk.script`, it has the following limits in the simulator. Two of them affect
+    `search`, which injects faults to find bugs.
+
+    - It is never killed during `time.sleep` or an executor job. A search therefore misses bugs in
+      which offsets are committed before such work finishes. FastStream can commit early in this way
+      if a handler is not `async`.
+    - It cannot start threads, so aiosqlite and kafka-python do not work. Neither does uvloop.
+    - A search never sends it SIGTERM, and tests it on a topic with three partitions in only one
+      run, which has no faults.
     """
     return AsyncioProgram(main)
 
@@ -434,22 +456,22 @@ class _Client(Awaited, Facade):
 
 
 class AsyncProducer(_Client, Producer):
-    """A program's `Producer`. Await `send`, `flush`, a future's `result`, and so on."""
+    """A `Producer` in a program. Use `await` with `send`, `flush`, `future.result` and so on."""
 
     @waits
     async def send(self, *arguments: Any, **keywords: Any) -> Any:  # type: ignore[override]
-        """Add a record to a batch, and return a future for its outcome (`Producer.send`)."""
+        """Queue a record for sending, and return a future for its result. See `Producer.send`."""
         return await self._outcome(Producer.send(self, *arguments, **keywords))
 
     send_or_wait: Callable[..., Any] = Producer.send
-    """`send` for busy loops, where an `await` for each record would be slow. It returns the
-    `DeliveryFuture` itself, or if the record has to wait, an awaitable for it."""
+    """A variant of `send` for tight loops, where awaiting every record would be slow. Returns the
+    `DeliveryFuture` directly, or an awaitable for it if the call would block."""
 
     @waits
     async def flush(self, timeout_ms: float | None = None) -> None:
-        """Like `Producer.flush`, but raises the first error of a record since the last flush.
+        """Flush like `Producer.flush`, but raise the first delivery error since the last flush.
 
-        A program that commits after `flush` therefore never commits past a lost record.
+        A program that commits its offsets after `flush` therefore never commits past a lost record.
         """
         await self._flush(timeout_ms)
         error, self._node.failure = self._node.failure, None
@@ -459,16 +481,19 @@ class AsyncProducer(_Client, Producer):
             raise error
 
     def send_only_while(self, condition: Callable[[], bool]) -> None:
-        """Check `condition` before each request. Once it is false, all records fail.
+        """Check `condition()` before each request, and fail all records once it is false.
 
-        A program with a lease needs this, because after a pause its producer may run before it.
-        From now on, closing a new connection also discards the requests that TCP has not sent.
+        Use this in a program that holds a lease. After a process pause, the producer may resume
+        before the program can notice that the lease has expired.
+
+        For connections opened after this call, closing the connection also discards any requests
+        that TCP has not sent yet.
         """
         self._node.resets_connections = self.config.acks != 0
         self._node.may_send = condition
 
     def begin_transaction(self) -> None:
-        """Like `Producer.begin_transaction`. It never waits, so it needs no `await`."""
+        """Begin a transaction. This never blocks, so call it without `await`."""
         if self._app is not None:
             self._app._raise_mistake()  # or a missing `await` looks like a missing call
         super().begin_transaction()
@@ -485,11 +510,17 @@ class AsyncProducer(_Client, Producer):
 
 
 class AsyncConsumer(_Client, Consumer):
-    """A program's `Consumer`. Await `poll`, `commit`, and so on. Listeners may be `async def`."""
+    """A `Consumer` in a program. Use `await` with `poll`, `commit` and so on.
+
+    Rebalance callbacks can be `async def` functions.
+    """
 
     @waits
     async def poll(self, timeout_ms: float = 0) -> list[ConsumerRecord]:  # type: ignore[override]
-        """Like `Consumer.poll`. Without records it waits at least 1 ms, so that time passes."""
+        """Return the next records, like `Consumer.poll`.
+
+        If there are none, this waits at least 1 ms, so that time advances in a polling loop.
+        """
         return self._take(await self._poll(max(1, milliseconds(timeout_ms))))
 
     def __iter__(self) -> NoReturn:
@@ -503,4 +534,4 @@ class AsyncConsumer(_Client, Consumer):
 
 
 class AsyncAdmin(_Client, Admin):
-    """A program's `Admin`. Await all its methods."""
+    """An `Admin` client in a program. Use `await` with all its methods."""

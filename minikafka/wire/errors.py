@@ -30,20 +30,20 @@ _REFRESH = 2  # a RefreshRetriableException: retriable, with fresh metadata or c
 
 
 class ErrorCode(IntEnum):
-    """An error number with its name. `int(code)` is what goes on the wire.
+    """A Kafka protocol error code. `int(code)` is the number that is sent on the wire.
 
         int(mk.ErrorCode.NOT_LEADER_OR_FOLLOWER)  # 6
         mk.ErrorCode.of(3).name  # 'UNKNOWN_TOPIC_OR_PARTITION'
 
-    A `KafkaError` has one as its `code`.
+    Every `KafkaError` has an `ErrorCode` in its `code` attribute.
     """
 
     description: str
     """What went wrong, in one sentence."""
     retriable: bool
-    """The same request may succeed later."""
+    """True if the same request may succeed when it is retried."""
     refresh: bool
-    """A retry can succeed only after the client has looked up the leader or coordinator again."""
+    """True if the client must look up the leader or coordinator again before it retries."""
 
     # The defaults exist only for the type checker: `ErrorCode(6)` looks up a member.
     def __new__(cls, code: int, description: str = "", retry: int = 0) -> ErrorCode:
@@ -56,7 +56,7 @@ class ErrorCode(IntEnum):
 
     @classmethod
     def of(cls, code: int) -> ErrorCode:
-        """The member for a wire error code, or UNKNOWN_SERVER_ERROR if it is not recognised."""
+        """Return the `ErrorCode` for a number, or `UNKNOWN_SERVER_ERROR` for an unknown number."""
         try:
             return cls(code)
         except ValueError:
@@ -212,7 +212,7 @@ def cut(text: str) -> str:
 
 
 class KafkaError(Exception):
-    """A rejected request: an error code, and the specific reason.
+    """Raised when a Kafka operation fails. `code` is the `ErrorCode`, and `message` the reason.
 
         with mk.Admin("127.0.0.1:9092") as admin:
             try:
@@ -220,11 +220,12 @@ class KafkaError(Exception):
             except mk.KafkaError as error:
                 print(error.code.name, error.retriable)
 
-    Machines raise it; handlers turn it into the `error_code` (and `error_message`) of a response;
-    clients raise it again on the other side.
+    Inside the broker, request handlers convert this exception to the `error_code` and
+    `error_message` of a response. The client then raises it again.
 
-    The reason may quote a client's input, so it is truncated to LONGEST_MESSAGE characters. A
-    string on the wire is at most 32,767 bytes, and an error must always fit into a response.
+    The message may quote a client's input, so it is truncated to 1,000 characters
+    (`LONGEST_MESSAGE`). This ensures that it fits in a response, where a string is limited to
+    32,767 bytes.
     """
 
     def __init__(self, code: ErrorCode | int, why: str | None = None) -> None:
@@ -234,7 +235,7 @@ class KafkaError(Exception):
 
     @property
     def retriable(self) -> bool:
-        """The same request may succeed later."""
+        """True if the same request may succeed when it is retried."""
         return self.code.retriable
 
     def __reduce__(self) -> tuple[type[KafkaError], tuple[int, str]]:
@@ -242,9 +243,9 @@ class KafkaError(Exception):
 
 
 class AuthenticationError(KafkaError):
-    """A login has failed, and another attempt with the same configs would fail too.
+    """Raised when authentication fails. Retrying with the same configs would fail again.
 
-    The protocol has no code for a problem with TLS, so that one is INVALID_CONFIG.
+    The protocol has no error code for TLS failures, so they are reported as `INVALID_CONFIG`.
     """
 
 

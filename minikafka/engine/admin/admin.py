@@ -175,15 +175,15 @@ _ENTITY = "{'client-id': 'reports'}"
 
 @lists_configs(AdminConfig)
 class Admin(TransactionCalls, SecurityCalls):
-    """Manages a cluster: its topics, configs, groups, ACLs, quotas and transactions.
+    """A Kafka admin client, for topics, configs, groups, ACLs, quotas and transactions.
 
         with mk.Admin("127.0.0.1:9092") as admin:
             admin.create_topics([mk.NewTopic("payments", partitions=3)])
 
-    `configs` use Kafka's names in snake case.
+    Pass Kafka's admin configs as keyword arguments in snake case.
 
-    Every method raises KafkaError with the broker's reason, or with REQUEST_TIMED_OUT after
-    default.api.timeout.ms.
+    If a broker rejects a request, the method raises `KafkaError` with the broker's error code and
+    message. If a call takes longer than `default.api.timeout.ms`, the code is `REQUEST_TIMED_OUT`.
     """
 
     def __init__(
@@ -204,7 +204,10 @@ class Admin(TransactionCalls, SecurityCalls):
     async def create_topics(
         self, topics: Iterable[NewTopic] | NewTopic, *, validate_only: bool = False
     ) -> dict[str, CreatedTopic]:
-        """Create topics. With `validate_only`, only validate the request."""
+        """Create topics, and return a `CreatedTopic` for each, keyed by name.
+
+        With `validate_only=True`, the broker checks the request but creates nothing.
+        """
 
         def request(chosen: list[CreatableTopic]) -> CreateTopicsRequest:
             return CreateTopicsRequest(chosen, self._broker_timeout_ms, validate_only)
@@ -233,7 +236,7 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def list_topics(self, *, internal: bool = False) -> dict[str, TopicListing]:
-        """List all topics. `internal` includes Kafka's internal topics."""
+        """Return all topics, keyed by name. Pass `internal=True` to include internal topics."""
         found = await self._call(ANY_BROKER, MetadataRequest(topics=None), answers.described)
         return {
             name: TopicListing(name, topic.topic_id, topic.is_internal)
@@ -255,9 +258,11 @@ class Admin(TransactionCalls, SecurityCalls):
     async def create_partitions(
         self, counts: Mapping[str, int], *, validate_only: bool = False
     ) -> None:
-        """Increase the partition counts of topics. A count can never decrease.
+        """Add partitions to existing topics.
 
-        A key may then map to a different partition, because the mapping depends on the count.
+        `counts` maps each topic name to its new total number of partitions, which can never
+        decrease. Afterwards, a key may map to a different partition than before, because the
+        mapping depends on the partition count.
         """
 
         def request(chosen: list[CreatePartitionsTopic]) -> CreatePartitionsRequest:
@@ -276,7 +281,11 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def delete_records(self, offsets: Mapping[Partition, int]) -> dict[TopicPartition, int]:
-        """Delete the records before these offsets (-1: all). Returns the new start offsets."""
+        """Delete the records before the given offset in each partition.
+
+        An offset of -1 deletes all records up to the high watermark. Returns the new log start
+        offset of each partition.
+        """
         mapping("offsets", offsets, "{('my-topic', 0): 40}")
         wanted = {TopicPartition.of(tp): offset for tp, offset in offsets.items()}
         for tp, offset in wanted.items():
@@ -296,7 +305,7 @@ class Admin(TransactionCalls, SecurityCalls):
     # --- groups ----------------------------------------------------------------------------
     @waits
     async def list_consumer_groups(self) -> dict[str, GroupListing]:
-        """List all consumer groups, including those that have only committed offsets."""
+        """List all consumer groups, including those with committed offsets but no members."""
         brokers = (await self._outcome(self.describe_cluster())).brokers
         found = await self._call_all(
             [(id, ListGroupsRequest(), groups.listed, ()) for id in brokers]
@@ -330,7 +339,7 @@ class Admin(TransactionCalls, SecurityCalls):
     async def list_consumer_group_offsets(
         self, group_id: str
     ) -> dict[TopicPartition, OffsetAndMetadata]:
-        """Return a group's committed offsets. The result is empty if there is no such group."""
+        """Return a group's committed offsets, or an empty dict if the group does not exist."""
         group = checked_group_id(group_id)
         body = OffsetFetchRequest(group_id=group, topics=None)
         read = partial(groups.committed, group)
@@ -340,9 +349,10 @@ class Admin(TransactionCalls, SecurityCalls):
     async def alter_consumer_group_offsets(
         self, group_id: str, offsets: Mapping[Partition, int | OffsetAndMetadata]
     ) -> None:
-        """Set a group's committed offsets. The group must be empty, and need not exist yet.
+        """Set a group's committed offsets.
 
-        If some partitions fail, the others are still updated.
+        The group must have no members, and does not have to exist yet. The call is not atomic: if
+        some partitions fail, the others are still updated.
         """
         group = checked_group_id(group_id)
         wanted = checked_offsets(offsets)
@@ -367,7 +377,10 @@ class Admin(TransactionCalls, SecurityCalls):
     async def delete_consumer_group_offsets(
         self, group_id: str, partitions: Iterable[tuple[str, int]]
     ) -> None:
-        """Delete committed offsets. The group must not be subscribed to their topics."""
+        """Delete a group's committed offsets for the given partitions.
+
+        The group must not be subscribed to the topics of these partitions.
+        """
         group = checked_group_id(group_id)
         wanted = dict.fromkeys(TopicPartition.several(partitions))
         topics = [
@@ -379,7 +392,7 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def delete_consumer_groups(self, group_ids: Iterable[str]) -> None:
-        """Delete groups that have no members, along with their offsets."""
+        """Delete consumer groups and their committed offsets. The groups must have no members."""
         await self._call_all(
             (Group(id), DeleteGroupsRequest([id]), groups.deleted, ())
             for id in checked_group_ids(group_ids)
@@ -388,7 +401,11 @@ class Admin(TransactionCalls, SecurityCalls):
     # --- the cluster -----------------------------------------------------------------------
     @waits
     async def describe_cluster(self, *, include_fenced: bool = False) -> ClusterDescription:
-        """Return the cluster's id, controller and brokers. Kafka 3 ignores `include_fenced`."""
+        """Return the cluster's id, controller and brokers.
+
+        Pass `include_fenced=True` to include fenced brokers. Kafka 3 ignores this option. To find
+        the active controller, use `describe_quorum`.
+        """
         body = DescribeClusterRequest(include_fenced_brokers=include_fenced)
         return await self._call(ANY_BROKER, body, answers.cluster)
 
@@ -402,9 +419,10 @@ class Admin(TransactionCalls, SecurityCalls):
     async def add_raft_voter(
         self, node_id: int, directory_id: str, listeners: Iterable[str]
     ) -> None:
-        """Make a running controller a voter. This needs level 1 of the feature `kraft.version`.
+        """Add a running controller to the quorum as a voter.
 
-        `describe_quorum` shows its `directory_id`. A listener looks like "CONTROLLER://host:9093".
+        `describe_quorum` shows the controller's `directory_id`. Each listener has the form
+        `"CONTROLLER://host:9093"`. Requires the feature `kraft.version` at level 1.
         """
         body = messages.add_raft_voter.AddRaftVoterRequest(
             cluster_id=None,
@@ -417,7 +435,10 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def remove_raft_voter(self, node_id: int, directory_id: str) -> None:
-        """Make a voter an observer. This needs level 1 of the feature `kraft.version`."""
+        """Remove a voter from the quorum, which makes it an observer.
+
+        Requires the feature `kraft.version` at level 1.
+        """
         body = messages.remove_raft_voter.RemoveRaftVoterRequest(
             None, whole_number("node_id", node_id, INT32_MAX), directory_uuid(directory_id)
         )
@@ -425,20 +446,23 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def unregister_broker(self, broker_id: int) -> None:
-        """Remove a broker that is gone for good. Its replicas are not moved to other brokers."""
+        """Unregister a broker that was shut down permanently.
+
+        This does not move its replicas to other brokers.
+        """
         request = messages.unregister_broker.UnregisterBrokerRequest
         body = request(whole_number("broker_id", broker_id, INT32_MAX))
         await self._call(CONTROLLER, body, partial(quorum.succeeded, f"broker {broker_id}"))
 
     @waits
     async def describe_features(self) -> dict[str, int]:
-        """Return the level of each feature, such as {"kraft.version": 1}. Level 0 means off."""
+        """Return each feature's level, such as `{"kraft.version": 1}`. Level 0 means disabled."""
         body = messages.api_versions.ApiVersionsRequest("minikafka", __version__)
         return await self._call(ANY_BROKER, body, quorum.features)
 
     @waits
     async def update_features(self, levels: Mapping[str, int], *, downgrade: bool = False) -> None:
-        """Raise these features to new levels or, with `downgrade`, lower them."""
+        """Upgrade features to the given levels. To lower a level, pass `downgrade=True`."""
         api, updates = messages.update_features, []
         for name, level in mapping("levels", levels, "{'kraft.version': 1}").items():
             if not isinstance(name, str):
@@ -453,10 +477,13 @@ class Admin(TransactionCalls, SecurityCalls):
     async def elect_leaders(
         self, partitions: Iterable[Partition] | None = None, *, unclean: bool = False
     ) -> list[TopicPartition]:
-        """Elect each partition's first replica as leader. Returns the partitions that changed.
+        """Run a leader election for the given partitions (default: all partitions).
 
-        With `unclean`, a leaderless partition may elect an out-of-sync replica, which can lose
-        records. Without `partitions`, the call applies to all partitions.
+        By default, this elects each partition's preferred leader, which is its first replica. With
+        `unclean=True`, a partition that has no leader can elect an out-of-sync replica, which may
+        lose records.
+
+        Returns the partitions whose leader changed.
         """
         chosen = None
         if partitions is not None:
@@ -467,9 +494,11 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def reassign_partitions(self, replicas: Mapping[Partition, Sequence[int] | None]) -> None:
-        """Start moving partitions to these brokers. The first one is the preferred leader.
+        """Start moving partitions to other brokers.
 
-        None cancels a move. `list_reassignments` lists a partition until its move is complete.
+        `replicas` maps each partition to its new list of broker ids, with the preferred leader
+        first. Pass None instead of a list to cancel a reassignment. A partition appears in
+        `list_reassignments` until its reassignment is complete.
         """
         topics = []
         for tp, wanted in mapping("replicas", replicas, "{('my-topic', 0): [2, 3]}").items():
@@ -484,7 +513,7 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def list_reassignments(self) -> dict[TopicPartition, Reassignment]:
-        """List the partitions that are being moved."""
+        """Return the partition reassignments that are in progress."""
         body = ListPartitionReassignmentsRequest(topics=None)
         return await self._call(CONTROLLER, body, quorum.reassignments)
 
@@ -514,11 +543,17 @@ class Admin(TransactionCalls, SecurityCalls):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Change the configs for these resources. None resets a config to its default.
+        """Change the configs of topics, groups, brokers or loggers.
 
-        A resource is ("topic", name), ("group", id), ("broker", id), or ("broker", "") for all
-        brokers. The configs of ("logger", broker id) are loggers, and their values are levels such
-        as "DEBUG". The changes to each resource are atomic.
+        `changes` maps each resource to a dict of config names and values. A value of None resets
+        the config to its default. The changes to each resource are atomic. A resource is one of:
+
+        - `("topic", name)`: a topic.
+        - `("group", group_id)`: a group.
+        - `("broker", broker_id)`: one broker.
+        - `("broker", "")`: the defaults for all brokers.
+        - `("logger", broker_id)`: a broker's log levels. The config names are logger names, and the
+          values are levels such as `"DEBUG"`.
         """
         calls = []
         for given, configs in mapping("changes", changes, _CHANGES).items():
@@ -541,9 +576,10 @@ class Admin(TransactionCalls, SecurityCalls):
     async def describe_configs(
         self, resources: Iterable[tuple[str, str]]
     ) -> dict[ConfigResource, dict[str, ConfigEntry]]:
-        """Return the configs of resources such as ("topic", "t") or ("broker", "1"), by name.
+        """Return the configs of resources such as `("topic", "orders")` or `("broker", "1")`.
 
-        The configs of ("logger", "1") are the log levels of broker 1.
+        The result maps each resource to a dict of `ConfigEntry` objects, keyed by config name. Use
+        `("logger", "1")` to get the log levels of broker 1.
         """
         chosen = [config_resource(given) for given in pairs("resources", resources)]
         calls = [
@@ -561,12 +597,15 @@ class Admin(TransactionCalls, SecurityCalls):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Set these quotas atomically. A value of None removes a quota.
+        """Set or remove quotas for a client id, a user or an IP address, atomically.
 
-        `entity` can be {"client-id": "reports"}, {"user": "alice"}, both, or {"ip": "10.0.0.1"}.
-        The name None sets the default for all entities of that type. Quotas have their Kafka names:
-        producer_byte_rate, consumer_byte_rate (bytes per second, on each broker),
-        controller_mutation_rate (partitions created and deleted per second), …
+        `entity` is `{"client-id": "reports"}`, `{"user": "alice"}`, a dict with both of these keys,
+        or `{"ip": "10.0.0.1"}`. Use None as the name to set the default for all entities of that
+        type.
+
+        `quotas` maps Kafka's quota names to values, and a value of None removes the quota. For
+        example, `producer_byte_rate` and `consumer_byte_rate` limit the bytes per second on each
+        broker, and `controller_mutation_rate` limits the partitions created and deleted per second.
         """
         mapping("entity", entity, _ENTITY)
         entities = [EntityData(*quota_entity(kind, name)) for kind, name in entity.items()]
@@ -579,7 +618,7 @@ class Admin(TransactionCalls, SecurityCalls):
 
     @waits
     async def describe_quotas(self, entity: Mapping[str, str | None] = {}) -> list[Quotas]:
-        """Return the quotas for all matching entities (default: all quotas)."""
+        """Return the quotas of all entities that match `entity`. By default, return all quotas."""
         components = [
             ComponentData(kind, DEFAULT_NAME if name is None else THIS_NAME, name)
             for kind, name in starmap(quota_entity, mapping("entity", entity, _ENTITY).items())

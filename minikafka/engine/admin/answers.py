@@ -39,6 +39,8 @@ class CreatedTopic:
 
 @dataclass(frozen=True, slots=True)
 class TopicListing:
+    """A topic's name and id, from `Admin.list_topics`."""
+
     name: str
     topic_id: str
     is_internal: bool
@@ -46,7 +48,7 @@ class TopicListing:
 
 @dataclass(frozen=True, slots=True)
 class PartitionDescription:
-    """`leader` is -1 if the partition has no leader."""
+    """A partition's leader and replicas. `leader` is -1 if the partition has no leader."""
 
     partition: int
     leader: int
@@ -58,6 +60,8 @@ class PartitionDescription:
 
 @dataclass(frozen=True, slots=True)
 class TopicDescription:
+    """A topic and its partitions, from `Admin.describe_topics`."""
+
     name: str
     topic_id: str
     is_internal: bool
@@ -87,7 +91,7 @@ class ConfigResource(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ConfigEntry:
-    """One config. `value` is None if it is not set or is sensitive."""
+    """A config's value and where it was set. `value` is None if it is unset or sensitive."""
 
     name: str
     value: str | None
@@ -100,7 +104,14 @@ class ConfigEntry:
 
 @dataclass(frozen=True, slots=True)
 class ClusterDescription:
-    """`brokers` maps each broker id to "host:port". `racks` has the brokers that name one."""
+    """A cluster's id, controller and brokers, from `Admin.describe_cluster`.
+
+    `brokers` maps each broker id to its `"host:port"`. `racks` maps broker ids to racks, and omits
+    brokers that have no rack.
+
+    `controller` is not necessarily the active controller: a minikafka broker reports its own id.
+    Use `Admin.describe_quorum` to find the active controller.
+    """
 
     cluster_id: str
     controller: int
@@ -109,9 +120,11 @@ class ClusterDescription:
 
 
 class Quotas(NamedTuple):
-    """The quotas for one entity: {"client-id": "reports"}, {"producer_byte_rate": 1000.0}.
+    """The quotas of one entity, from `Admin.describe_quotas`.
 
-    The name None stands for the default for that entity type.
+    For example, `entity` is `{"client-id": "reports"}` and `quotas` is
+    `{"producer_byte_rate": 1000.0}`. A name of None in `entity` means the default for that entity
+    type.
     """
 
     entity: Mapping[str, str | None]
@@ -120,7 +133,11 @@ class Quotas(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LogDirDescription:
-    """A broker's log directory. Volume sizes are -1 if the broker omits them."""
+    """A broker's log directory, with the size of each partition in it.
+
+    `total_bytes` and `usable_bytes` describe the volume, and are -1 if the broker does not report
+    them.
+    """
 
     broker: int
     path: str

@@ -37,14 +37,22 @@ RESOURCE_TYPES = {"topic": 2, "broker": 4, "logger": 8, "group": 32}
 
 @dataclass(frozen=True, slots=True, init=False)
 class NewTopic:
-    """A topic to create. The partition and replica counts default to the broker's settings.
+    """A topic to create with `Admin.create_topics`.
 
         mk.NewTopic("orders", partitions=3, configs={"retention.ms": 60_000})
 
-    Instead of these counts, `replicas` can list each partition's brokers: [[1, 2], [2, 3]].
-    `num_partitions`, `topic_configs` and `config` are aliases that other clients use.
+    - `name`: the name of the topic.
+    - `partitions`: the number of partitions. Defaults to the broker's `num.partitions`.
+    - `replication_factor`: the number of replicas of each partition. Defaults to the broker's
+      `default.replication.factor`.
+    - `configs`: topic configs. Use Kafka's dotted names, because they are sent to the broker
+      unchanged.
+    - `replicas`: the broker ids for each partition, such as `[[1, 2], [2, 3]]`. Use this instead of
+      `partitions` and `replication_factor`.
 
-    The names in `configs` have dots, because they are sent to the broker as they are.
+    For compatibility with other clients, `num_partitions` is an alias for `partitions`, and
+    `topic_configs` and `config` are aliases for `configs`.
+
     All topic configs: help("minikafka.engine.log.config.LogConfig.TABLE")
     """
 

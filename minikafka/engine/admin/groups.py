@@ -46,7 +46,10 @@ MEMBER_TYPES = {0: "classic", 1: "consumer"}
 
 @dataclass(frozen=True, slots=True)
 class GroupListing:
-    """A group of consumers. `state` and `type` are "" if the broker is too old to report them."""
+    """A consumer group, from `Admin.list_consumer_groups`.
+
+    `state` and `type` are empty if the broker is too old to report them.
+    """
 
     group_id: str
     type: str
@@ -55,11 +58,11 @@ class GroupListing:
 
 @dataclass(frozen=True, slots=True)
 class MemberDescription:
-    """A member and the partitions that it reads.
+    """A group member and its assigned partitions.
 
-    Only members of a consumer group have a `target_assignment` and a `member_epoch`. During an
-    upgrade, some members still have the `protocol` "classic". That field is "" if the broker is too
-    old.
+    `target_assignment` and `member_epoch` are None unless the group's type is `"consumer"`
+    (KIP-848). While a group is being upgraded to that type, some members still have the `protocol`
+    `"classic"`. `protocol` is empty if the broker is too old to report it.
     """
 
     member_id: str
@@ -74,7 +77,10 @@ class MemberDescription:
 
 @dataclass(frozen=True, slots=True)
 class ConsumerGroupDescription:
-    """A group with its members. `type` is "classic" or "consumer"; only the latter has epochs."""
+    """A consumer group and its members, from `Admin.describe_consumer_groups`.
+
+    `type` is `"classic"` or `"consumer"`. The two epochs are None for a classic group.
+    """
 
     group_id: str
     type: str

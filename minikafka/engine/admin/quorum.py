@@ -36,7 +36,7 @@ class QuorumReplica:
 
 @dataclass(frozen=True, slots=True)
 class QuorumDescription:
-    """`leader` is the active controller."""
+    """The state of the metadata quorum. `leader` is the id of the active controller."""
 
     leader: int
     leader_epoch: int
@@ -46,7 +46,7 @@ class QuorumDescription:
 
 @dataclass(frozen=True, slots=True)
 class Reassignment:
-    """A partition that is moving to other brokers. `replicas` includes both old and new."""
+    """A partition reassignment in progress. `replicas` includes both the old and new replicas."""
 
     replicas: tuple[int, ...]
     adding: tuple[int, ...]

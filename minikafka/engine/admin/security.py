@@ -69,13 +69,21 @@ TERMS: dict[str, type[IntEnum]] = {
 
 @dataclass(frozen=True, slots=True, order=True)
 class Acl:
-    """Allows or denies one operation on a resource.
+    """An access control entry, which allows or denies a principal one operation on a resource.
 
         mk.Acl("User:alice", "read", "topic", "orders")
 
-    The words are those of security/acls.py, in any case. The name "*" stands for all resources of
-    the type, and "User:*" for all users. With `pattern="prefixed"`, the ACL covers all names that
-    begin with `name`. The cluster needs no name.
+    - `principal`: a user such as `"User:alice"`, or `"User:*"` for all users.
+    - `operation`: a Kafka operation, such as `"read"`, `"write"` or `"describe_configs"`.
+    - `resource_type`: a Kafka resource type, such as `"topic"`, `"group"` or `"cluster"`.
+    - `name`: the name of the resource, or `"*"` for all resources of that type. Omit it for the
+      cluster.
+    - `pattern`: `"literal"`, or `"prefixed"` to cover all names that start with `name`.
+    - `permission`: `"allow"` or `"deny"`.
+    - `host`: the client's address, or `"*"` for any.
+
+    `operation`, `resource_type`, `pattern` and `permission` are case-insensitive. Their values are
+    listed in engine/security/acls.py.
     """
 
     principal: str
@@ -98,7 +106,7 @@ class SecurityCalls(Calls):
 
     @waits
     async def create_acls(self, acls: Iterable[Acl] | Acl) -> None:
-        """Add ACLs. It is not an error if one exists already."""
+        """Create ACLs. Creating an ACL that already exists is not an error."""
         api = messages.create_acls
         body = api.CreateAclsRequest([api.AclCreation(*_fields(acl)) for acl in _checked(acls)])
         await self._call(CONTROLLER, body, lambda response: _all(response.results))
@@ -114,9 +122,10 @@ class SecurityCalls(Calls):
         permission: str = "any",
         host: str | None = None,
     ) -> list[Acl]:
-        """Return the ACLs that have all the given values, sorted.
+        """Return a sorted list of the ACLs that match all the given filters.
 
-        With `pattern="match"`, the result also has the prefixes and wildcards that cover `name`.
+        The filters are the fields of `Acl`. With `pattern="match"`, the result also includes the
+        prefixed and wildcard ACLs that apply to `name`.
         """
         wanted: Any = principal, operation, resource_type, name, pattern, permission, host
         body = messages.describe_acls.DescribeAclsRequest(*_fields(Acl(*wanted)))
@@ -124,7 +133,10 @@ class SecurityCalls(Calls):
 
     @waits
     async def delete_acls(self, acls: Iterable[Acl] | Acl) -> list[Acl]:
-        """Delete exactly these ACLs. Returns those that existed, sorted."""
+        """Delete the given ACLs, and return a sorted list of those that existed.
+
+        Each ACL must match exactly. It is not treated as a filter.
+        """
         api = messages.delete_acls
         filters = [api.DeleteAclsFilter(*_fields(acl)) for acl in _checked(acls)]
         return await self._call(CONTROLLER, api.DeleteAclsRequest(filters), _deleted)
@@ -137,9 +149,10 @@ class SecurityCalls(Calls):
         mechanism: str = "SCRAM-SHA-256",
         iterations: int = MIN_ITERATIONS,
     ) -> None:
-        """Set each user's password for one mechanism. None removes it.
+        """Set or delete users' SCRAM passwords for one mechanism.
 
-        Connections that have already logged in stay open.
+        `passwords` maps each user name to a password, or to None to delete the credential.
+        Connections that are already authenticated stay open.
         """
         if not isinstance(passwords, Mapping):  # the error must not show the argument
             raise TypeError("passwords must be a dict such as {'alice': 'her password'}")
@@ -166,9 +179,10 @@ class SecurityCalls(Calls):
     async def describe_user_scram_credentials(
         self, users: Iterable[str] | None = None
     ) -> dict[str, dict[str, int]]:
-        """Return the iterations by user and mechanism: {"alice": {"SCRAM-SHA-256": 4096}}.
+        """Return the SCRAM mechanisms and iteration counts of the given users (default: all users).
 
-        Without `users`, all are listed. An unknown user raises RESOURCE_NOT_FOUND.
+        The result looks like `{"alice": {"SCRAM-SHA-256": 4096}}`. An unknown user raises
+        `KafkaError` with the code `RESOURCE_NOT_FOUND`.
         """
 
         def read(

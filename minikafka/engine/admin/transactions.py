@@ -38,13 +38,18 @@ if TYPE_CHECKING:
 
 
 class TransactionListing(NamedTuple):
+    """A transactional id with its state and producer id, from `Admin.list_transactions`."""
+
     transactional_id: str
     state: str
     producer_id: int
 
 
 class TransactionDescription(NamedTuple):
-    """`start_time_ms` is None until the producer has begun a transaction."""
+    """The state of a transactional id, from `Admin.describe_transactions`.
+
+    `start_time_ms` is None until the producer begins a transaction.
+    """
 
     transactional_id: str
     state: str
@@ -56,7 +61,10 @@ class TransactionDescription(NamedTuple):
 
 
 class ProducerState(NamedTuple):
-    """A producer as a leader knows it. `start_offset` is that of its open transaction, or None."""
+    """A partition leader's state for one producer, from `Admin.describe_producers`.
+
+    `start_offset` is the first offset of the producer's open transaction, or None if it has none.
+    """
 
     producer_id: int
     producer_epoch: int
@@ -78,9 +86,12 @@ class TransactionCalls(Calls):
         older_than_ms: int | None = None,
         pattern: str | None = None,
     ) -> dict[str, TransactionListing]:
-        """List the transactional ids that pass all the given filters.
+        """List the transactional ids that match all the given filters.
 
-        A state is a name such as "Ongoing". `pattern` is a regular expression for the whole id.
+        - `states`: transaction states, such as `"Ongoing"`.
+        - `producer_ids`: producer ids.
+        - `older_than_ms`: matches transactions that started more than this long ago.
+        - `pattern`: a regular expression that must match the whole transactional id.
         """
         body = messages.list_transactions.ListTransactionsRequest(
             strings("states", "a state", states),
@@ -113,7 +124,10 @@ class TransactionCalls(Calls):
 
     @waits
     async def force_terminate_transaction(self, transactional_id: str) -> None:
-        """Fence the producer of this id, and abort its transaction unless that is decided."""
+        """Fence the producer with this transactional id, and abort its open transaction.
+
+        A transaction that is already committing is not aborted.
+        """
         (id,) = strings("transactional_id", "transactional_id", [transactional_id])
         # Like any new producer. The timeout is never used, and no broker's limit is below 1 ms.
         body = messages.init_producer_id.InitProducerIdRequest(id, transaction_timeout_ms=1)
@@ -125,7 +139,7 @@ class TransactionCalls(Calls):
     async def describe_producers(
         self, partitions: Iterable[Partition]
     ) -> dict[TopicPartition, list[ProducerState]]:
-        """Return the idempotent and transactional producers that each leader remembers."""
+        """Return the idempotent and transactional producers known to each partition's leader."""
         api, wanted, calls = messages.describe_producers, TopicPartition.several(partitions), []
         for tp in wanted:
             body = api.DescribeProducersRequest([api.TopicRequest(tp.topic, [tp.partition])])
@@ -136,11 +150,14 @@ class TransactionCalls(Calls):
     async def abort_transaction(
         self, partition: Partition, producer_id: int, producer_epoch: int, coordinator_epoch: int
     ) -> None:
-        """Abort a hanging transaction in one partition. `describe_producers` has the arguments.
+        """Abort a hanging transaction in one partition.
 
-        This bypasses the coordinator, and does not check that the transaction hangs. If it does
-        not, its producer can still commit the records in the other partitions, so use
-        `force_terminate_transaction` instead.
+        A transaction is hanging if it is open on the partition's leader but unknown to its
+        coordinator. Get the producer id and the two epochs from `describe_producers`.
+
+        This call bypasses the coordinator, and does not check that the transaction is hanging. For
+        any other transaction, use `force_terminate_transaction`. Otherwise, the producer could
+        still commit its records in the other partitions.
         """
         api, tp = messages.write_txn_markers, TopicPartition.of(partition)
         marker = api.WritableTxnMarker(

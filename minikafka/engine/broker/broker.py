@@ -138,14 +138,15 @@ class Committed:
 
 
 class Broker(Node):
-    """The engine's broker, as a state machine without a clock, a socket or a thread.
+    """minikafka's broker: a state machine with no clock, sockets or threads of its own.
 
         sim = mk.Simulator(seed=7)
         broker = sim.broker().node
         broker.statistics()
 
-    `sim.broker` and `mk.local_broker` create one and run it. Their driver sets `files`, `random`
-    and `trace` before `start`.
+    You normally get one from `sim.broker` or `mk.local_broker`, which create the broker and run it.
+    The driver that runs a broker sets its `files`, `random` and `trace` attributes before calling
+    `start`.
     """
 
     # These keep `__dict__` small enough for fast method calls: see Node.
@@ -631,9 +632,9 @@ class Broker(Node):
         self.decisions.propose(self.controller.plan_producer_ids(), now, then)
 
     def statistics(self) -> BrokerStatistics:
-        """A snapshot of the broker's state, for figures, tests and the command line.
+        """Return a snapshot of the broker's state, for use in diagrams, tests and the command line.
 
-        A node of a cluster has no partitions until it has caught up with the metadata.
+        A broker in a cluster reports no partitions until it has caught up with the metadata log.
         """
         return BrokerStatistics(
             node_id=self.config.node_id,

@@ -125,11 +125,11 @@ def milliseconds(given: object, what: str = "a timeout") -> float:
 
 
 class TopicPartition(NamedTuple):
-    """One partition of a topic.
+    """A topic name and a partition number.
 
         mk.TopicPartition("orders", 0) == ("orders", 0)  # True
 
-    Functions that take one also take any pair (topic, partition).
+    Any function that takes a `TopicPartition` also accepts a plain `(topic, partition)` pair.
     """
 
     topic: str
@@ -140,23 +140,31 @@ class TopicPartition(NamedTuple):
 
     @classmethod
     def of(cls, given: object) -> TopicPartition:
-        """Convert a pair. Raises TypeError or ValueError if it is not a partition."""
+        """Convert a `(topic, partition)` pair to a `TopicPartition`.
+
+        Raises `TypeError` or `ValueError` if the pair is invalid.
+        """
         if not isinstance(given, (tuple, list)) or len(given) != 2:
             raise TypeError(f"a partition must be a pair (topic, number), not {given!r}")
         return cls(topic_name(given[0]), whole_number("partition", given[1], INT32_MAX))
 
     @classmethod
     def several(cls, given: object) -> list[TopicPartition]:
-        """Convert one or more partitions. Raises TypeError or ValueError if any is invalid."""
+        """Convert one pair, or an iterable of pairs, to a list of `TopicPartition` objects.
+
+        Raises `TypeError` or `ValueError` if any pair is invalid.
+        """
         return [cls.of(each) for each in pairs("partitions", given)]
 
 
 class OffsetAndMetadata(NamedTuple):
-    """A committed offset, the application's metadata, and the previous record's leader epoch.
+    """An offset to commit, with an optional metadata string and leader epoch.
 
         offsets = {("orders", 0): mk.OffsetAndMetadata(42, "saved by billing")}
 
-    `Consumer.commit` takes such a dict. The offset is that of the next record to read.
+    Pass a dict like this to `Consumer.commit`. `offset` is the offset of the next record to read,
+    `metadata` is for your application's own use, and `leader_epoch` is the epoch of the record
+    before `offset`.
     """
 
     offset: int

@@ -118,7 +118,10 @@ class Facade(HidesInternals):
 
     @property
     def host(self) -> ClientHost:
-        """What runs this client. In the simulator, `host.kill()` ends it as SIGKILL does."""
+        """The host that runs this client.
+
+        In the simulator, `host.kill()` terminates the client abruptly, like SIGKILL.
+        """
         return cast(ClientHost, self._host)
 
     def _require_open(self) -> None:
@@ -129,7 +132,7 @@ class Facade(HidesInternals):
 
     @waits
     async def close(self) -> None:
-        """Close the connections. Safe to call more than once."""
+        """Close the client and its connections. It is safe to call more than once."""
         self._closed = True
         self._host.close()
 

@@ -85,13 +85,17 @@ CommitCallback = Callable[[dict[TopicPartition, OffsetAndMetadata], KafkaError |
 
 
 class Wakeup(Exception):
-    """Raised by a blocking call after `Consumer.wakeup` (`WakeupException`)."""
+    """Raised by a blocking consumer call that `Consumer.wakeup` interrupted.
+
+    This corresponds to `WakeupException` in the Java client.
+    """
 
 
 class GroupMetadata(NamedTuple):
-    """A consumer's group membership. Until it joins, the generation is -1 and the id is empty.
+    """A consumer's identity in its group, as returned by `Consumer.group_metadata`.
 
-    With group.protocol = consumer, `generation_id` is the member epoch.
+    Until the consumer joins, `generation_id` is -1 and `member_id` is empty. With
+    `group.protocol=consumer`, `generation_id` is the member epoch.
     """
 
     group_id: str
@@ -102,24 +106,27 @@ class GroupMetadata(NamedTuple):
 
 @lists_configs(ConsumerConfig)
 class Consumer(Lookups):
-    """Reads records from topics, alone or as a member of a group.
+    """A Kafka consumer, which reads records on its own or as a member of a consumer group.
 
         with mk.Consumer("127.0.0.1:9092", auto_offset_reset="earliest") as consumer:
             consumer.assign([("orders", 0)])  # with a group_id: consumer.subscribe("orders")
             for record in consumer.poll(1_000):
                 print(record.offset, record.value)
 
-    `configs` are Kafka's consumer configs in snake case.
+    Pass Kafka's consumer configs as keyword arguments in snake case, or as one dict with Kafka's
+    names: `Consumer({"bootstrap.servers": "localhost:9092"})`. An unknown or invalid config raises
+    `ConfigError`. You can also pass:
 
-    A dict with Kafka's names also works: Consumer({"bootstrap.servers": "localhost:9092"}).
+    - `key_deserializer`, `value_deserializer`: functions that convert a key or value from bytes,
+      such as `json.loads`. Without them, keys and values are bytes.
+    - `consumer_timeout_ms`: when you iterate over the consumer, the loop ends after this long
+      without a record. By default, it waits forever.
+    - `rules`: replacements, by name, for functions in `minikafka.rules`. These functions make
+      Kafka's decisions, such as which member reads which partition.
 
-    A partition is a `TopicPartition` or any pair (topic, partition). Keys and values are bytes, or
-    the results of `key_deserializer` and `value_deserializer` (`value_deserializer=json.loads`).
-    With `consumer_timeout_ms`, iterating over a consumer ends when no record has arrived for that
-    long. `rules` replaces functions of `minikafka.rules` by name.
-
-    Raises ConfigError for unknown or invalid configs. Methods raise ValueError if they need a
-    partition that is not assigned.
+    Wherever a method takes a partition, you can pass a `TopicPartition` or a plain
+    `(topic, partition)` pair. Methods that need an assigned partition, such as `seek`, raise
+    `ValueError` if it is not assigned.
     """
 
     def __init__(
@@ -162,20 +169,23 @@ class Consumer(Lookups):
         on_revoke: Listener | None = None,
         on_lost: Listener | None = None,
     ) -> None:
-        """Read these topics together with the other members of group.id.
+        """Subscribe to topics, sharing their partitions with the other members of `group.id`.
 
-        This replaces an earlier subscription. With a `pattern`, the consumer reads all topics whose
-        whole name matches, including topics that are created later. The consumer matches the
-        pattern itself, unless it is a `SubscriptionPattern`.
+        This replaces any earlier subscription. The group assigns partitions to its members, and
+        rebalances them when a member joins or leaves.
 
-        The group assigns partitions to its members, and does so again when members join or leave.
-        `poll` calls these functions with a list of partitions:
+        - `topics`: a topic name or a list of names.
+        - `pattern`: a regular expression to use instead of `topics`. It must match the whole topic
+          name, and also applies to topics that are created later. The consumer does the matching,
+          unless you pass a `SubscriptionPattern`, which the broker evaluates.
+        - `on_assign`: called when partitions are assigned to this consumer. Call `seek` here to
+          choose where to start reading.
+        - `on_revoke`: called before this consumer gives up partitions. Commit finished work here.
+        - `on_lost`: called when this consumer has been removed from the group. Other members may
+          already own its partitions, so a commit would fail. Defaults to `on_revoke`.
 
-        - `on_assign`: this consumer reads these partitions from now on. Call `seek` here to choose
-          where to begin.
-        - `on_revoke`: this consumer gives up these partitions. Commit finished work here.
-        - `on_lost`: the group has removed this consumer, and other members may already own these
-          partitions, so a commit would fail. Without `on_lost`, `on_revoke` is called.
+        Each callback receives a list of partitions. Callbacks run inside `poll`, and `on_revoke` or
+        `on_lost` also runs when `close` or `unsubscribe` leaves the group.
         """
         if isinstance(topics, SubscriptionPattern):
             raise TypeError(f"pass a pattern as subscribe(pattern={topics!r})")
@@ -215,18 +225,18 @@ class Consumer(Lookups):
         return given
 
     def subscription(self) -> list[str]:
-        """The subscribed topics, or the topics that currently match the pattern.
+        """Return the subscribed topics, or the topics that currently match the pattern.
 
-        With a SubscriptionPattern, the consumer knows only the topics in its own assignment.
+        With a `SubscriptionPattern`, the result includes only topics in this consumer's assignment.
         """
         group = self._node.group
         return list(group.topics) if group is not None else []
 
     @waits
     async def unsubscribe(self) -> None:
-        """Leave the group and stop reading. This also drops the partitions set by `assign`.
+        """Leave the group and stop reading, including from partitions set with `assign`.
 
-        With enable.auto.commit, the positions are committed first.
+        If `enable.auto.commit` is on, the current positions are committed first.
         """
         self._require_open()
         await self._leave_group(self.config.default_api_timeout_ms)
@@ -234,14 +244,14 @@ class Consumer(Lookups):
             self._node.assign([])
 
     def group_metadata(self) -> GroupMetadata:
-        """This consumer's membership in its group, for `send_offsets_to_transaction`."""
+        """Return this consumer's group metadata, for `Producer.send_offsets_to_transaction`."""
         group = self._group("group_metadata")
         with self._quietly():
             generation, member_id = group.identity()
             return GroupMetadata(group.group_id, generation, member_id, group.instance_id)
 
     def enforce_rebalance(self, reason: str = "requested by the application") -> None:
-        """Trigger a rebalance on the next poll. Requires group.protocol = classic."""
+        """Trigger a rebalance on the next `poll`. Requires `group.protocol=classic`."""
         group = self._group("enforce_rebalance")
         with self._entered():
             group.enforce_rebalance(reason)
@@ -298,14 +308,14 @@ class Consumer(Lookups):
     # --- committed offsets ---------------------------------------------------------
     @waits
     async def commit(self, offsets: Offsets | None = None, timeout_ms: float | None = None) -> None:
-        """Commit this consumer's positions, or the given `offsets`.
+        """Commit the consumer's current positions, or the given `offsets`, and wait for the result.
 
-        A committed offset is the offset of the next record to read:
-        `commit({("my-topic", 0): 42})`. Pass an `OffsetAndMetadata` instead of the number to store
-        a string with it.
+        Commit the offset of the next record to read: after processing offset 41, call
+        `commit({("my-topic", 0): 42})`. To store a metadata string with the offset, pass an
+        `OffsetAndMetadata` instead of the number.
 
-        Raises CommitFailed if the group has removed this consumer, or KafkaError for other
-        failures.
+        Raises `CommitFailed` if the consumer is no longer a member of the group, and `KafkaError`
+        for other failures.
         """
         done: Pending[None] = Pending()
         self._commit(
@@ -319,10 +329,13 @@ class Consumer(Lookups):
     def commit_async(
         self, offsets: Offsets | None = None, callback: CommitCallback | None = None
     ) -> None:
-        """Commit without waiting. `callback` gets the offsets, and a KafkaError or None.
+        """Commit offsets like `commit`, but without waiting for the result.
 
-        The callback runs in the caller's thread during a later `poll`, `commit`, `unsubscribe` or
-        `close`, and that call raises its exceptions. Without a callback, a failure is logged.
+        When the commit completes, `callback(offsets, error)` is called, where `error` is a
+        `KafkaError` or None. Without a callback, a failed commit is logged.
+
+        The callback runs in your thread, during a later call to `poll`, `commit`, `unsubscribe` or
+        `close`. If the callback raises an exception, it propagates from that call.
         """
         if callback is not None:
             function("callback", callback, "print")
@@ -360,10 +373,11 @@ class Consumer(Lookups):
 
     # --- assignment and positions ------------------------------------------------------------
     def assign(self, partitions: Partitions) -> None:
-        """Read exactly these partitions. Already assigned partitions keep their positions.
+        """Assign partitions to this consumer manually, replacing the previous assignment.
 
-        New partitions start at the group's committed offset if there is a group.id. Without a
-        committed offset, auto.offset.reset applies. `seek` overrides both.
+        Partitions that were already assigned keep their positions. A new partition starts at the
+        group's committed offset if the consumer has a `group.id`. If there is no committed offset,
+        `auto.offset.reset` applies. Call `seek` to start somewhere else.
         """
         chosen = TopicPartition.several(partitions)
         group = self._node.group
@@ -375,7 +389,7 @@ class Consumer(Lookups):
             self._node.assign(chosen)
 
     def assignment(self) -> list[TopicPartition]:
-        """The partitions that this consumer reads."""
+        """Return the partitions that are currently assigned to this consumer."""
         if not self._node.partitions and self._guard is not None and self._app is None:
             self._guard.on_pending("assignment()")
         return sorted(self._node.partitions)
@@ -383,10 +397,12 @@ class Consumer(Lookups):
     def seek(
         self, partition: tuple[str, int], offset: int, leader_epoch: int | None = None
     ) -> None:
-        """Continue from `offset`. If it is out of range, auto.offset.reset applies.
+        """Set the offset of the next record to read from a partition.
 
-        Given the previous record's leader epoch, the consumer can also detect that a different
-        record now has that offset (KIP-320).
+        If the offset is out of range, `auto.offset.reset` applies.
+
+        Pass the `leader_epoch` of the record before `offset` to let the consumer detect log
+        truncation, after which the offset may belong to a different record (KIP-320).
         """
         tp = TopicPartition.of(partition)
         offset = whole_number("offset", offset, INT64_MAX)
@@ -396,24 +412,27 @@ class Consumer(Lookups):
             self._node.seek(tp, offset, epoch)
 
     def seek_to_beginning(self, *partitions: tuple[str, int]) -> None:
-        """Seek to the first record in the log. Applies to all partitions by default."""
+        """Seek to the first record of the given partitions (default: all assigned partitions)."""
         self._seek_to("earliest", partitions)
 
     def seek_to_end(self, *partitions: tuple[str, int]) -> None:
-        """Seek to the end of the log. Applies to all partitions by default."""
+        """Seek to the end of the given partitions (default: all assigned partitions)."""
         self._seek_to("latest", partitions)
 
     def seek_to_committed(self) -> None:
-        """Return to the group's committed offsets, for example after an aborted transaction.
+        """Seek to the group's committed offsets, for example after an aborted transaction.
 
-        A partition without one returns to the offset at which this consumer began to read it.
+        A partition with no committed offset is rewound to where this consumer started reading it.
         """
         self._group("seek_to_committed")
         with self._entered():
             self._node.seek_to_committed()
 
     def positions(self) -> dict[TopicPartition, OffsetAndMetadata]:
-        """The offsets that `commit` would store now, for `send_offsets_to_transaction`."""
+        """Return the offsets that `commit()` would commit now.
+
+        Pass the result to `Producer.send_offsets_to_transaction` to commit them in a transaction.
+        """
         group = self._group("positions")
         with self._quietly():
             return group.commits.positions()
@@ -427,9 +446,11 @@ class Consumer(Lookups):
 
     @waits
     async def position(self, partition: tuple[str, int], timeout_ms: float | None = None) -> int:
-        """Return the offset of the next record to poll. Blocks until it is known.
+        """Return the offset of the next record that `poll` will return from a partition.
 
-        Raises KafkaError, with REQUEST_TIMED_OUT after `timeout_ms` (default.api.timeout.ms).
+        Blocks until the position is known. Raises `KafkaError` if it cannot be determined, with the
+        code `REQUEST_TIMED_OUT` if `timeout_ms` expires. The timeout defaults to
+        `default.api.timeout.ms`.
         """
         tp = TopicPartition.of(partition)
         timeout = self.config.default_api_timeout_ms if timeout_ms is None else timeout_ms
@@ -448,17 +469,23 @@ class Consumer(Lookups):
         raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, why)
 
     def current_lag(self, partition: tuple[str, int]) -> int | None:
-        """The distance from the position to the end of the log, or None if not yet known."""
+        """Return how many offsets the consumer is behind the end of a partition.
+
+        Returns None if the lag is not known yet.
+        """
         tp = TopicPartition.of(partition)
         with self._quietly():
             return self._node.lag_of(self._node.state(tp))
 
     def pause(self, *partitions: tuple[str, int]) -> None:
-        """Stop returning records from these partitions until `resume`. Fetched records are kept."""
+        """Stop returning records from these partitions until you call `resume`.
+
+        Records that were already fetched are kept, and returned after you resume.
+        """
         self._pause(partitions, True)
 
     def resume(self, *partitions: tuple[str, int]) -> None:
-        """Return records from these partitions again."""
+        """Resume reading from partitions that were paused with `pause`."""
         self._pause(partitions, False)
 
     def _pause(self, partitions: tuple[tuple[str, int], ...], paused: bool) -> None:
@@ -472,15 +499,17 @@ class Consumer(Lookups):
 
     # --- records -------------------------------------------------------------------
     def poll(self, timeout_ms: float = 0) -> list[ConsumerRecord]:
-        """Return up to max.poll.records records. Blocks until at least one is available.
+        """Return the next records, waiting up to `timeout_ms` for at least one to arrive.
 
-        Returns an empty list if none arrived within `timeout_ms`. Raises KafkaError if a partition
-        cannot be read. The next poll tries again from the same position, unless `seek` has changed
-        it. If a deserializer raises, poll returns the records before that one, and the next poll
-        raises the exception.
+        The list holds at most `max.poll.records` records, and is empty if the timeout expires.
 
-        In a group, partitions are reassigned only in this call. Call it at least every
-        max.poll.interval.ms, or this consumer loses its partitions to other members.
+        In a group, the consumer's assignment changes only during `poll`. Call it at least once
+        every `max.poll.interval.ms`, or the consumer loses its partitions to other members.
+
+        Raises `KafkaError` if a partition cannot be read. The next call retries from the same
+        position, unless you `seek` first. If a deserializer raises an exception, `poll` returns the
+        records before the failing one, and the next call raises the exception. If there are no such
+        records, it raises immediately.
         """
         return self._take(self._blocking_poll(milliseconds(timeout_ms)))
 
@@ -566,9 +595,10 @@ class Consumer(Lookups):
         return self._is_woken or bool(self._callbacks) or self._node.has_news()
 
     def wakeup(self) -> None:
-        """Interrupt a blocking call (such as poll or commit) in another thread with Wakeup.
+        """Interrupt a blocking call, such as `poll` or `commit`, from another thread.
 
-        If no call is blocked, the next blocking call raises Wakeup. `close` is never interrupted.
+        The interrupted call raises `Wakeup`. If no call is in progress, the next blocking call
+        raises it instead. `close` is never interrupted.
         """
         with self._entered():
             self._is_woken = True
@@ -640,20 +670,21 @@ class Consumer(Lookups):
                     yield done
 
     def statistics(self) -> ConsumerStatistics:
-        """Return the current positions, lag and Kafka fetch metrics."""
+        """Return a snapshot of the consumer's positions, lag and Kafka fetch metrics."""
         with self._quietly() as now:
             return self._node.statistics(now)
 
     # --- closing -------------------------------------------------------------------
     @waits
     async def close(self, timeout_ms: float = CLOSE_TIMEOUT_MS) -> None:
-        """Commit (with enable.auto.commit), leave the group, and close the connections.
+        """Leave the group and close the consumer, committing first if `enable.auto.commit` is on.
 
-        Waits at most `timeout_ms` for the brokers. Calling it again is safe.
+        Waits up to `timeout_ms` for the brokers. It is safe to call more than once.
 
-        A `with` block calls it on exit. If the block ends with an exception, the records from the
-        last poll are not committed, as the program may not have finished with them.
-        A direct call commits all records that `poll` has returned, even unprocessed ones.
+        If you call `close` directly, the automatic commit covers every record that `poll` returned,
+        whether or not you processed it. A `with` block also closes the consumer, but if the block
+        raises an exception, the records from the last `poll` are not committed, because your code
+        may not have finished processing them.
         """
         if self._closed:
             return
@@ -692,10 +723,11 @@ class Consumer(Lookups):
             self._host.close()
 
     def end(self, timeout_ms: float) -> str | None:
-        """Called if the program exits without `close`.
+        """Shut down a consumer that is still open when Python exits. For internal use.
 
-        Nothing is committed, as the program may not have finished with its last records. The
-        consumer still leaves its group, so that other members get its partitions immediately.
+        Nothing is committed, because the application may not have finished processing its last
+        records. The consumer still leaves its group, so that its partitions are reassigned
+        immediately.
         """
         if not self._closed:
             finish(self._shut_down(timeout_ms=0))

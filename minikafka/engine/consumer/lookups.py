@@ -52,7 +52,7 @@ class Lookups(Facade):
     async def committed(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, OffsetAndMetadata | None]:
-        """Return the group's committed offsets. Partitions without one map to None."""
+        """Return the group's committed offset for each partition, or None if it has none."""
         group = self._group("committed")
         chosen = TopicPartition.several(partitions)
         if not chosen:
@@ -79,9 +79,9 @@ class Lookups(Facade):
     async def partitions_for(
         self, topic: str, timeout_ms: float | None = None
     ) -> list[TopicPartition]:
-        """Return all of a topic's partitions, in the form that `assign` accepts.
+        """Return all partitions of a topic, as a list that you can pass to `assign`.
 
-        Raises KafkaError with UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
+        Raises `KafkaError` with the code `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
         """
         name = topic_name(topic)
         await self._ends([(name, 0)], LATEST, timeout_ms)  # waits until the topic is known
@@ -93,16 +93,17 @@ class Lookups(Facade):
     async def beginning_offsets(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, int]:
-        """Return the first offset in each log. The partitions need not be assigned."""
+        """Return the log start offset of each partition. The partitions need not be assigned."""
         return await self._ends(partitions, EARLIEST, timeout_ms)
 
     @waits
     async def end_offsets(
         self, partitions: Partitions, timeout_ms: float | None = None
     ) -> dict[TopicPartition, int]:
-        """Return the offset just past the last readable record in each partition.
+        """Return the end offset of each partition, which is one past the last readable record.
 
-        That is the high watermark, or the last stable offset with read_committed.
+        This is the high watermark or, with `isolation.level=read_committed`, the last stable
+        offset.
         """
         return await self._ends(partitions, LATEST, timeout_ms)
 
@@ -110,7 +111,11 @@ class Lookups(Facade):
     async def offsets_for_times(
         self, times: Mapping[tuple[str, int], int], timeout_ms: float | None = None
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
-        """Find each partition's first record at or after the given timestamp (ms)."""
+        """Find the first record at or after a given time in each partition.
+
+        `times` maps partitions to timestamps in milliseconds. The result maps each partition to an
+        `OffsetAndTimestamp`, or to None if there is no such record.
+        """
         mapping("times", times, "{('my-topic', 0): 1700000000000}")
         chosen = {TopicPartition.of(tp): timestamp for tp, timestamp in times.items()}
         for tp, timestamp in chosen.items():

@@ -22,7 +22,11 @@ class State(Enum):
 
 
 class CommitFailed(KafkaError):
-    """The group has removed this consumer, so it cannot commit (`CommitFailedException`)."""
+    """Raised when a commit fails because the consumer is not a member of the group.
+
+    Usually the group has removed the consumer and reassigned its partitions. This corresponds to
+    `CommitFailedException` in the Java client.
+    """
 
 
 class GroupMember:

@@ -53,11 +53,12 @@ MEMBERS = (State.SYNCING, State.STABLE, State.REVOKING)
 
 
 class SubscriptionPattern(NamedTuple):
-    """A regular expression in RE2 syntax, which the broker matches against whole topic names.
+    """A topic pattern that the broker evaluates, instead of the consumer.
 
         pattern = mk.SubscriptionPattern("orders-.*")
 
-    Pass it as `subscribe(pattern=...)`, with group.protocol = consumer.
+    Pass it as `consumer.subscribe(pattern=...)`. The regular expression uses RE2 syntax, and must
+    match the whole topic name. Requires `group.protocol=consumer`.
     """
 
     pattern: str

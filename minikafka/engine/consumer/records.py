@@ -43,10 +43,13 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 
 class ConsumerRecord(NamedTuple):
-    """A record returned by `poll`. `timestamp_type` is 0 for producer time, 1 for broker time.
+    """A record returned by `Consumer.poll`.
 
-    A program that stores positions itself can pass `leader_epoch` to `seek` (KIP-320). It is -1 if
-    unknown.
+    `timestamp_type` is 0 if the producer set the timestamp (`CreateTime`), and 1 if the broker did
+    (`LogAppendTime`).
+
+    `leader_epoch` is -1 if unknown. If you store offsets outside Kafka, store the epoch too and
+    pass it to `Consumer.seek`, so that the consumer can detect log truncation (KIP-320).
     """
 
     topic: str

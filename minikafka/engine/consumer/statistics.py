@@ -20,10 +20,11 @@ SECOND_US = 1_000 * MS
 
 @dataclass(frozen=True, slots=True)
 class PartitionStatistics:
-    """A consumer's position in one partition. A value of -1 means unknown or none.
+    """A consumer's position and lag in one partition.
 
-    `leader_epoch` belongs to the last returned record. `preferred_read_replica` is the follower
-    from which this partition is read. Lag and lead are measured in offsets.
+    `leader_epoch` is the epoch of the last record returned. `preferred_read_replica` is the
+    follower that the consumer fetches from. Lag and lead are measured in offsets. A value is -1 if
+    it is unknown or does not apply.
     """
 
     topic: str
@@ -41,7 +42,10 @@ class PartitionStatistics:
 
 @dataclass(frozen=True, slots=True)
 class ConsumerStatistics:
-    """A consumer snapshot. Times are in ms and rates per second; an unknown lag or lead is -1."""
+    """A snapshot of a consumer's positions and fetch metrics.
+
+    Times are in milliseconds, and rates are per second. A lag or lead is -1 if it is unknown.
+    """
 
     partitions: tuple[PartitionStatistics, ...]
     open_fetches: int

@@ -279,11 +279,14 @@ def unwritten(queue: list[Bytes], count: int) -> list[Bytes]:
 
 
 class RealFiles:
-    """Implements `Files` for a real directory, which is created if missing.
+    """A node's storage in a real directory, which is created if it does not exist.
 
-    `open_limit` limits the open descriptors (many systems allow a process 256 or 1024). Beyond that
-    limit, the oldest descriptor is closed until its file is used again. A `FileSlice` keeps its
-    descriptor open until it is sent, so `RealFile.slice` returns bytes while the limit is exceeded.
+    This implements the `Files` interface. Pass it as `files` to `Sockets.host`.
+
+    `open_limit` is the maximum number of open file descriptors, since many systems allow a process
+    only 256 or 1024. Above the limit, the oldest descriptor is closed, and reopened when its file
+    is next used. A `FileSlice` keeps its descriptor open until it is sent, so while the limit is
+    exceeded, `RealFile.slice` returns bytes instead.
     """
 
     def __init__(self, root: str, open_limit: int = 512) -> None:
@@ -308,26 +311,26 @@ class RealFiles:
             return ""
 
     def space(self) -> tuple[int, int]:
-        """The volume's total and available space in bytes."""
+        """Return the volume's total and available space in bytes."""
         import shutil  # the import takes 3 ms
 
         volume = shutil.disk_usage(self.root)
         return volume.total, volume.free
 
     def full(self, path: str) -> str:
-        """The absolute form of `path`."""
+        """Return the absolute path for `path`, which is relative to `root`."""
         return system.usable(os.path.join(self.root, path) if path else self.root)
 
     def open(self, path: str) -> RealFile:
-        """The file at `path`, created empty if it does not exist."""
+        """Open the file at `path`, creating it if it does not exist."""
         return RealFile(self, path)
 
     def exists(self, path: str) -> bool:
-        """Whether there is a file or a directory at `path`, which is relative to `root`."""
+        """Return True if there is a file or directory at `path`, which is relative to `root`."""
         return os.path.exists(self.full(path))
 
     def list(self, path: str = "") -> list[str]:
-        """The names in a directory, sorted to keep the order deterministic."""
+        """Return the names in a directory, sorted so that the order is deterministic."""
         return sorted(os.listdir(self.full(path)))
 
     def make_directory(self, path: str) -> None:
@@ -371,7 +374,7 @@ class RealFiles:
             system.when_closed(os.unlink, full)
 
     def read(self, path: str) -> bytes:
-        """The entire contents of a small file."""
+        """Return the entire contents of a file. Intended for small files."""
         with open(self.full(path), "rb") as file:
             return file.read()
 
@@ -398,7 +401,7 @@ class RealFiles:
             self.move(temporary, path)
 
     def write_out(self) -> None:
-        """Hand everything appended so far, in all files, to the operating system."""
+        """Write the buffered appends of all files to the operating system, without an fsync."""
         dirty, self.dirty = self.dirty, []
         for file in dirty:
             file.write_out()
@@ -415,7 +418,7 @@ class RealFiles:
             raise BlockingIOError(error.errno, f"another broker is using {self.root}") from None
 
     def close(self) -> None:
-        """Close the files and give up the lock, so that another broker can use the directory."""
+        """Close all files and release the lock, so that another broker can use the directory."""
         while self._background:
             self._background.popitem()[1].shutdown()
         for file in self.opened:

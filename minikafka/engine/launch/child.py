@@ -10,10 +10,13 @@ from minikafka.engine.runtime.system import OWN_GROUP
 
 
 def start_child(*arguments: str, **options: Any) -> subprocess.Popen[Any]:
-    """Run `python ARGUMENTS`. `options` go to `Popen`; by default, the output is a pipe.
+    """Start a Python subprocess with the given command-line arguments, and return its `Popen`.
 
-    The child must end when its standard input does, as a broker does with `--attached`. It has its
-    own process group, so only its parent gets Ctrl-C, and can stop its children in order.
+    `options` are passed to `subprocess.Popen`. Standard output is a pipe by default.
+
+    The child must exit when its standard input closes, as a broker started with `--attached` does.
+    It runs in its own process group, so Ctrl-C reaches only the parent, which can then stop its
+    children in order.
     """
     options.setdefault("stdout", subprocess.PIPE)
     command = [sys.executable, *arguments]

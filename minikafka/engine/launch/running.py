@@ -26,7 +26,7 @@ SHARE_S = 0.005
 
 
 def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
-    """Run a program until it ends, and return its result or raise its exception.
+    """Run a program against a real cluster, and return its result.
 
         async def send_one(app):
             await app.producer().send("orders", b"tea")
@@ -34,9 +34,13 @@ def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = N
 
         mk.run(send_one, "127.0.0.1:9092")  # 'done'
 
-    Ctrl-C cancels the program, closes its clients, and raises KeyboardInterrupt. The default `name`
-    is the function's name with a random suffix. For a secured cluster, pass a dict with
-    `bootstrap.servers` and the configs that all the program's clients share.
+    A program is an `async def` function that takes an `App`. If it raises an exception, the
+    exception propagates from `run`. Ctrl-C cancels the program, closes its clients, and raises
+    `KeyboardInterrupt`.
+
+    For a secured cluster, pass a dict as `bootstrap_servers`, with `bootstrap.servers` and the
+    configs that all the program's clients share. `name` defaults to the function's name plus a
+    random suffix.
     """
     if _has_running_loop():
         raise RuntimeError("an event loop is running here: write `await mk.run_async(…)` instead")
@@ -54,7 +58,7 @@ def _has_running_loop() -> bool:
 async def run_async(
     program: Program[T], bootstrap_servers: Servers, *, name: str | None = None
 ) -> T:
-    """Like `run`, but in the running event loop.
+    """Run a program like `run`, but in the current asyncio event loop.
 
         import asyncio
 
@@ -63,7 +67,7 @@ async def run_async(
 
         asyncio.run(mk.run_async(send_one, "127.0.0.1:9092"))
 
-    In a notebook, write `await mk.run_async(…)`. Cancelling it closes the program's clients.
+    In a notebook, use `await mk.run_async(...)`. Cancelling the call closes the program's clients.
     """
     random = Random()
     default = f"{name_of(program)}-{random.getrandbits(32):08x}"

@@ -110,19 +110,22 @@ def run_broker(
 @contextmanager
 @lists_configs(BrokerConfig)
 def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) -> Iterator[Driver]:
-    """Run a real broker in a thread, on a free port and with a temporary data directory.
+    """Run a real broker in a background thread, on a free port with a temporary data directory.
 
         with mk.local_broker(num_partitions=3) as broker:
             with mk.Producer(broker.address) as producer:
                 producer.send("orders", b"tea")
 
-    `broker.address` is its "host:port", and `broker.node` is the broker itself. With `trace`,
-    events are recorded in `broker.trace`. `configs` are the settings of a server.properties file,
-    in snake case. A directory that `log_dirs` names is used instead, and is kept. `rules` replaces
-    functions of `minikafka.rules` by name. If one of them causes a RuleError, the broker logs it
-    and stops, and the end of the `with` block raises it.
+    `broker.address` is the `"host:port"` to connect to, and `broker.node` is the `Broker` itself.
 
-    A `with` block ends with its cell. To keep a broker for several cells of a notebook:
+    - `configs`: broker configs, as in server.properties but in snake case. If you set `log_dirs`,
+      the broker uses that directory instead of a temporary one, and does not delete it.
+    - `trace`: if true, the broker's events are recorded in `broker.trace`.
+    - `rules`: replacements, by name, for functions in `minikafka.rules`, which make Kafka's
+      decisions. If a replacement causes a `RuleError`, the broker logs the error and stops, and the
+      error is raised at the end of the `with` block.
+
+    A `with` block cannot span notebook cells. To keep a broker running for several cells:
 
         from contextlib import ExitStack
 

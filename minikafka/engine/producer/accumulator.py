@@ -121,7 +121,10 @@ class QueueStatistics:
 
 @dataclass(frozen=True, slots=True)
 class ProducerStatistics:
-    """A producer snapshot. It lists only partitions that have a batch."""
+    """A snapshot of a producer's memory use, batches and metrics.
+
+    `queues` includes only the partitions that currently have a batch.
+    """
 
     reserved_bytes: int
     memory_bytes: int

@@ -14,12 +14,13 @@ ADVICE = {
 
 
 class TransactionError(KafkaError):
-    """A transactional call has failed. `action` is "retry", "abort" or "give up".
+    """Raised when a transactional call fails. The `action` attribute tells you how to recover.
 
-    - "retry": the call has timed out, but continues. Call the same method again.
-    - "abort": the transaction cannot be committed. Abort it, and then begin a new one.
-    - "give up": for example, a newer instance has the same `transactional.id`. Close the producer.
-      If a commit fails in this way, it may or may not have taken effect.
+    - `"retry"`: the call timed out, but is still in progress. Call the same method again.
+    - `"abort"`: the transaction cannot be committed. Abort it and begin a new one.
+    - `"give up"`: the producer cannot continue, for example because a newer producer with the same
+      `transactional.id` fenced it. Close the producer. If the failed call was a commit, it may or
+      may not have taken effect.
     """
 
     def __init__(
@@ -31,7 +32,7 @@ class TransactionError(KafkaError):
 
     @property
     def retriable(self) -> bool:
-        """Whether the action is "retry"."""
+        """True if `action` is `"retry"`, which means that you can call the same method again."""
         return self.action == "retry"
 
     def __reduce__(self) -> Any:

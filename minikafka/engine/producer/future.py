@@ -16,10 +16,10 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 
 
 class RecordMetadata(NamedTuple):
-    """The location of an acknowledged record.
+    """The topic, partition, offset and timestamp of a delivered record.
 
-    `offset` is -1 with acks=0, where there is no response. `timestamp_ms` is set by the broker for
-    topics with message.timestamp.type=LogAppendTime.
+    With `acks=0`, the broker sends no response, so `offset` is -1. If the topic has
+    `message.timestamp.type=LogAppendTime`, `timestamp_ms` is the broker's timestamp.
     """
 
     topic: str
@@ -29,7 +29,10 @@ class RecordMetadata(NamedTuple):
 
 
 class DeliveryFuture:
-    """The eventual outcome of sending one record."""
+    """The result of `Producer.send`, which completes when the record is acknowledged or fails.
+
+    Call `result` to wait for it, or `add_callback` to be notified.
+    """
 
     __slots__ = ("_batch", "_index")
 
@@ -47,19 +50,23 @@ class DeliveryFuture:
         return self._batch.find(self._index)
 
     def done(self) -> bool:
-        """Whether the record is acknowledged or has failed."""
+        """Return True if the record was acknowledged or has failed."""
         batch, _ = self._batch.find(self._index)
         if not batch.done and (guard := getattr(batch.owner, "_guard", None)):
             guard.on_pending("future.done()", self)
         return batch.done
 
     def error(self) -> KafkaError | None:
-        """The record's error, or None if it succeeded or is still pending."""
+        """Return the record's error, or None if it was delivered or is still pending."""
         batch, index = self._locate()
         return batch.error_of(index)
 
     def result(self, timeout_ms: float | None = None) -> RecordMetadata:
-        """Wait for the outcome. Raises the record's error, or REQUEST_TIMED_OUT."""
+        """Wait for the record to be delivered, and return its `RecordMetadata`.
+
+        Raises the record's `KafkaError` if delivery failed. If the record is still pending after
+        `timeout_ms`, raises `KafkaError` with the code `REQUEST_TIMED_OUT`.
+        """
         app = self._batch.owner._app
         if app is not None:
             return app.call(partial(self._result, timeout_ms))  # type: ignore[no-any-return]
@@ -86,31 +93,38 @@ class DeliveryFuture:
 
     @property
     def topic(self) -> str:
-        """`result(0).topic`. In kafka-python, a callback reads this from its argument."""
+        """The record's topic. Short for `result(0).topic`, so it raises unless delivery succeeded.
+
+        With `topic`, `partition` and `offset`, a callback written for kafka-python can treat the
+        future as the record's metadata.
+        """
         return self._known().topic
 
     @property
     def partition(self) -> int:
-        """`result(0).partition`."""
+        """The record's partition. Short for `result(0).partition`."""
         return self._known().partition
 
     @property
     def offset(self) -> int:
-        """`result(0).offset`."""
+        """The record's offset. Short for `result(0).offset`."""
         batch, index = self._locate()
         if batch.done and batch.base_offset != NO_OFFSET and batch.error_of(index) is None:
             return batch.base_offset + index  # faster than building all the metadata
         return self._known().offset
 
     def add_callback(self, callback: Callable[..., Any], *args: Any, **kwargs: Any) -> Self:
-        """Call `callback(*args, self, **kwargs)` when the record is done, or soon if it already is.
+        """Call `callback(*args, future, **kwargs)` when the record is acknowledged or fails.
 
-        It is also called for a failed record, unless the future has an errback by then.
+        If the record fails and the future has an errback by then, the callback is skipped. If the
+        future is already done, the callback runs shortly afterwards.
 
-        Callbacks run one at a time in the producer's thread and delay the next response, so they
-        must be quick and cannot make blocking calls. `send` is allowed unless it would block.
-        Exceptions from a callback are logged. After the producer is closed, the callback runs
-        immediately in the caller's thread.
+        Callbacks run one at a time in the producer's thread, and delay its handling of the next
+        response. Keep them short, and do not make blocking calls in them. You can call `send`, as
+        long as it does not have to block. Exceptions raised by a callback are logged.
+
+        A callback that is added after the producer was closed runs immediately, in the caller's
+        thread.
         """
         if not callable(callback):
             function("callback", callback, "print")

@@ -93,28 +93,32 @@ class _Waiting:
 
 @lists_configs(ProducerConfig)
 class Producer(Facade):
-    """Sends records to topics, in batches.
+    """A Kafka producer, which sends records to topics in batches.
 
         with mk.Producer("127.0.0.1:9092", linger_ms=20) as producer:
             future = producer.send("orders", b"tea", key=b"alice")
             print(future.result().offset)
 
-    `configs` are Kafka's producer configs in snake case.
+    Pass Kafka's producer configs as keyword arguments in snake case, or as one dict with Kafka's
+    names: `Producer({"bootstrap.servers": "localhost:9092"})`. An unknown or invalid config raises
+    `ConfigError`. You can also pass:
 
-    A dict with Kafka's names also works: Producer({"bootstrap.servers": "localhost:9092"}).
+    - `key_serializer`, `value_serializer`: functions that convert a key or value to bytes, such as
+      `str.encode`. A key or value that is already `bytes` skips the serializer, and the producer
+      logs a warning the first time this happens.
+    - `partitioner`: a function `(topic, key, value, partitions)` that returns a partition number.
+      It replaces Kafka's default partitioner for records sent without a `partition`. See
+      engine/producer/partitioner.py.
+    - `rules`: replacements, by name, for functions in `minikafka.rules`. These functions make
+      Kafka's decisions, such as when to send a batch.
 
-    `rules` replaces functions of `minikafka.rules` by name.
-    `partitioner` replaces Kafka's rule for records without a partition (partitioner.py).
-    `key_serializer` and `value_serializer` convert keys and values that are not already bytes:
-    `value_serializer=str.encode`. The first time that bytes skip a serializer, the producer warns.
+    Call `close` when you are done, or use a `with` block. If you do neither, Python waits up to 10
+    seconds at exit for the remaining records to be delivered, and reports on standard error how
+    many may be lost. A producer that is no longer referenced closes itself once all its records
+    have been delivered or have failed, and logs a warning if any failed.
 
-    A producer is thread-safe, and a signal handler may call it. If Ctrl-C interrupts `send`, that
-    record may or may not be sent, but no other is affected. Unknown or invalid configs raise
-    ConfigError.
-
-    Call `close`, or use a `with` block. Otherwise, the program waits at exit for up to 10 seconds
-    for all records to be delivered, and reports on standard error how many may be lost. A producer
-    that is no longer referenced closes once all its records are done, and warns about failed ones.
+    A producer is thread-safe, and can be called from a signal handler. If Ctrl-C interrupts `send`,
+    that record may or may not be sent, but other records are not affected.
     """
 
     def __init__(
@@ -166,13 +170,21 @@ class Producer(Facade):
         timestamp_ms: int | None = None,
         partition: int | None = None,
     ) -> DeliveryFuture:
-        """Add a record to a batch, and return a future for its outcome.
+        """Queue a record for sending, and return a `DeliveryFuture` for its result.
 
-        Blocks for up to max.block.ms while the topic is unknown or buffer.memory is used up, and
-        then raises KafkaError(REQUEST_TIMED_OUT). Raises KafkaError immediately for an invalid
-        topic or a record that is too large (Kafka fails the future instead). Invalid arguments
-        raise TypeError or ValueError: key and value must be bytes or None, unless the producer has
-        serializers. `timestamp_ms` defaults to the current time.
+        The record is added to a batch, which is sent in the background.
+
+        - `topic`: the name of the topic.
+        - `value`, `key`: bytes or None. Other types need a serializer on the producer.
+        - `headers`: a dict or a list of `(name, value)` pairs. Each value is bytes or None.
+        - `timestamp_ms`: the record's timestamp. Defaults to the current time.
+        - `partition`: the partition to write to. By default, the partitioner chooses one.
+
+        If the topic's metadata is not available or `buffer.memory` is full, the call blocks for up
+        to `max.block.ms`, and then raises `KafkaError` with the code `REQUEST_TIMED_OUT`.
+
+        An invalid topic or an oversized record raises `KafkaError` immediately, whereas Kafka's
+        Java client returns a failed future. Invalid arguments raise `TypeError` or `ValueError`.
         """
         node = self._node
         if type(topic) is not str or topic not in self._topics:
@@ -362,7 +374,10 @@ class Producer(Facade):
 
     @waits
     async def partitions_for(self, topic: str) -> list[int]:
-        """Return a topic's partitions. Blocks like `send` while the topic is unknown."""
+        """Return a topic's partition numbers.
+
+        Like `send`, this blocks for up to `max.block.ms` if the topic's metadata is not available.
+        """
         topic_name(topic)
         self._require_may_wait()
         with self._entered():
@@ -380,10 +395,11 @@ class Producer(Facade):
 
     @waits
     async def flush(self, timeout_ms: float | None = None) -> None:
-        """Send all batches now, and wait until every record so far is acknowledged or has failed.
+        """Send all queued records now, and wait until each is acknowledged or has failed.
 
-        Also waits for their callbacks. Raises KafkaError(REQUEST_TIMED_OUT) on a timeout. Failed
-        records are reported through their futures.
+        This also waits for their callbacks to finish. A failed record does not make `flush` raise,
+        so check its future. Raises `KafkaError` with the code `REQUEST_TIMED_OUT` if `timeout_ms`
+        expires.
         """
         await self._flush(timeout_ms)
 
@@ -401,15 +417,22 @@ class Producer(Facade):
     # --- transactions ---
     @waits
     async def init_transactions(self) -> None:
-        """Fence earlier producers with this `transactional.id`, and end their transaction.
+        """Prepare the producer for transactions. Call this once, before the first transaction.
 
-        Call it once, before the first transaction. Like the other transactional calls, it blocks
-        for up to max.block.ms, and raises TransactionError, whose `action` says what to do.
+        This fences earlier producers with the same `transactional.id`, and ends any transaction
+        that they left unfinished.
+
+        Like the other transactional methods that contact a broker, it blocks for up to
+        `max.block.ms`. On failure it raises `TransactionError`, whose `action` attribute tells you
+        how to recover.
         """
         await self._transact(lambda node, now: node.init())
 
     def begin_transaction(self) -> None:
-        """Begin a transaction. A producer with a `transactional.id` sends only within one."""
+        """Begin a transaction.
+
+        A producer with a `transactional.id` can only send records inside a transaction.
+        """
         with self._quietly():
             self._transactional.begin()
 
@@ -417,10 +440,11 @@ class Producer(Facade):
     async def send_offsets_to_transaction(
         self, offsets: Mapping[Any, int | OffsetAndMetadata], group_metadata: Any
     ) -> None:
-        """Commit a consumer's offsets if, and only if, this transaction commits.
+        """Add a consumer's offsets to the transaction, so that they are committed only if it is.
 
-        `offsets` are those of the next records to read, as in `Consumer.commit`. `group_metadata`
-        comes from `consumer.group_metadata()`, so that the group refuses a former member.
+        As in `Consumer.commit`, each offset is that of the next record to read. Pass
+        `consumer.group_metadata()` as `group_metadata`, which lets the coordinator reject offsets
+        from a consumer that is no longer in the group.
         """
         if not hasattr(group_metadata, "generation_id"):
             raise TypeError(f"expected consumer.group_metadata(), not {group_metadata!r}")
@@ -429,23 +453,33 @@ class Producer(Facade):
 
     @waits
     async def commit_transaction(self) -> None:
-        """Send the remaining records, and commit. It fails if any record has failed."""
+        """Flush the remaining records and commit the transaction.
+
+        Raises `TransactionError` if any record in the transaction failed.
+        """
         await self._transact(lambda node, now: node.commit())
 
     @waits
     async def abort_transaction(self) -> None:
-        """Fail the remaining records, and hide the others from `read_committed` consumers."""
+        """Abort the transaction.
+
+        Records that are still pending fail. Records that were already written stay hidden from
+        `read_committed` consumers.
+        """
         await self._transact(lambda node, now: node.abort(now))
 
     def transaction(self, consumer: Any = None) -> TransactionBlock:
-        """A `with` block that commits at its end, or aborts if it raises or cannot be committed.
+        """Return a context manager that runs a `with` block in a transaction.
 
-        With a `consumer`, the transaction also commits that consumer's positions, and an abort
-        seeks it back to its committed offsets. The first block calls `init_transactions` if
-        necessary.
+        The transaction is committed at the end of the block. It is aborted if the block raises an
+        exception or the transaction cannot be committed. The first block calls `init_transactions`
+        if you have not already done so.
 
-        If `init_transactions` or the abort times out, the next block finishes that call. If the
-        commit times out, call `commit_transaction()` to learn the result.
+        If you pass a `consumer`, its positions are committed as part of the transaction, and an
+        abort rewinds it to its committed offsets.
+
+        If the commit times out, call `commit_transaction()` to find out whether it succeeded. If
+        `init_transactions` or an abort times out, the next block completes that call first.
         """
         return TransactionBlock(self, consumer)
 
@@ -471,17 +505,24 @@ class Producer(Facade):
         pending.result()
 
     def statistics(self) -> ProducerStatistics:
-        """Return the current memory use, batches and Kafka metrics (metrics.py)."""
+        """Return a snapshot of the producer's memory use, batches and Kafka metrics.
+
+        The metrics are described in engine/producer/metrics.py.
+        """
         with self._quietly() as now:
             return self._node.statistics(now)
 
     @waits
     async def close(self, timeout_ms: float | None = None) -> None:
-        """Send the remaining records, and fail any left after `timeout_ms`. Safe to call twice.
+        """Deliver the remaining records and close the producer.
 
-        Returns after all callbacks have run, and warns about undelivered records. After Ctrl-C or
-        an exception from a signal handler, it waits for 3 more seconds at most, or until the next
-        interrupt. A callback must not block, so it may only use `timeout_ms=0`.
+        Records that are still pending after `timeout_ms` fail, and a warning is logged about
+        undelivered records. The call returns after all callbacks have run. It is safe to call more
+        than once.
+
+        If Ctrl-C or an exception from a signal handler interrupts the call, it keeps waiting for up
+        to 3 more seconds, or until the next interrupt. A delivery callback must not block, so it
+        can only call `close(timeout_ms=0)`.
         """
         if timeout_ms is not None:
             timeout_ms = milliseconds(timeout_ms)

@@ -34,7 +34,11 @@ API_VERSIONS = ApiVersionsRequest.API_KEY
 
 
 class Captured(NamedTuple):
-    """One frame, with its size prefix. A response has the `version` of its request."""
+    """A captured request or response.
+
+    `frame` holds the raw bytes, including the size prefix. For a response, `version` is the API
+    version of its request.
+    """
 
     is_answer: bool
     api_key: int
@@ -69,7 +73,8 @@ class Capture:
                     admin.list_topics()
         capture.frames[0].tree
 
-    It listens on `address`, and forwards everything to the broker given to `forward_to`.
+    The proxy listens on `address`, and forwards all traffic to the broker that you pass to
+    `forward_to`. The recorded requests and responses are in `frames`.
     """
 
     def __init__(self) -> None:
@@ -84,16 +89,16 @@ class Capture:
 
     @property
     def listener(self) -> str:
-        """The value for the broker's `advertised.listeners`."""
+        """The value for the broker's `advertised.listeners`, which points clients at the proxy."""
         return f"PLAINTEXT://{self.address}"
 
     def forward_to(self, address: str) -> None:
-        """Set the "host:port" of the broker that gets all new connections."""
+        """Forward new connections to the broker at `address`, given as `"host:port"`."""
         host, _, port = address.rpartition(":")
         self._target = host, int(port)
 
     def close(self) -> None:
-        """Stop listening, and end all connections. `frames` stays readable."""
+        """Stop listening and close all connections. You can still read `frames` afterwards."""
         with suppress(OSError):
             self._server_socket.shutdown(socket.SHUT_RDWR)  # wakes the thread blocked in accept
         self._server_socket.close()

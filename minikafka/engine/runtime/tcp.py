@@ -354,20 +354,24 @@ class Driver:
 
 
 class Sockets:
-    """A `World` that runs each node in a thread, on real sockets.
+    """An environment that runs each client or server in its own thread, on real sockets.
 
         with mk.Producer("127.0.0.1:9092", world=mk.Sockets(trace=True)) as producer:
             producer.send("orders", b"tea").result()
         producer.host.trace.of("sent")
 
-    `trace=True` gives every host its own `Trace`.
+    Pass it as a client's `world` argument. With `trace=True`, each host records its events in its
+    own `Trace`.
     """
 
     def __init__(self, *, trace: bool = False) -> None:
         self._trace = trace
 
     def host(self, node: Node, *, listen: str | None = None, files: Files | None = None) -> Driver:
-        """Run `node` in its own thread (`World.host`)."""
+        """Start `node` in its own thread, and return the driver that runs it.
+
+        For a server, pass `listen` as `"host:port"`. This implements `World.host`.
+        """
         driver = Driver(node, files, Trace() if self._trace else None)
         if listen is not None:
             host, _, port = listen.rpartition(":")
