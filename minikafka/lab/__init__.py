@@ -1,23 +1,29 @@
-"""The course (course/), experiments with a story (experiments/), and our own search (chaos/).
+"""Tools for experiments with a simulated cluster, and helpers for the course notebooks.
 
-from minikafka.lab import ask, check                  the questions and exercises of a chapter
-from minikafka.lab import predict, reveal             a question of your own
-from minikafka.lab import show_rule, show_tiny        source code of the rules and the tiny Kafka
-from minikafka.lab import show_case, show_tables      plain diagrams
-from minikafka.lab import LiveChart, goal             a view or a plotly figure under sliders
-from minikafka.lab import real_brokers, murmur2       brokers on real ports; the hash of a key
-from minikafka.lab import real_process                a cell's function as a process of its own
-from minikafka.lab import Progress, contents          what the contents page needs
-from minikafka.lab import search, sweep, museum       experiments with your own story and rules
-from minikafka.lab import count_work                  what a story's programs have lost or repeated
-from minikafka.lab import my_kafka, export_kafka      the Kafka that a learner builds
-from minikafka.lab import rehearse                    failures in a copy of a real cluster
+Most experiments run a story: a function that takes a simulator and runs a scenario on it. A program
+is an application that runs inside the simulator, and a rule is a replaceable function in
+`minikafka.rules` that makes one of Kafka's decisions.
+
+from minikafka.lab import search, sweep, museum       find harmful faults; compare configs; old bugs
+from minikafka.lab import count_work                  count the work that programs lost or repeated
+from minikafka.lab import rehearse                    simulate failures in a copy of a real cluster
+from minikafka.lab import ask, check                  a chapter's questions and exercises
+from minikafka.lab import predict, reveal             ask your own question, and show the result
+from minikafka.lab import show_rule, show_tiny        show the source of a rule or the tiny Kafka
+from minikafka.lab import show_case, show_tables      draw simple diagrams
+from minikafka.lab import LiveChart, goal             control a diagram or plotly chart with sliders
+from minikafka.lab import real_brokers, murmur2       run brokers on real ports; hash a key
+from minikafka.lab import real_process                run a cell's function in a separate process
+from minikafka.lab import Progress, contents          your progress, and the table of contents
+from minikafka.lab import my_kafka, export_kafka      use or export the Kafka that you build
 from minikafka.lab import Incident                    a broken system to investigate and fix
-from minikafka.lab import Database, run_service       a database (chapter 13); a service's run (15)
-from minikafka.lab import RealCluster, still_of       three processes, and their picture (20)
-from minikafka.lab import shop_layout, has_package    a cluster to rehearse; an optional package
-from minikafka.lab.build_kafka import Run, batch      experiments with the Kafka that you build
-from minikafka.lab.chaos import Chaos                 the fault search with a built-in workload
+from minikafka.lab import Database, run_service       a database (chapter 13); run a service (15)
+from minikafka.lab import RealCluster, still_of       three broker processes; a diagram of them (20)
+from minikafka.lab import shop_layout, has_package    a layout for `rehearse`; test for a package
+from minikafka.lab.build_kafka import Run, batch      experiment with the Kafka that you build
+from minikafka.lab.chaos import Chaos                 search for faults with a built-in workload
+
+The source is in course/, experiments/ and chaos/ (the search that tests minikafka itself).
 """
 
 from __future__ import annotations

@@ -1,31 +1,40 @@
-"""Pictures of a run, drawn mostly from its trace, its files and `statistics()`.
+"""Diagrams and notebook widgets that show what happened in a run.
 
-    views/        the overview, and the nine views with one idea each; a folder for each
-    instruments/  the detailed widgets, which a view opens with **more**; a folder for each
-    course/       the cards for predictions and progress
-    widgets/      what all widgets share: base classes, shapes, symbols and the play bar
-    shared/       what several pictures must agree on, such as labels, and who has which colour
-    render/       how a picture becomes SVG, HTML or a chart; the theme
+A view is a step-by-step diagram of one subject, such as `Batching` or `Failover`. Pass it a
+simulator to draw your own run, or call it without one to see a built-in scenario. Its "more" button
+opens a more detailed widget, such as `Theatre` or `LogStrip`. `Overview` summarizes a whole run,
+and `picture` draws logs as text.
 
-    picture.py    pictures as text: `picture(trace)`, `picture(statistics)`
-    replay.py     the tokens that restore a run with faults, and the built-in stories
-    token_imports.py  which code a token may run
-    twins.py      two settings under the same faults, over many seeds
+The widgets need the `lab` extra. They are imported on first use, so importing this package is fast.
+They have these limitations:
 
-The pictures take logs, leaders and the fates of records from simulator/account/, so they agree. A
-picture reads the trace itself for the details that only it draws. Some views also read the configs
-and logs of live nodes, and `Cluster` reads the simulator's private `_hosts` and `_listener`.
-CONTRIBUTING.md has the recipe for adding a view, and LANGUAGE.md the visual conventions.
-
-This package imports quickly. The widgets need the `lab` extra and are imported on first use.
-They have these limits:
-
-- A widget inside a `Tab` or an `Output` of ipywidgets is saved without its picture. In JupyterLab,
-  `update_display` cannot replace a widget, so use `clear_output()`.
-- A plotly `FigureWidget` stays empty if it needs more than 2 s to load. Use a `LiveChart` instead.
+- A widget inside an ipywidgets `Tab` or `Output` is saved without its image.
+- In JupyterLab, `update_display` cannot replace a widget. Use `clear_output()` instead.
+- A plotly `FigureWidget` stays empty if it takes more than 2 s to load. Use a `LiveChart` instead.
 - In marimo, use `marimo.hstack` and `marimo.ui.slider` instead of `HBox` and `LiveChart`.
-- Pictures ignore a replaced `last_stable_offset` rule, because they read the markers.
-- For a trace of more than 500,000 events, `sim` prints only one line. Call `Overview(sim)` then.
+- Diagrams derive the last stable offset from the transaction markers, so they ignore a replaced
+  `last_stable_offset` rule.
+- If the trace (the simulator's event log) has more than 500,000 events, displaying `sim` prints
+  only one line. Call `Overview(sim)` to get the diagram.
+
+For contributors, the package is organized as follows:
+
+    views/        the overview and the nine views, with one folder each
+    instruments/  the detailed widgets behind a view's "more" button, with one folder each
+    course/       the cards for predictions and progress
+    widgets/      code common to all widgets: base classes, shapes, symbols and the play bar
+    shared/       conventions that several diagrams share, such as labels and colours
+    render/       rendering to SVG, HTML or a chart, and the theme
+    picture.py    text diagrams: `picture(trace)`, `picture(statistics)`
+    replay.py     tokens (strings that restore a run with its faults), and built-in scenarios
+    token_imports.py  limits on the code that a token may run
+    twins.py      compares two settings under the same faults, over many seeds
+
+Diagrams are drawn mostly from a run's trace, its files and `statistics()`. They all take logs,
+leaders and record outcomes from simulator/account/, so they agree with each other. A diagram reads
+the trace directly for details that no other diagram shows. Some views also read the configs and
+logs of live nodes, and `Cluster` reads the simulator's private `_hosts` and `_listener`.
+CONTRIBUTING.md explains how to add a view, and LANGUAGE.md describes the visual conventions.
 """
 
 from __future__ import annotations

@@ -62,14 +62,16 @@ class Text(str):
 
 @exclusive
 def picture(thing: Trace | LogColumns | Any) -> Text:
-    """Draw a simulator, a trace, a story, or anything with `statistics()` (or its result) as text.
+    """Draw partition logs as text.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         print(picture(sim))
 
-    Statistics can come from a log, a partition, or a broker with its `partitions`.
+    `thing` is a simulator, its trace, or a log, partition or broker that has a `statistics()`
+    method. You can also pass the result of `statistics()`, or the `LogColumns` that a `LogStrip`
+    draws.
     """
     from minikafka.trace import Trace
 

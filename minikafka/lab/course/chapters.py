@@ -258,17 +258,18 @@ def table_of(chapters: list[Chapter], headings: dict[str, str]) -> str:
 
 
 def contents() -> _Contents:
-    """The table of contents. Use it as the last line of a cell."""
+    """Show the course's table of contents. Use it as the last line of a cell."""
     return _Contents()
 
 
 def Progress(*, folded: bool = False) -> Any:  # capitalised like a widget class
-    """Show the chapters, the solved exercises and the next step. Use it as a cell's last line.
+    """Show your progress in the course: the chapters, your solved exercises and the next step.
 
         Progress()
 
-    It reloads whenever it becomes visible, because other notebooks write to the same file.
-    If it is `folded`, it shows one line until the reader presses **more**.
+    Use it as the last line of a cell. The widget reloads whenever it becomes visible, so it
+    includes the progress that you make in other notebooks. With `folded=True`, it shows a single
+    line until you press "more".
     """
     from minikafka.viz.course.widget import ProgressView
 

@@ -49,11 +49,11 @@ _asked: dict[str, str] = {}
 
 
 def ask(name: str, *shown: object, language: str = "en") -> Card:
-    """Ask one of the course's questions. Its answer opens the views and values that are `shown`.
+    """Ask one of the course's questions, and reveal the `shown` diagrams and values once answered.
 
         ask("00.audit", ["tea", "cake", "soup", "pie"])
 
-    Raises ValueError for an unknown name. `predict` asks a question of your own.
+    Raises ValueError for an unknown name. To ask your own question, use `predict`.
     """
     from minikafka.viz.course.card import Card
     from minikafka.viz.course.widget import Question
@@ -95,11 +95,12 @@ def _described(shown: object) -> str:
 
 
 def predict(name: str, question: str, choices: Iterable[object] = ()) -> Prediction:
-    """Ask a question. Without `choices`, the reader types a number or a few words.
+    """Ask the reader to predict a result, which you can show later with `reveal`.
 
         predict("01.mine", "Which partition gets the record?", [0, 1, 2])
 
-    `name` begins with the chapter: "01.a".
+    `name` identifies the question and starts with the chapter number, as in "01.a". Without
+    `choices`, the reader types a number or a few words.
     """
     from minikafka.viz.course.widget import Prediction  # `help(lab)` needs no extra
 
@@ -114,12 +115,12 @@ def predict(name: str, question: str, choices: Iterable[object] = ()) -> Predict
 
 
 def reveal(name: str, actual: object, *, within: float = 0) -> Outcome:
-    """Show the result next to the reader's prediction.
+    """Show the actual result next to the reader's answer to `predict`.
 
         reveal("01.mine", 2)
 
-    The two are compared as text. A number is compared as a number: the prediction is
-    right when it differs by no more than `within`.
+    A numeric prediction is correct if it differs from `actual` by no more than `within`. Other
+    values are compared as text.
     """
     from minikafka.viz.course.widget import Outcome
 

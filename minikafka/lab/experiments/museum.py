@@ -193,7 +193,11 @@ def delayed_end(sim: Simulator) -> None:
 
 @dataclass(frozen=True, repr=False)
 class Exhibit:
-    """A bug, and a schedule that shows it: `story` with `acts`, for the seed 7."""
+    """A historical Kafka or Raft bug that you can reproduce.
+
+    `rules` holds the buggy replacements for functions in `minikafka.rules`. The bug appears when
+    the scenario function `story` runs with the faults in `acts` and seed 7.
+    """
 
     name: str
     source: str
@@ -204,11 +208,14 @@ class Exhibit:
     view: str = "Failover"  # the one that shows the harm
 
     def play(self, rules: Rules = None) -> Finding:
-        """Play the schedule with the wrong rules, or with `rules` instead; `{}` gives ours."""
+        """Run the scenario with the buggy rules, and return a `Finding` that says what went wrong.
+
+        Pass `rules` to use other rules instead, or `{}` for the correct, built-in ones.
+        """
         return judge(self.story, rules=self.rules if rules is None else rules, acts=self.acts)
 
     def draw(self, rules: Rules = None) -> Any:
-        """Like `play`, but it returns the story of the bug, its harm, and a view of the run."""
+        """Like `play`, but return a widget with the bug's description, its effect and a diagram."""
         with needs("a picture", "lab"):
             from ipywidgets import HTML, VBox
 
@@ -224,7 +231,7 @@ class Exhibit:
         return VBox([HTML(about + banners.banner(*verdict)), view])
 
     def search(self, seeds: int = 500, **options: Any) -> Finding:
-        """Search for a schedule with the wrong rules. `options` are those of `lab.search`."""
+        """Search for faults that trigger the bug. `options` are passed to `lab.search`."""
         if not self.acts:
             raise ValueError(f"{self.name} has a written schedule, so use play()")
         return search(self.story, seeds=seeds, **{"rules": self.rules, **options})

@@ -38,7 +38,7 @@ OLD, LAST, NEW = b"old", b"last", b"new"
 
 
 class Outcome(NamedTuple):
-    """How long writes and reads failed. `inf` means until the nodes return."""
+    """How long writes and reads were unavailable. `inf` means until the failed nodes returned."""
 
     no_writes_ms: float = 0
     no_reads_ms: float = 0
@@ -57,7 +57,7 @@ class Outcome(NamedTuple):
 
 
 class Weakness(NamedTuple):
-    """A weakness, and the setting to blame. The topic None stands for the whole cluster."""
+    """A weakness and the setting that causes it. `topic` is None if it is cluster-wide."""
 
     topic: str | None
     harm: str
@@ -78,7 +78,11 @@ def _lines(findings: Iterable[Weakness]) -> list[str]:
 
 @dataclass(frozen=True)
 class Case:
-    """One failure. `outcomes` has each topic's worst partition, or zeros if none was affected."""
+    """The result of one simulated failure, such as the loss of a broker or a rack.
+
+    `outcomes` maps each topic to the worst results among its partitions, which are zero if no
+    partition was affected.
+    """
 
     name: str
     nodes: tuple[int, ...]
@@ -95,7 +99,7 @@ class Case:
         return "\n".join(lines if len(lines) > 1 else [*lines, "  ✓ no topic is affected"])
 
     def theatre(self) -> Theatre:
-        """This failure in the theatre, with the partition that suffers most."""
+        """Open this failure in the `Theatre` widget, showing the worst-affected partition."""
         from minikafka.viz import Theatre
 
         if self.shown is None:
@@ -112,12 +116,15 @@ class Case:
 
 @dataclass(frozen=True)
 class Rehearsal:
-    """`rehearsal["broker 1"]` and `rehearsal["rack a"]` are its cases."""
+    """The result of `rehearse`, with one case for each simulated failure.
+
+    Look up a case by name, as in `rehearsal["broker 1"]` or `rehearsal["rack a"]`.
+    """
 
     snapshot: Snapshot
     cases: tuple[Case, ...]
     risks: tuple[Weakness, ...]
-    """Weaknesses that need a second fault, which is not rehearsed."""
+    """Weaknesses that only matter after a second fault, which is not simulated."""
 
     @property
     def findings(self) -> list[Weakness]:
@@ -166,19 +173,30 @@ def rehearse(
     topics: Iterable[str] = (),
     on_case: Callable[[], object] = lambda: None,
 ) -> Rehearsal:
-    """Rehearse the failures of the cluster at an address, or of a snapshot (`Snapshot.of`).
+    """Simulate a power failure of each node and each rack in a copy of a real cluster.
 
         print(rehearse("127.0.0.1:9092", topics=["orders"]))
 
-    The failures happen in a simulated copy. The real cluster is only read. A copy of Apache Kafka
-    has `fast.failover.enable=false`, so it waits for a dead broker and distrusts a killed one.
+    The result reports how long writes and reads are unavailable in each case, and which topics are
+    at risk. The failures happen only in the simulator; the real cluster is never modified.
 
-    A partition that is being reassigned is copied with its target replicas. A broker that is down
-    runs in the copy; its rack is known only from Apache Kafka 4.0 on.
+    - `source`: the cluster's address, an `Admin` client, a `Snapshot`, or the path of a saved
+      snapshot (see `Snapshot.of`).
+    - `topics`: the topics to copy, if you do not want all of them.
+    - `on_case`: a function that is called without arguments after each case.
 
-    The copy always uses eligible leader replicas (KIP-966). Its times assume a fast network, and
-    that the failed machine's connections close. An outage is about 4 s longer if the active
-    controller fails, and the copy may elect another controller than the real cluster has.
+    The copy can differ from the real cluster:
+
+    - A partition that is being reassigned is copied with its target replicas.
+    - A broker that is down is running in the copy. Apache Kafka reports the rack of such a broker
+      only in version 4.0 and later.
+    - The copy always uses eligible leader replicas (KIP-966).
+    - The times assume a fast network, and that the failed machine's connections are closed.
+    - The copy may elect a different active controller. An outage lasts about 4 s longer if the
+      failed node is the active controller.
+
+    A copy of an Apache Kafka cluster runs with `fast.failover.enable=false`, so that it fails over
+    as Apache Kafka does (see docs/design.md#apache-kafkas-failover).
     """
     snapshot, cases = Snapshot.of(source, topics), []
     played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node

@@ -18,7 +18,10 @@ with needs("a chart", "lab"):
 
 
 class Chart(Figure):  # type: ignore[misc]
-    """A plotly figure that turns dark in a dark notebook. Take its colours from `theme.LIGHT`."""
+    """A plotly figure that follows the notebook's light or dark theme.
+
+    Use the colours in `theme.LIGHT`, which are replaced automatically in a dark notebook.
+    """
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)

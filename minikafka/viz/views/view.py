@@ -43,11 +43,11 @@ class View(Widget):
 
     shown: ClassVar[tuple[str, ...]]
     is_built_in = traitlets.Bool().tag(sync=True)
-    """Whether the view plays its built-in story. Only that has buttons that change the run."""
+    """Whether the view shows its built-in scenario. Only then can its buttons change the run."""
     note = traitlets.Unicode().tag(sync=True)
-    """The small print below the picture, which says what is left out."""
+    """The note below the diagram, which says what was omitted."""
     missing = traitlets.Unicode().tag(sync=True)
-    """The message that replaces the picture if there is nothing to draw, and is otherwise empty."""
+    """The message shown instead of the diagram if there is nothing to draw, or else ""."""
     behind: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
     """What **more** has opened: the name of the instrument's JavaScript "files", or an "error"."""
     greeting = traitlets.Unicode().tag(sync=True)
@@ -83,9 +83,10 @@ class View(Widget):
         return paragraph(sentence, self.note)
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
-        """The widget's state for the browser or a saved notebook.
+        """Return the widget's state for the browser or a saved notebook.
 
-        A built-in story is saved with its instrument, so that **more** needs no kernel.
+        For a built-in scenario, the state includes the detailed widget, so that the "more" button
+        works without a notebook kernel.
         """
         if key is None and self.is_built_in:
             self._store()
@@ -190,7 +191,7 @@ class StoryView(View):
 
     @cached_property
     def sim(self) -> Simulator:
-        """The simulator of the run in the picture. A built-in story sets it."""
+        """The simulator of the displayed run, whether your own or the built-in scenario's."""
         return self._drawn.sim
 
 
@@ -209,7 +210,7 @@ def _of_instrument(name: str, member: object) -> Any:
     """A method or a property for a view, which forwards to a `member` of the view's instrument."""
 
     def read(view: View) -> Any:
-        """The attribute with this name of the detailed widget that **more** opens."""
+        """The attribute of the same name on the detailed widget that the "more" button opens."""
         return getattr(view._open_instrument(), name)
 
     def write(view: View, value: object) -> None:

@@ -89,12 +89,12 @@ class Widget(anywidget.AnyWidget, _Announced):
     settings = traitlets.Unicode().tag(sync=True)
     caption = traitlets.Unicode().tag(sync=True)
     more = traitlets.Bool(False).tag(sync=True)
-    """Whether the reader has opened the details. A widget starts with its picture alone."""
+    """Whether the details are expanded. A widget initially shows only its diagram."""
     _own_id = traitlets.Unicode().tag(sync=True)
     """With this id, loading.js finds the model that anywidget hides from it."""
     files: ClassVar[str]
     invitation = "Run this cell to play"
-    """The text below the still picture, which a reader sees without a kernel."""
+    """The text below the static image that is shown when there is no notebook kernel."""
     _reads_runs = True
     """Whether a listening simulator stands still while this widget is made, or answers a click."""
 
@@ -117,7 +117,7 @@ class Widget(anywidget.AnyWidget, _Announced):
         super().__setattr__(name, plain_scalar(value))
 
     def open(self) -> None:
-        """Connect to the browser. This also reopens a widget that was closed (cells.py)."""
+        """Connect the widget to the browser, reopening it if it was closed."""
         if not _opens.get():
             return
         self.layout.open()
@@ -130,7 +130,7 @@ class Widget(anywidget.AnyWidget, _Announced):
                 shell.display_formatter.ipython_display_formatter.for_type(kind, _display_box)
 
     def close(self) -> None:
-        """Disconnect from the browser, until the widget is displayed again."""
+        """Disconnect from the browser until the widget is displayed again."""
         super().close()
         self.__dict__.pop("_repr_mimebundle_", None)  # ipywidgets has set it to None
 
@@ -140,17 +140,17 @@ class Widget(anywidget.AnyWidget, _Announced):
 
     @property
     def model_id(self) -> str:
-        """The browser's name for this widget. Whatever displays a widget asks for it."""
+        """The id by which the browser knows this widget. Reading it opens the widget if needed."""
         if self.comm is None:
             self.open()
         return str(super().model_id)
 
     def svg(self, width: int = 720) -> str:
-        """The current picture as a static SVG."""
+        """Return the current diagram as a static SVG."""
         raise NotImplementedError
 
     def text(self) -> str:
-        """The current picture as text."""
+        """Return the current diagram as text."""
         raise NotImplementedError
 
     def _repr_mimebundle_(self, **options: Any) -> tuple[dict[str, Any], dict[str, Any]]:

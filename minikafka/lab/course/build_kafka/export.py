@@ -76,11 +76,12 @@ With minikafka installed, run these in the folder above this one:
 
 
 def export_kafka(folder: str | Path = "my_kafka", *, overwrite: bool = False) -> None:
-    """Write your Kafka to a folder, with its tests.
+    """Write the Kafka that you built in the course to a folder, together with its tests.
 
         export_kafka("my_kafka")  # then run: pytest my_kafka
 
-    If you have edited a file there, this writes nothing, and asks you to pass `overwrite=True`.
+    If you have edited any of the exported files, nothing is written. Pass `overwrite=True` to
+    discard those edits.
     """
     folder, own = Path(folder).expanduser(), own_functions()
     if not own:

@@ -34,22 +34,28 @@ for lesson in LESSONS:
 
 
 def my_kafka(*, quiet: bool = False) -> Kafka:
-    """The tiny Kafka, with each of your functions that `check` has accepted, and ours for the rest.
+    """Return the tiny Kafka with your own functions from the "Build Kafka" lessons.
 
         kafka, sim = my_kafka(), mk.Simulator(seed=7)
         kafka.cluster(sim, brokers=1)
 
-    It has the names of `minikafka.tiny`. Call it again after another function is accepted.
+    The result has the same API as `minikafka.tiny`. It uses each of your functions that `check` has
+    accepted, and the built-in functions for the rest. Call `my_kafka` again after `check` accepts
+    another function.
 
-    A function is stored with the imports, functions, plain values, enums, named tuples and
-    exception classes that it uses. A class with methods, or a dataclass, must be defined inside the
-    function. A function cannot have a decorator.
+    Diagrams and searches hide what your functions `print`, but your own runs show it. Pass
+    `quiet=True` to hide it in all runs of this Kafka.
 
-    A stored function is never deleted. If it fails a story of a later version, you get a warning,
-    and it is still used. If it needs something that a later `tiny/` lacks, ours is used. If your
-    `Log.append`, `Producer.seal` or `Raft.enter` emits a wrong event, that event is corrected, so
-    the pictures stay true. Pictures and searches hide what your functions `print`, but a run of
-    your own shows it. With `quiet`, all runs of this Kafka hide it.
+    `check` stores a function together with the imports, functions, plain values, enums, named
+    tuples and exception classes that it uses. Define any dataclass, or any class with methods,
+    inside the function. Decorators are not supported.
+
+    A stored function is never deleted. If it fails a test in a later version of minikafka, you get
+    a warning, but the function is still used. If it needs something that a later `minikafka.tiny`
+    no longer has, the built-in function is used instead.
+
+    If your `Log.append`, `Producer.seal` or `Raft.enter` emits an incorrect trace event, the event
+    is corrected so that the diagrams remain accurate.
     """
     own, stored = own_functions(), progress.done().functions
     others = len([name for name in REQUIRED.values() if name not in own])
@@ -69,11 +75,12 @@ def my_kafka(*, quiet: bool = False) -> Kafka:
 
 
 def show_tiny(name: str, *others: str, folded: bool = False) -> Source:
-    """Show classes and functions of one file of the tiny Kafka, such as "Segment" or "Log.read".
+    """Show the source of classes or functions in `minikafka.tiny`, such as "Segment" or "Log.read".
 
         show_tiny("Log.append", "Log.read")
 
-    Use it as the last line of a cell. Raises ValueError for an unknown name.
+    Use it as the last line of a cell. All the names must come from the same file. Raises ValueError
+    for an unknown name.
     """
     file, first = find(name)
     code = "\n\n\n".join(map(our_code, (name, *others)))

@@ -79,11 +79,12 @@ class Map:
 
 
 def show_map(lesson: str) -> Map:
-    """Draw a record's way, with one notebook's piece marked, and your functions filled in.
+    """Draw a record's path from producer to consumer, highlighting one lesson's component.
 
         show_map("B1")
 
-    Use it as the last line of a cell. Raises ValueError unless `lesson` is from "B1" to "B8".
+    The diagram also marks the functions that you have written so far. Use it as the last line of a
+    cell. Raises ValueError unless `lesson` is one of "B1" to "B8".
     """
     _check_lesson(lesson)
     return Map(lesson, tuple(own_functions()))

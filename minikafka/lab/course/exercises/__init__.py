@@ -103,15 +103,19 @@ RULES: dict[str, Judge] = {
 
 
 def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
-    """Check an answer or a rule for an exercise, identified by chapter and number ("00.1").
+    """Check your answer to a course exercise, and return a verdict.
 
         check("00.1", (10, 4, ...))  # not yet: the lag is missing
 
-    A task of *Build Kafka* also has its function's name, such as "Log.append". The verdict is true
-    only if the answer is accepted, so a test can say `assert check(…)`.
+    `exercise` is the chapter and the exercise number, such as "00.1". For a task in "Build Kafka",
+    you can also pass the function's name, such as "Log.append". If the exercise asks for a rule (a
+    replacement for a function in `minikafka.rules`), pass it as `rule=`.
 
-    Raises KeyError for an exercise that does not exist. An answer that raises is rejected with its
-    error. Accepted answers are recorded (progress.py).
+    The verdict is truthy only if the answer is accepted, so a test can use `assert check(…)`.
+    Accepted answers are saved in your progress. If your code raises an exception, the answer is
+    rejected and the verdict shows the error.
+
+    Raises KeyError for an unknown exercise.
     """
     verdict = _judge(IDS.get(exercise, exercise), answer, rule)
     return replace(verdict, fingerprint=fingerprint_of(sys._getframe(1), verdict.why))

@@ -102,11 +102,11 @@ SHOP = Snapshot(
 
 
 def shop_layout() -> Snapshot:
-    """The layout of a cluster with six brokers, three racks and one weak topic (chapter 20).
+    """Return the example cluster layout of chapter 20, which has six brokers in three racks.
 
         sorted(shop_layout().topics)  # ["clicks", "orders", "payments", "stock"]
 
-    Pass it to `rehearse`, which finds the weak topic.
+    One of its topics is vulnerable to a failure. Pass the layout to `rehearse` to find out which.
     """
     return deepcopy(SHOP)  # the check compares an answer with the original
 

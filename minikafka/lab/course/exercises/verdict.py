@@ -22,7 +22,11 @@ YOUR_TURN = "Edit this cell, and run it again. The check then tells you how far 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The result of a check, as a cell's last value. `draw` makes a widget that explains it."""
+    """The result of `check`. It is truthy if the answer was accepted.
+
+    A notebook displays it when it is the last value in a cell. `draw`, if set, creates a widget
+    that explains the verdict.
+    """
 
     is_accepted: bool
     why: str
@@ -31,9 +35,9 @@ class Verdict:
     failed_story: object = field(default=None, compare=False)
     stages_held: int = field(default=0, compare=False)  # before the stage of that story
     shows_untouched: bool = field(default=False, compare=False)
-    """Whether the reader gets `why` and the widget even before they have changed the cell."""
+    """Whether to show `why` and the widget even if the reader has not edited the cell yet."""
     printed: str = field(default="", compare=False)
-    """What the learner's code has printed, if that is too long to show. A notebook folds it."""
+    """The output of the learner's code, if it is too long to show. A notebook collapses it."""
 
     def __bool__(self) -> bool:
         return bool(self.is_accepted)

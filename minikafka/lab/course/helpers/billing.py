@@ -49,7 +49,10 @@ SHORTER = {"billing killed": "killed", "billing failed": "crash", "billing pause
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What became of the orders. `errors` has the name of each exception that ended the service."""
+    """The result of `run_service`: what happened to the orders.
+
+    `errors` lists the class name of each exception that crashed the service.
+    """
 
     bill_count: int
     dead_letter_count: int
@@ -82,7 +85,10 @@ class Report:
         return themed(svg(with_small_print(picture, self.warning)))
 
     def around_kill(self) -> Steps:
-        """The three steps before the first kill, and the three after it. Raises ValueError."""
+        """Return a diagram of the three steps before the first kill and the three after it.
+
+        Raises ValueError if the service was not killed.
+        """
         kinds = [step.kind for step in self.steps]
         if "killed" not in kinds:
             advice = self.warning or 'Give `run` an act such as "3.5 s: kill program billing".'
@@ -253,12 +259,20 @@ def _is_missed(sim: Simulator, act: Act) -> bool:
 def run_service(
     service: Service, acts: Iterable[str] = (), seed: int = 15, **settings: Any
 ) -> Report:
-    """Let a shop send 20 orders to a billing service, and report what became of each (chapter 15).
+    """Send 20 orders to your billing service, and report what happened to each (chapter 15).
 
-    `service(db, servers)` is an async function that gets a SQLite connection and the brokers'
-    addresses. `acts` are faults, such as "4 s: kill program billing". The settings `poison`,
-    `outage`, `receipts` and `new_schema` each add a difficulty if they are true. With
-    `unique=False`, the database accepts a second bill for an order.
+    - `service`: an async function, called as `service(db, servers)` with a SQLite connection and
+      the bootstrap servers.
+    - `acts`: timed faults to inject, such as `["4 s: kill program billing"]`.
+    - `seed`: the simulator's seed.
+
+    These keyword arguments make the task harder:
+
+    - `poison=True` mixes in records that are not valid orders.
+    - `outage=True` makes the database read-only for part of the run.
+    - `receipts=True` also requires a receipt for each order, in the topic "receipts".
+    - `new_schema=True` changes the format of the orders halfway through.
+    - `unique=False` lets the database accept a second bill for the same order.
     """
     reports: list[Report] = []
     trial = Trial.of(lambda sim: reports.append(shop(sim, service, **settings)), None, None, seed)

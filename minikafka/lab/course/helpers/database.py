@@ -12,11 +12,11 @@ from typing import Any
 
 
 class Database:
-    """A SQLite file in its own folder, which is deleted with this object.
+    """A temporary SQLite database, which is deleted when this object is garbage-collected.
 
         Database("CREATE TABLE t (n); INSERT INTO t VALUES (7)").rows("t")  # [(7,)]
 
-    Its `url` is the value for a connector's `connection.url`.
+    The database is a file in its own folder. Pass `url` as a connector's `connection.url`.
     """
 
     def __init__(self, statements: str = "") -> None:
@@ -27,12 +27,15 @@ class Database:
         self.run(statements)
 
     def run(self, statements: str) -> None:
-        """Run SQL statements as one transaction."""
+        """Run SQL statements in a single transaction."""
         with closing(sqlite3.connect(self.path)) as connection:
             connection.executescript(f"BEGIN; {statements}\n; COMMIT")
 
     def rows(self, table: str, columns: str = "*") -> list[Any]:
-        """All rows of a table, or none if it does not exist yet. `columns` is SQL."""
+        """Return all rows of a table, or an empty list if the table does not exist yet.
+
+        `columns` is the column list of the SELECT statement, such as "id, name".
+        """
         with closing(sqlite3.connect(self.path)) as connection:
             if not connection.execute("SELECT 1 FROM pragma_table_info(?)", [table]).fetchall():
                 return []

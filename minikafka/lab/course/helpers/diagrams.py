@@ -39,11 +39,12 @@ class Diagram:
 
 
 def show_logs(title: str, logs: Mapping[str, Any]) -> Diagram:
-    """Draw short logs one above the other. Each box is a record, with its leader epoch.
+    """Draw short logs one above the other, with each record as a box that shows its leader epoch.
 
         show_logs("Two logs part", {"leader": [0, 0, 2], "follower": [0, 0, 1, 1]})
 
-    A log is a list of epochs, or a partition of the tiny Kafka, which also has a high watermark.
+    Each value in `logs` is either a list of epochs or a partition from `minikafka.tiny`. For a
+    partition, the diagram also shows the high watermark.
     """
     rows = {name: _epochs_of(log) for name, log in logs.items()}
     longest = max(map(len, rows.values()), default=0)
@@ -78,7 +79,7 @@ def _epochs_of(log: Any) -> list[int]:
 
 
 def show_case(name: str) -> Diagram:
-    """Draw one of the course's cases as a conversation. Time runs from top to bottom.
+    """Draw one of the course's scenarios as a sequence diagram, with time running downwards.
 
         show_case("B6.joining")
 

@@ -17,7 +17,7 @@ from minikafka.viz.render import banners
 
 
 class LiveChart:
-    """Shows `draw(**values)` below the `controls`. Use it as the last line of a cell.
+    """A diagram or chart that is redrawn whenever you change one of its ipywidgets controls.
 
         from ipywidgets import IntSlider
         from minikafka.viz import Batching
@@ -30,10 +30,14 @@ class LiveChart:
 
         LiveChart(shop, linger_ms=IntSlider(5, min=0, max=50))
 
-    `draw` returns a view, a plotly figure, or an `HBox` or `VBox` of views and other widgets.
+    Use it as the last line of a cell. `draw` is called with the current value of each control as a
+    keyword argument, and its result appears below the controls. It can return a view (a diagram
+    from `minikafka.viz`), a plotly figure, or an `HBox` or `VBox` of views and other widgets.
 
-    Each new figure resets the zoom. The website draws only boxes, sliders, checkboxes and choices
-    of one option. `ipywidgets.interact` works too, but a saved notebook keeps no picture of it.
+    `ipywidgets.interact` also works, but a saved notebook keeps no image of its output.
+
+    Redrawing a plotly figure resets its zoom. On the course website, only boxes, sliders,
+    checkboxes and single-choice controls are rendered.
     """
 
     def __init__(self, draw: Callable[..., Any], /, **controls: Any):
@@ -65,14 +69,15 @@ class LiveChart:
 
 
 def goal(is_met: bool, text: str, view: Any) -> Any:
-    """A view below a line that says whether a goal is met. Return it to a `LiveChart`.
+    """Add a banner above a view that says whether a goal is met.
 
         from minikafka.viz import Batching
 
         requests = 3
         goal(requests <= 2, f"{requests} requests", Batching())
 
-    `text` says what the run has achieved.
+    `text` describes what the run achieved, and `view` is a diagram from `minikafka.viz`. Return the
+    result from the `draw` function of a `LiveChart`.
     """
     with needs("a goal", "lab"):
         from ipywidgets import HTML, VBox

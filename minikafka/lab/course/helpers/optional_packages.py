@@ -4,12 +4,12 @@ from importlib import import_module
 
 
 def has_package(package: str, otherwise: str = "It is skipped.") -> bool:
-    """Whether a package that a cell needs can be imported. If not, this tells the reader.
+    """Return whether an optional package can be imported, and print a message if it cannot.
 
         if has_package("confluent-kafka"):
             from confluent_kafka import Producer
 
-    `otherwise` ends the message, and says what the cell does without the package.
+    `otherwise` is appended to the message. Use it to say what the cell does without the package.
     """
     try:
         import_module(package.replace("-", "_"))

@@ -18,15 +18,16 @@ from minikafka.lab.course.notebook_copies import originals
 
 @contextmanager
 def real_brokers(count: int = 1) -> Iterator[str]:
-    """Run brokers on free ports of this machine, and yield the value for `bootstrap.servers`.
+    """Run brokers on free local ports, and yield their address for `bootstrap.servers`.
 
         with real_brokers() as address, mk.Producer(address) as shop:
             shop.send("orders", b"tea")
 
-    The brokers and their data are gone at the end of the block. As in Apache Kafka, a topic has one
-    replica unless you ask for more. A new group does not wait for more members.
+    When the block ends, the brokers stop and their data is discarded. As in Apache Kafka, the
+    default replication factor is 1. Unlike in Apache Kafka, a new consumer group does not wait for
+    more members before its first rebalance.
 
-    A `with` block ends with its cell. To keep the brokers for several cells:
+    A `with` block cannot span notebook cells. To keep the brokers for several cells:
 
         from contextlib import ExitStack
 

@@ -19,10 +19,10 @@ from minikafka.engine.launch.processes import (
 
 
 class RealCluster:
-    """Three processes with temporary data, like those of `minikafka cluster`.
+    """A cluster of three real processes with temporary data, like `minikafka cluster`.
 
-    Clients connect to its `address`. The nodes are 1, 2 and 3.
-    They end with `close`, or when this object or this Python process ends.
+    Connect clients to `address`. The node ids are 1, 2 and 3. The processes run until you call
+    `close`, this object is garbage-collected, or Python exits.
     """
 
     def __init__(self) -> None:
@@ -37,7 +37,10 @@ class RealCluster:
         return tuple(id for id, node in self._cluster.nodes.items() if node.process is None)
 
     def start(self, *nodes: int) -> None:
-        """Start or restart these nodes, or else all that do not run. Waits until they are ready."""
+        """Start the given nodes, or all stopped nodes by default, and wait until they are ready.
+
+        A given node that is already running is killed and restarted.
+        """
         nodes = nodes or self._stopped()
         if nodes:
             self.kill(*nodes)
@@ -55,11 +58,11 @@ class RealCluster:
         raise RuntimeError(f"the nodes {sorted(nodes)} have not joined the cluster after a minute")
 
     def stop(self, node: int) -> None:
-        """A clean shutdown, as after SIGTERM. The end of its input tells a node to do that."""
+        """Shut down a node cleanly, as SIGTERM would."""
         stop_together(self._find(node), timeout_s=60)
 
     def kill(self, *nodes: int) -> None:
-        """End these nodes at once, as a crash does. Their data stays."""
+        """Kill the given nodes immediately, as in a crash. Their data is kept."""
         for node in self._find(*nodes):
             node.kill()
 
@@ -70,7 +73,7 @@ class RealCluster:
         return [self._cluster.nodes[node] for node in nodes]
 
     def close(self) -> None:
-        """End all nodes, and delete their data."""
+        """Kill all nodes and delete their data."""
         self._cluster.kill()
         self._folder.cleanup()
 
@@ -82,7 +85,7 @@ def _node(directory: Path, port: int, text: str) -> AttachedNode:
 
 
 def still_of(watch: Any) -> object:
-    """A ClusterWatch's picture of this moment. It stays as it is, while the widget moves on."""
+    """Return a static image of what a `ClusterWatch` shows now. The widget keeps updating."""
     from minikafka.lab.course.helpers.diagrams import Diagram
     from minikafka.viz.render.javascript import still
 

@@ -50,8 +50,8 @@ def real_process(
         with real_process(time.sleep, 60) as sleeper:
             sleeper.terminate()  # SIGTERM, also on Windows
 
-    The end of the block kills the process if it still runs. Then the cell shows what the process
-    has printed, including its errors.
+    When the block ends, the process is killed if it is still running. Its standard output and
+    standard error are then printed.
     """
     import cloudpickle
 

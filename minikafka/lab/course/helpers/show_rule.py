@@ -72,11 +72,11 @@ class Source:
 
 
 def show_rule(name: str, *, folded: bool = False) -> Source:
-    """Show the code that brokers and clients run for a rule. Use it as the last line of a cell.
+    """Show the source of a rule: a function in `minikafka.rules` that brokers or clients run.
 
         show_rule("high_watermark")
 
-    Raises ValueError for an unknown name.
+    Use it as the last line of a cell. Raises ValueError for an unknown name.
     """
     if name not in NAMES:
         (nearest,) = get_close_matches(str(name), NAMES, 1, cutoff=0)

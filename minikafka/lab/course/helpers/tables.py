@@ -27,14 +27,19 @@ def show_tables(
     marked: Collection[Any] = (),
     keys: Sequence[Any] = (),
 ) -> Diagram:
-    """Draw tables from left to right. Use it as the last line of a cell.
+    """Draw tables side by side. Use it as the last line of a cell.
 
         show_tables("A copy", {"shop": [(1, "tea")], "copy": [(1, "tea")]}, arrows=["Connect"])
 
-    A table is a dict, or has rows. A row is a value, a tuple, or a dict whose keys are the names of
-    the columns. An empty row leaves a gap, and a row such as "--- words" is a dashed line with
-    those words. `arrows` has the words between the tables, and the `marked` rows get a thick frame.
-    The first six `keys` each give a colour to the rows that begin with them.
+    - `title`: the heading of the diagram.
+    - `tables`: the tables by name, from left to right. Each table is a dict or a sequence of rows.
+    - `arrows`: labels for the arrows between neighbouring tables.
+    - `marked`: rows to highlight with a thick border.
+    - `keys`: values that each get a colour, which fills the rows that start with that value. Only
+      the first six are used.
+
+    A row is a single value, a tuple, or a dict keyed by column name. An empty row leaves a gap, and
+    a row such as "--- label" is drawn as a dashed line with that label.
     """
     picture = Picture(LETTER * len(title), label=title)
     picture.text(0, 12, title, size=14, bold=1)

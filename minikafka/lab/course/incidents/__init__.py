@@ -33,11 +33,16 @@ class Incident:
         incident.look("lag")
         incident.deploy("consumer", instances=6)
 
-    Incidents 1 to 8 begin at the moment of their alarm. Number 0 is a quiet day. As the last line
-    of a cell, an incident draws its lag up to now.
+    Incidents 1 to 8 start at the moment their alarm fires. Incident 0 has no fault. `seed` varies
+    the names and numbers, but not the cause. As the last line of a cell, an incident shows a graph
+    of the consumer lag so far.
 
-    The `seed` varies the names and the numbers, but not the cause. `topic` and `group` are names,
-    `admin` is an `Admin`, `brokers` has the machines by id, and `sim` is the simulator.
+    An incident has these attributes:
+
+    - `topic`, `group`: the names of the topic and the consumer group.
+    - `admin`: an `Admin` client for the cluster.
+    - `brokers`: the simulated brokers, by id.
+    - `sim`: the simulator.
     """
 
     def __init__(self, number: int, seed: int = 0) -> None:
@@ -66,16 +71,23 @@ class Incident:
         return graph_of(self._system, "\n".join(lines))._repr_svg_()
 
     def look(self, view: str) -> None:
-        """Print "lag", "group", "topic", "configs", "logs", "records" or "transactions"."""
+        """Print a report on one part of the system.
+
+        `view` is "lag", "group", "topic", "configs", "logs", "records" or "transactions".
+        """
         if not isinstance(view, str) or view not in VIEWS:
             raise ValueError(f"view must be one of {', '.join(VIEWS)}, not {view!r}")
         print(VIEWS[view](self._system))
 
     def deploy(self, service: str, /, **settings: Any) -> None:
-        """Restart the "producer" or the "consumer". Settings that are not given keep their values.
+        """Restart the "producer" or the "consumer" service with new settings.
 
-        Both take their client's configs. The producer also takes a `key`: "customer", "order" or
-        "random". The consumer takes `instances`, and `bad_records`: "retry" or "dead_letter".
+        Settings that you omit keep their values. Each service accepts its client's configs, and
+        also:
+
+        - `key` (producer): the record key, which is "customer", "order" or "random".
+        - `instances` (consumer): the number of consumers.
+        - `bad_records` (consumer): how to handle a bad record, either "retry" or "dead_letter".
         """
         self._system.deploy(service, settings)
         self.group = self._system.group

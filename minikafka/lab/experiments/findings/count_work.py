@@ -53,7 +53,13 @@ counting: WeakSet[Simulator] = WeakSet()
 
 
 class Work(NamedTuple):
-    """The items that were not done, done again, done after a later one, and done unasked."""
+    """The result of `count_work` or `feed`: the items that were not processed as expected.
+
+    - `lost`: wanted items that were never processed.
+    - `repeated`: items that were processed again, with one entry for each repeat.
+    - `reordered`: items that were processed after a later item with the same key.
+    - `unexpected`: items that were processed but are not in `wanted`.
+    """
 
     lost: list[Any]
     repeated: list[Any]
@@ -69,19 +75,32 @@ def count_work(
     key: Callable[[Any], Hashable] | None = None,
     may_repeat: bool = False,
 ) -> Work:
-    """Let time pass until the programs have finished, and compare their work with `wanted`.
+    """Run the simulator until its programs finish, and report lost, repeated or reordered work.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         count_work(sim, wanted=["a", "b"], done=["a", "a", "b"]).repeated  # ['a']
 
-    `done` is a list that they append to, a function that returns such a list, or a topic, whose
-    committed values count. Items with the same `key(item)` must be done in the order of `wanted`.
-    A search takes any difference for harm, except repeats with `may_repeat`.
+    A program is an application that runs inside the simulator (see `sim.process`). Call
+    `count_work` at the end of a story, the scenario function that `search` and `sweep` run.
+    `search` treats any difference between `wanted` and `done` as a failure.
 
-    Work that is done more than 90 s after its commit counts as lost. After the last item, it waits
-    for the group's session timeout and 10 s more, and misses any later repeat. `Theatre(sim)`
-    cannot fork a run that has called it, so give the theatre the story itself.
+    - `wanted`: the items that the programs should process.
+    - `done`: the items that they did process. Pass a list that the programs append to, a function
+      that returns such a list, or the name of a topic, whose committed record values are the items.
+    - `key`: a function of an item. Items with the same key must be processed in the order of
+      `wanted`. Without `key`, order is not checked.
+    - `may_repeat`: if true, `search` tolerates repeated items.
+
+    Returns a named tuple of four lists: `lost`, `repeated`, `reordered` and `unexpected`.
+
+    The wait is limited. An item that is processed more than 90 s after its offset was committed
+    counts as lost. After the last item, `count_work` waits for repeats and misses any that come
+    later. That wait is 1 s in a run without faults, and the group's session timeout plus 10 s in a
+    run with faults. It is 90 s if a program is still down or a network link is still cut.
+
+    `Theatre(sim)` cannot add faults to a run that called `count_work`. Pass the story itself to
+    `Theatre` instead.
     """
     wanted = [*wanted]
     places = {item: place for place, item in enumerate(wanted)}

@@ -29,7 +29,7 @@ SLOW_STOP_MS = 5_000
 
 
 class Harm(NamedTuple):
-    """Something that went wrong in a run."""
+    """Something that went wrong in a run, such as a lost record or a failed assertion."""
 
     at_ms: float
     kind: str

@@ -51,7 +51,7 @@ def feed(
     key: Callable[[Any], Hashable] | None = None,
     may_repeat: bool = False,
 ) -> Work:
-    """Start a program under a supervisor, send it five records a second, and count its work.
+    """Start a consumer program, send it records, and check that it processes each of them.
 
         async def bill(app):
             orders = app.consumer(group_id="billing", auto_offset_reset="earliest")
@@ -63,19 +63,27 @@ def feed(
         billed: list[bytes] = []
         feed(mk.Simulator(seed=7), bill, "orders", [b"tea", b"cake"], done=billed).lost  # []
 
-    A record is a value, or a pair of a key and a value. `wanted` are the items that must appear in
-    `done`; by default, they are the values. The other arguments are those of `count_work`. Without
-    `key`, the work for records with the same key, or with none, must be done in their order, as far
-    as they share a partition.
+    `feed` is a ready-made test for use in a story, the scenario function that `search` runs. It
+    starts a broker and creates the topic, unless the story already did. It then sends about five
+    records per second, and returns the result of `count_work`.
 
-    It starts one broker, and creates the topic, unless the story has done so. The program is
-    restarted a second after it fails or ends. Most records arrive in bursts of four, so that a poll
-    returns several. If the program does not commit the first record at once, the last three come
-    later, so that two automatic commits fall between them.
+    - `program`: the application to run inside the simulator, as for `sim.process`. It is restarted
+      one second after it fails or exits.
+    - `topic`: the topic to send the records to.
+    - `records`: the records, each either a value or a `(key, value)` pair.
+    - `done`, `key`, `may_repeat`: as for `count_work`.
+    - `wanted`: the items that must appear in `done`. The default is the record values.
 
-    In some runs of a search, the topic has three partitions, which take turns to get the
-    records without a key. Order then counts only within a partition, and the story is judged only
-    up to the end of `feed`.
+    Without `key`, records in the same partition must be processed in order if they have the same
+    record key, or if they have none. This check needs one wanted item per record.
+
+    Most records are sent in bursts of four, so that a poll returns several. If the program does not
+    commit the first record immediately, the last three records are delayed so that two auto-commits
+    happen between them.
+
+    In some runs of a search, the topic has three partitions, and records without a key are
+    distributed round-robin. In those runs, order is checked only within each partition, and
+    anything that goes wrong after `feed` returns is ignored.
     """
     pairs = [each if isinstance(each, tuple) else (None, each) for each in records]
     if not pairs or not all(isinstance(value, bytes) for _, value in pairs):

@@ -277,11 +277,12 @@ def _describe(error: BaseException) -> tuple[str, str]:
 
 @dataclass(frozen=True, repr=False)
 class Finding:
-    """The result of a search. It is true if there is a `harm`.
+    """The result of a search. It is truthy if the search found harm, such as a lost record.
 
-    Without a harm, `summary` describes the runs in a few lines, and `tried` is the full list.
-    `doubt` is a warning if a new process may not repeat the run. `notes` name our defaults that
-    the result may depend on.
+    - `harm`: what went wrong, or None.
+    - `summary`, `tried`: if no harm was found, a short and a full description of the runs.
+    - `doubt`: a warning if the run may not be reproducible in a new process.
+    - `notes`: the minikafka defaults that the result may depend on.
     """
 
     trial: Trial
@@ -293,12 +294,12 @@ class Finding:
 
     @property
     def seed(self) -> int:
-        """The seed of the run that did harm. Pass it to `verify` to repeat the run."""
+        """The seed of the harmful run. Pass it to `verify`, with `acts`, to repeat the run."""
         return self.trial.seed
 
     @property
     def acts(self) -> list[str]:
-        """The faults that cause the harm, as texts such as "5 s: kill broker-3"."""
+        """The faults that cause the harm, as strings such as "5 s: kill broker-3"."""
 
         def name(found: re.Match[str]) -> str:
             return self.trial.nodes.get(int(found[1]), found[0])
@@ -321,7 +322,10 @@ class Finding:
         return f"{text}\n{end}".rstrip()
 
     def theatre(self, **options: Any) -> Theatre:
-        """The run in the theatre, at the moment of the harm. `options` are those of `Theatre`."""
+        """Open the run in the `Theatre` widget, at the moment of the harm.
+
+        `options` are passed to `Theatre`.
+        """
         from minikafka.viz import Theatre
         from minikafka.viz.replay import name_of, settings_text
         from minikafka.viz.shared.shortened_timeouts import shortens, timeouts_of
@@ -342,7 +346,10 @@ class Finding:
         return Theatre(story, seed=trial.seed, acts=trial.acts, rules=trial.rules, **options)
 
     def pytest(self) -> str:
-        """A test file that fails with this harm. It includes the functions from your cells."""
+        """Return the source of a pytest file that reproduces the harm as a failing test.
+
+        The file includes the functions that you defined in notebook cells.
+        """
         if self.harm is None:
             raise ValueError("no harm was found, so there is no failing test")
         trial, source = self.trial, Script("from minikafka.lab import verify")
@@ -369,7 +376,7 @@ def verify(
     acts: Iterable[str | Act] = (),
     network: Link | str | None = None,
 ) -> None:
-    """Play a story once with the faults in `acts`, and raise AssertionError if they do harm.
+    """Run a story with the given faults, and raise AssertionError if they cause harm.
 
         def shop(sim):
             sim.cluster(brokers=3, default_replication_factor=3)
@@ -379,8 +386,16 @@ def verify(
 
         verify(shop, acts=["3 s: kill broker-1"])
 
-    Use it in a test, to repeat what `search` has found. A killed broker is replaced at once,
-    unless the story sets `fast.failover.enable` to false.
+    Use it in a test to reproduce what `search` found. A story is a function that takes a simulator
+    and runs a scenario. Harm is anything that goes wrong, such as a lost or duplicated record or a
+    failed assertion.
+
+    - `acts`: timed faults and repairs, such as `["3 s: kill broker-1"]`.
+    - `seed`: the simulator's seed.
+    - `settings`, `rules`, `network`: as for `search`.
+
+    To match Apache Kafka's slower failover, create the story's cluster with
+    `fast_failover_enable=False` (see docs/design.md#apache-kafkas-failover).
     """
     __tracebackhide__ = True  # pytest then points at the caller
     if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
@@ -421,7 +436,7 @@ def search(
     workers: int | Executor | None = None,
     network: Link | str | None = None,
 ) -> Finding:
-    """Play `story(sim, **settings)` with other faults for each seed, until one does harm.
+    """Run a story with different faults for each seed, until a run causes harm.
 
         def shop(sim, acks):
             sim.cluster(brokers=3, default_replication_factor=3)
@@ -431,15 +446,26 @@ def search(
 
         print(search(shop, {"acks": 1}, seeds=20, workers=1))
 
-    `rules` replaces functions of `minikafka.rules`. `workers` is a number of processes, or any
-    `concurrent.futures.Executor`; the default is all cores. The result does not depend on it.
-    `network` is "one rack", "one region", "two regions" or a `Link`; the default is the theatre's.
+    A story is a function that takes a simulator and runs a scenario. Harm is anything that goes
+    wrong, such as a lost or duplicated record or a failed assertion. Returns a `Finding`, which is
+    truthy if there was harm, and lists the seed and the faults that caused it.
 
-    Pass `workers=1` if you have changed a variable inside an installed package, because other
-    processes may not notice that. Your own executor also misses later environment variables.
+    - `story`: the function to run, which is called as `story(sim, **settings)`.
+    - `settings`: keyword arguments for the story.
+    - `rules`: replacements for functions in `minikafka.rules`.
+    - `seeds`: the number of seeds to try, or the seeds themselves.
+    - `workers`: a number of processes, or any `concurrent.futures.Executor`. The default is one
+      process per core. The result does not depend on this argument.
+    - `network`: "one rack", "one region", "two regions" or a `Link`. The default is the slow
+      network that the `Theatre` widget uses.
 
-    A killed program's `finally` blocks begin after its run. If they call something that you mock,
-    put the `with patch(…)` around `search(…)`, and not inside the story.
+    Pass `workers=1` if you changed a variable inside an installed package, because worker processes
+    may not see the change. If you pass your own executor, its workers also miss environment
+    variables that you set after they started.
+
+    The `finally` blocks of a killed program (an application started with `sim.process`) execute
+    only after the run has ended. If they call something that you mock, put the `with patch(…)`
+    around `search(…)` rather than inside the story.
     """
     chosen = seeds_of(seeds)
     with closing_programs():

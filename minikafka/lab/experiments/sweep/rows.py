@@ -26,7 +26,11 @@ NOTE_WIDTH = 58
 
 
 class Rows(list[Row]):
-    """A list with one dict for each run. `notes` say how to read them."""
+    """The result of `sweep`: a list with one dict per run.
+
+    Printing it shows a table of the medians across seeds. `notes` holds remarks on how to interpret
+    the numbers.
+    """
 
     notes: tuple[str, ...] = ()
     titles = TITLES
@@ -95,13 +99,20 @@ class Rows(list[Row]):
                 yield f"Where its median is 0, {name} is above 0 in {count} of {len(runs)} runs."
 
     def figure(self, of: str = "p99_ms", *, against: str = "", title: str = "") -> Figure:
-        """A box with all runs for each combination. The first setting is on the x axis.
+        """Plot the column `of` as a plotly figure.
 
-        With `against`, it is a curve through the medians, and each bar spans the runs of all seeds.
-        `against` is on the x axis: a setting, or a column with a point for each first setting.
-        If a program has failed, the title says so, and a cross marks each of those runs.
-        The notes of the printed table are below the chart, and count towards its `layout.height`.
-        A chart of the story's own columns omits those that only define the other columns.
+        By default, the figure has one box plot for each combination of settings, with the first
+        setting on the x axis.
+
+        With `against`, it shows a curve through the medians instead, with error bars that span all
+        seeds. `against` selects the x axis, and is either a setting or another column. If it is a
+        column, the curve has one point for each value of the first setting.
+
+        If a program failed, the title says so and a cross marks each affected run.
+
+        The notes from the printed table appear below the chart, and are included in its
+        `layout.height`. If you plot only columns that your story returned, the notes that define
+        the built-in columns are omitted.
         """
         with needs("a chart", "lab"):
             from minikafka.viz.render.plots import Chart

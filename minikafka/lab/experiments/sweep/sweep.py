@@ -47,7 +47,7 @@ def sweep(
     workers: int | Executor | None = None,
     network: Link | str | None = None,
 ) -> Rows:
-    """Play `story(sim, **combination)` for each combination of `settings`, and each seed.
+    """Run a story with every combination of settings and seeds, and measure each run.
 
         def shop(sim: mk.Simulator, linger_ms):
             sim.broker()
@@ -59,65 +59,80 @@ def sweep(
         print(rows)
         rows.figure("p50_ms", against="linger_ms")
 
-    Pass a `network` to measure times: "one rack", "one region", "two regions" or a `Link`. Without
-    one, a message takes 15 to 23 ms, which suits an animation, but can reverse a comparison.
+    A story is a function that takes a simulator and runs a scenario.
 
-    Each run is a dict with its settings, its `seed`, and these columns. If the story returns a
-    dict, its items become further columns. `rows.titles` has the titles of their axes.
+    - `story`: the function to run, which is called as `story(sim, **combination)`.
+    - `settings`: the values to try for each of the story's keyword arguments.
+    - `seeds`: the number of seeds to run for each combination, or the seeds themselves.
+    - `acts`: timed faults for every run, such as `["3 s: kill the leader of orders-0"]`.
+    - `rules`: replacements for functions in `minikafka.rules`.
+    - `workers`: a number of processes, or any `concurrent.futures.Executor`. The results do not
+      depend on this argument.
+    - `network`: "one rack", "one region", "two regions" or a `Link`. Always pass one if you measure
+      times. By default, a message takes 15 to 23 ms, which suits animations but can reverse the
+      result of a comparison.
 
-    - `sent`, `acknowledged`: the records of all producers, even if their transaction aborts.
-    - `failed`, `waiting`, `unacknowledged`: the records whose producer has reported an error, those
-      without an outcome at the end, and their sum. Unlike fates, these do not depend on the log.
-    - `records_per_s`: acknowledged records per second, from the first `send` to the story's end, so
-      including a producer's start and any warm-up. It depends on `mk.Hardware`, so use only ratios.
-    - `p50_ms`, `p95_ms`, `p99_ms`: percentiles of the time from `send`, or from its user's arrival,
-      to the acknowledgement. They leave out the start of each producer.
-    - `lost`, `duplicated`: the records whose fate is "lost", and the extra copies of those that are
-      "written twice".
-    - `unavailable_s`: the time during which a partition's leader was down, paused or isolated. A
-      leader that lacks in-sync replicas does not count.
+    To match Apache Kafka's slower failover, create the story's cluster with
+    `fast_failover_enable=False` (see docs/design.md#apache-kafkas-failover).
+
+    Returns a list with one dict per run, which holds the run's settings, its `seed` and the columns
+    below. If the story returns a dict, its items become additional columns. `rows.titles` maps the
+    built-in columns to their axis titles.
+
+    - `sent`, `acknowledged`: the number of records from all producers, including records in aborted
+      transactions.
+    - `failed`, `waiting`, `unacknowledged`: the records for which the producer reported an error,
+      the records with no outcome by the end of the run, and the sum of the two. These reflect what
+      the producer saw, regardless of what is in the log.
+    - `records_per_s`: acknowledged records per second, from the first `send` to the end of the
+      story. This includes producer startup and any warm-up. The value depends on `mk.Hardware`, so
+      use it only to compare runs.
+    - `p50_ms`, `p95_ms`, `p99_ms`: latency percentiles, from `send` to the acknowledgement. With
+      `sim.arrivals`, latency is measured from the scheduled arrival. Records sent during a
+      producer's startup are normally excluded.
+    - `lost`, `duplicated`: the number of lost records, and the number of extra copies of duplicated
+      records. In `sim.records()`, their `fate` is "lost" and "written twice".
+    - `unavailable_s`: the time during which a partition's leader was down, paused or isolated. It
+      does not include time when the leader had too few in-sync replicas.
     - `requests`, `batch_records`, `batch_bytes`: the number of produce requests, and the average
-      size of a batch in them. Its bytes are counted after compression.
-    - `late_arrivals`, `missed_arrivals`: the users of `sim.arrivals` who had to wait for an earlier
-      one, and those whose call never began.
-    - `work_lost`, `work_repeated`, `work_reordered`: the counts of `count_work`.
-    - `program_failure`: how a program has failed, or has lost work without any fault. If one has,
-      the table and the figures begin with that, and the column is "" for the other runs.
+      batch size in records and in bytes after compression.
+    - `late_arrivals`, `missed_arrivals`: the calls from `sim.arrivals` that had to wait for an
+      earlier call, and those that never started.
+    - `work_lost`, `work_repeated`, `work_reordered`: the counts from `count_work`.
+    - `program_failure`: how a program (an application started with `sim.process`) failed, or lost
+      work without any fault. The column exists only if this happened in some run, and is "" for the
+      other runs. The printed table and the figures report such failures first.
 
-    A story with consumers gets six more columns:
+    A story with consumers has six more columns:
 
     - `poll_p50_ms`, `poll_p99_ms`: percentiles of the time from `send` to the first `poll` that
-      returns the record, for all groups together.
-    - `fetches`: the number of fetch requests of all consumers.
-    - `peak_lag`: the highest lag of a group, summed over its partitions. It counts from the
-      position, not from the committed offset. Give a group seven seconds to start before the first
-      record, or the records that wait for it decide this column.
-    - `no_reader_s`: the longest time that a partition had no reader, as during a rebalance. A
-      member that is only busy still counts as a reader.
-    - `unpolled`: the acknowledged records that no poll has returned, in the group that has the
-      most. They still wait, or were skipped, aborted or lost.
+      returns the record, across all groups.
+    - `fetches`: the number of fetch requests from all consumers.
+    - `peak_lag`: the highest lag of any group, summed over its partitions. Lag is measured from the
+      consumer's position, not from the committed offset. Give a group seven seconds to start before
+      you send the first record, or the initial backlog will dominate this column.
+    - `no_reader_s`: the longest time that a partition had no consumer, for example during a
+      rebalance. A member that is merely busy still counts as its consumer.
+    - `unpolled`: the number of acknowledged records that no `poll` returned, for the group with the
+      most. These records are still waiting, or were skipped, aborted or lost.
 
-    `acts` are faults for every run, such as `["3 s: kill the leader of orders-0"]`. A killed broker
-    is replaced at once, unless the story sets `fast.failover.enable` to false.
+    Every consumer is measured, even one that you use only to check the result. Use `count_work` for
+    such checks instead.
 
-    `workers` is a number of processes, or any `concurrent.futures.Executor`. The rows do not depend
-    on it.
+    A story runs in a single thread, which affects the measurements in three ways:
 
-    A story has one thread, and that has three consequences:
+    - If a `sim.arrivals` callback blocks on `send(…).result()`, it delays the following arrivals.
+      In a delayed callback, `sim.now` (in µs) and the record's timestamp are later than the
+      scheduled arrival, so use the latency columns rather than your own timing.
+    - While one call is blocking, an earlier blocking call, such as the story's own `poll`, cannot
+      return. A note in the result warns you when this happens.
+    - A program's record is timed from its `send`. If the record first waited in your own queue, you
+      need to measure that wait yourself.
 
-    - A call of `sim.arrivals` that waits for `send(…).result()` holds back the next users. Inside a
-      late call, `sim.now` (in µs) and the record's timestamp are later than the arrival, so use the
-      table's latencies instead of your own.
-    - While a call blocks, no earlier blocking call can return, such as the story's own `poll`. A
-      note warns of this.
-    - A program's record is timed from its `send`. If it has waited in a queue of yours before,
-      measure that yourself.
-
-    A sweep sees only the requests of aiokafka and kafka-python. It counts a record once its request
-    has left, and has no `failed` or `waiting`. The latency of kafka-python begins only then. Of the
-    consumers' columns, these clients and the tiny consumer get only `fetches`.
-
-    A consumer that only checks the result is measured too, so use `count_work` for that.
+    A sweep observes aiokafka and kafka-python only through their requests. It counts a record once
+    its request is sent, and `failed` and `waiting` are None. For kafka-python, latency is also
+    measured from that point. For these two clients and the `minikafka.tiny` consumer, `fetches` is
+    the only consumer column that is measured.
     """
     if not isinstance(settings, Mapping) or not settings:
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")

@@ -32,13 +32,14 @@ FIRST_VIEW_S = 4.0
 
 
 class ClusterWatch(Widget, files="cluster_watch"):
-    """Watches a cluster. It shows the partitions and groups whose names contain `filter`.
+    """A live dashboard of a real cluster.
 
         watch = ClusterWatch("127.0.0.1:9092", filter="orders")
         watch  # as a cell's last line: it updates itself
         watch.close()  # in a later cell
 
-    `configs` are those of all clients, such as `security_protocol`.
+    It shows the partitions and consumer groups whose names contain `filter`. `configs` are the
+    configs common to all clients, such as `security_protocol`.
     """
 
     view = traitlets.Dict().tag(sync=True)
@@ -81,7 +82,7 @@ class ClusterWatch(Widget, files="cluster_watch"):
 
     @property
     def alarms(self) -> dict[str, int | None]:
-        """The alarms at the moment that is shown, by name. None means unknown."""
+        """The value of each alarm at the displayed time, by name. None means unknown."""
         return dict(self.view["alarms"])
 
     def open(self) -> None:
@@ -91,7 +92,7 @@ class ClusterWatch(Widget, files="cluster_watch"):
             self._start(self._watcher)
 
     def close(self) -> None:
-        """Stop watching, until the widget is displayed again."""
+        """Stop watching the cluster until the widget is displayed again."""
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             watcher.close()

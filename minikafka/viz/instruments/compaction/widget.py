@@ -28,9 +28,10 @@ class Compaction(Played, files="compaction"):
             sim.run(20_000)
         Compaction(sim, "prices")
 
-    The partition may have at most 48 records and 8 keys.
+    The widget opens at the end of the run. To open it earlier, set `at` to a kind of trace event,
+    such as "record_discarded"; it then opens at the last event of that kind, if any.
 
-    `at` is a kind of event. The widget opens at the last such event, or else at the end.
+    The partition can have at most 48 records and 8 keys.
     """
 
     def __init__(
@@ -55,11 +56,11 @@ class Compaction(Played, files="compaction"):
         return f"Compaction({self.story['name']}, {len(self.story['frames'])} steps)"
 
     def svg(self, width: int = 720) -> str:
-        """The picture at the playhead, as a static SVG."""
+        """Return the diagram at the playhead as a static SVG."""
         return still_svg("compaction", width=width, story=self.story, frame=self._frame)
 
     def text(self) -> str:
-        """A description of the current frame."""
+        """Return a text description of the current step."""
         return str(run("compaction", "describe", story=self.story, frame=self._frame))
 
     @property

@@ -23,15 +23,14 @@ MAX_RECORDS, MAX_WINDOWS = 26, 8
 
 
 class EventTime(Widget, files="event_time"):
-    """Shows which window counts each record, and which records arrive too late.
+    """Shows which tumbling window each record falls into, and which records arrive too late.
 
         from minikafka.streams import TimeWindows
 
         EventTime([(2_000, 3_000), (8_000, 12_000)], TimeWindows(10_000, grace_ms=2_000))
 
-    `records` are pairs: when an event happened, and when its record arrived, in ms from 0.
-
-    `records` and `grace_ms` follow the reader's changes.
+    Each item in `records` is a pair of an event time and an arrival time, in milliseconds from 0.
+    The `records` and `grace_ms` attributes reflect the changes that you make in the widget.
     """
 
     records: traitlets.List[list[int]] = traitlets.List().tag(sync=True)

@@ -39,16 +39,20 @@ TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_00
 
 
 class GroupView(Played, files="group_view"):
-    """Partitions with their owners over time, lag, members, heartbeats and generations.
+    """A timeline of a consumer group: partition owners, lag, members, heartbeats and generations.
 
         GroupView([(3_000, "join", "C"), (9_000, "kill", "B")], protocols=["eager"])
 
-    `source` is a list of acts `(ms, what, member)`, where `what` is "join", "leave", "kill", "slow"
-    or "mend". `options` are passed to GroupRun: `members`, `partitions`, `seconds`,
-    `records_per_s`, `seed`, `configs` and `rules`. Alternatively, `source` is a simulator or a
-    trace, and `group` selects the group to show.
+    To simulate a scenario, pass a list of acts as `source`. An act is a tuple `(ms, what, member)`,
+    where `what` is "join", "leave", "kill", "slow" (the member processes records slowly) or "mend"
+    (it returns to normal speed). `options` configure the scenario: `members`, `partitions`,
+    `seconds`, `records_per_s`, `seed`, `configs` and `rules`.
 
-    The playhead starts at `at_ms`, or in the longest period that a partition went unread.
+    To show your own run, pass a simulator or its trace as `source`, and select the consumer group
+    with `group`.
+
+    The playhead starts at `at_ms`, or by default in the longest period during which a partition was
+    not consumed.
     """
 
     at_ms = traitlets.Int(None, allow_none=True).tag(sync=True)
@@ -86,13 +90,16 @@ class GroupView(Played, files="group_view"):
 
     @property
     def run(self) -> GroupRun:
-        """The run that is shown. Raises ValueError for a recorded one."""
+        """The displayed scenario. Raises ValueError if the widget shows your own run."""
         if not self._runs:
             raise ValueError("a recorded run cannot be changed")
         return self._runs[-1]
 
     def act(self, at_ms: int, what: str, member: str = "") -> None:
-        """Add an act. A member that joins gets the next name, unless it already has one."""
+        """Add an act to the scenario, and run the scenario again.
+
+        For "join", omit `member` to use the next unused name.
+        """
         run, acts = self.run, self.run.acts
         if what == "join" and not member:
             used = {name for _, _, name in acts}
@@ -148,13 +155,13 @@ class GroupView(Played, files="group_view"):
         return f"GroupView({', '.join(names)})"
 
     def svg(self, width: int = 720) -> str:
-        """The whole run with the playhead, as a static SVG."""
+        """Return the whole run, with the playhead, as a static SVG."""
         width -= 2 * MARGIN
         picture = javascript.still("group_view", width=width, story=self.story, time=self.at_ms)
         return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
-        """The same picture in text form."""
+        """Return a text description of the diagram."""
         return str(javascript.run("group_view", "inWords", story=self.story, time=self.at_ms))
 
 

@@ -27,18 +27,19 @@ MAX_LOOK_FOR = 5
 
 
 class LogStrip(Played, files="log_strip"):
-    """Segments, offsets, log end, high watermark, log start and readers, as a trace plays.
+    """An animation of partition logs, with their segments, offsets and consumer positions.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         LogStrip(sim)
 
-    It zooms from single records to whole files. If the partitions overflow the frame, all but one
-    are collapsed.
+    The diagram marks each log's start offset, high watermark and end offset. You can zoom from
+    individual records out to whole segment files. If the partitions do not fit, all but one are
+    collapsed. The playhead starts at the end of the run.
 
-    `topics` selects the topics (by default, all but internal ones). `look_for` replaces the
-    sentences generated from the trace. The playhead starts at the end of the trace.
+    `topics` selects the topics to show; the default is all except internal topics. `look_for`
+    replaces the automatically generated "Look for" hints.
     """
 
     _names: dict[str, str] | None = None  # for clients, if a view in front of it has its own
@@ -82,7 +83,7 @@ class LogStrip(Played, files="log_strip"):
         return f"LogStrip({lanes or 'no partition'}; {self._story.last + 1} moments)"
 
     def svg(self, width: int = 720) -> str:
-        """The moment at the playhead as a static SVG. With `more`, it has the call-outs."""
+        """Return the diagram at the playhead as a static SVG, with call-outs if `more` is true."""
         numbered = [anchor for anchor, _, _ in self.look_for if self.more]
         return still_svg(
             "log_strip",
@@ -95,7 +96,7 @@ class LogStrip(Played, files="log_strip"):
         )
 
     def text(self) -> str:
-        """The logs at the playhead, as `picture` draws them."""
+        """Return the logs at the playhead as text, in the format of `picture`."""
         return story_picture(self._story, self.moment)
 
 

@@ -81,11 +81,19 @@ class Microscope(Played, files="microscope"):
 
         Microscope(a={"linger_ms": 0}, b={"linger_ms": 20})
 
-    Up to three sliders are always shown: those in `differ`, which have one per side, then those in
-    `sliders`. The rest are under "More settings". `knobs` holds the current settings, and
-    `selected` the selected batch (`["a", 3]`, or empty). `look_for` replaces the sentences about
-    the first run. Each item has its first words, the rest, and an anchor: "records", "a", "a.wire",
-    "a.broker", "a.consumer", "a.numbers", "b", …
+    The widget runs the configurations `a` and `b` with the same records. Up to three sliders are
+    always visible: first the settings that differ between `a` and `b`, with one slider per side,
+    and then the settings that you list in `sliders`. The rest are under "More settings".
+
+    `look_for` replaces the "Look for" hints about the initial run. Each hint is a tuple of its
+    opening words, the remaining text, and the part of the diagram that it points to, such as
+    "records", "a", "a.wire", "a.broker", "a.consumer", "a.numbers" or "b".
+
+    The widget has these attributes:
+
+    - `knobs`: the current settings.
+    - `differ`: the names of the settings that differ between `a` and `b`.
+    - `selected`: the selected batch, such as `["a", 3]`, or an empty list.
     """
 
     knobs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
@@ -200,7 +208,7 @@ class Microscope(Played, files="microscope"):
         self.answered = self.asked
 
     def store(self) -> None:
-        """Run all combinations of the two sliders that work without a kernel."""
+        """Precompute all combinations of the two sliders that work without a notebook kernel."""
         sides, arrivals = self._last_run
         if self.stored.get("knobs") == self.story["knobs"]:
             return
@@ -229,7 +237,7 @@ class Microscope(Played, files="microscope"):
         }
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
-        """The state for ipywidgets. When the whole widget is saved, this calls `store` first."""
+        """Return the state for ipywidgets, calling `store` first if the whole widget is saved."""
         if key is None and self.comm is not None:  # the widget is being saved, not created
             self.store()
         return super().get_state(key, drop_defaults)
@@ -237,7 +245,7 @@ class Microscope(Played, files="microscope"):
     # --- Python interface -- --------------------------------------------------------------------
     @property
     def result(self) -> Compared:
-        """The numbers beside the picture."""
+        """The measurements shown beside the diagram, as `result.a` and `result.b`."""
         b = self.runs.get("b")
         return Compared(self.runs["a"].measured(), b.measured() if b else None)
 
@@ -248,7 +256,7 @@ class Microscope(Played, files="microscope"):
         return f"Microscope({len(self.runs['a'].arrivals)} records: {', '.join(values)})"
 
     def svg(self, width: int = 720) -> str:
-        """Arrivals, both configurations, their histograms, and all settings on one line."""
+        """Return a static SVG of the arrivals, both runs, their histograms and the settings."""
         return svg(self._still(width))
 
     def _still(self, width: int) -> Picture:
@@ -261,7 +269,7 @@ class Microscope(Played, files="microscope"):
         )
 
     def text(self) -> str:
-        """One paragraph per configuration, and their differences."""
+        """Return a paragraph about each configuration, and a summary of their differences."""
         text: str = run("microscope", "inWords", story=self.story)
         return text
 

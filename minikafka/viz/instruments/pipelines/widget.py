@@ -34,12 +34,15 @@ START = 8
 
 
 class Pipelines(Widget, files="pipelines"):
-    """N × M pipelines versus N + M programs, and what each costs when something changes.
+    """Compares N × M point-to-point pipelines with N + M programs connected through one log.
 
         Pipelines(sources=2, targets=3)
 
-    `sources` and `targets` are the numbers of systems (at most 6 each). `acts` lists the actions in
-    order, including the reader's. `tick` is the current second.
+    The widget shows what each design costs when a system is added, removed or changed, or fails.
+
+    `sources` and `targets` are the numbers of systems that write and read, at most 6 each. `acts`
+    lists the changes in order, as `(second, action, system)`, and includes those that you make in
+    the widget. The `tick` attribute is the current time in seconds.
     """
 
     start: traitlets.Dict[str, int] = traitlets.Dict().tag(sync=True)
@@ -71,11 +74,11 @@ class Pipelines(Widget, files="pipelines"):
         return f"Pipelines({n} × {m} versus {n} + {m})"
 
     def svg(self, width: int = 720) -> str:
-        """The start, and the current moment below it."""
+        """Return a static SVG of the initial state, with a later state below it."""
         return svg(self._still(width))
 
     def text(self) -> str:
-        """A description of both moments, with all counts."""
+        """Return a text description of the initial state and a later one, with all counts."""
         return self._still(720).label
 
     def _still(self, width: int) -> Picture:

@@ -29,16 +29,22 @@ MAX_LINES = 12
 
 
 class SegmentBrowser(Played, files="segment_browser"):
-    """Files, index entries and batches in a partition; a search or a recovery, step by step.
+    """Shows a partition's segment files, index entries and batches, with a lookup or a recovery.
 
         sim = mk.Simulator(seed=7)
         broker = sim.broker()
         sim.producer().send("orders", b"tea").result()
         SegmentBrowser("orders-0", files=broker.files)  # a real directory needs only its path
 
-    `by` is "offset", "timestamp" or "recovery", and `value` is the offset or the timestamp (ms).
-    Set them to start another search. `moment` is the current step; 0 is before the first. By
-    default, the widget searches for the middle offset, or shows the recovery of a torn log.
+    The widget steps through the lookup of an offset or a timestamp, or through crash recovery. By
+    default, it looks up the middle offset, or shows the recovery if the log has a torn write.
+
+    To start another lookup, set these attributes:
+
+    - `by`: "offset", "timestamp" or "recovery".
+    - `value`: the offset, or the timestamp in milliseconds.
+
+    `moment` is the current step, where 0 is before the first step.
     """
 
     by = traitlets.Unicode("offset").tag(sync=True)
@@ -58,7 +64,7 @@ class SegmentBrowser(Played, files="segment_browser"):
         look_for: Sequence[LookFor] | None = None,
         caption: str = "",
     ) -> None:
-        """Raises FileNotFoundError when there is no such directory."""
+        """Raises FileNotFoundError if the directory does not exist."""
         self._directory = read(directory, files, offset=offset, timestamp_ms=timestamp_ms)
         self._answered: tuple[tuple[str, int] | None, dict[str, Any]] = (None, {})
         by, value = _question(self._directory, offset, timestamp_ms, recovery)
@@ -83,7 +89,11 @@ class SegmentBrowser(Played, files="segment_browser"):
 
     @property
     def answer(self) -> dict[str, Any]:
-        """The result: `found` (or None), `outcome` as text, `read` bytes, `steps` and `looks`."""
+        """The result of the lookup, as a dict.
+
+        Its keys are `found` (None if nothing was found), `outcome` (a description), `read` (the
+        number of bytes read), `steps`, and `looks` (the "Look for" hints).
+        """
         asked = self.by, self.value
         if self._answered[0] != asked:
             result = run(
@@ -94,7 +104,7 @@ class SegmentBrowser(Played, files="segment_browser"):
 
     @property
     def steps(self) -> list[str]:
-        """A description of each search step."""
+        """A description of each step of the lookup."""
         return [step["words"] for step in self.answer["steps"]]
 
     def _use_indexes(self, indexes: dict[int, list[tuple[int, int]]]) -> None:
@@ -116,7 +126,10 @@ class SegmentBrowser(Played, files="segment_browser"):
                 self.look_for = self.answer["looks"]
 
     def svg(self, width: int = 720) -> str:
-        """The search up to the current step as a static SVG, lettered like the look-for list."""
+        """Return the lookup up to the current step as a static SVG.
+
+        The letters in the diagram match the "Look for" hints.
+        """
         lettered = [anchor for anchor, _, _ in self.look_for]
         return still_svg(
             "segment_browser",
@@ -129,7 +142,7 @@ class SegmentBrowser(Played, files="segment_browser"):
         )
 
     def text(self) -> str:
-        """The files, and the steps up to the current one."""
+        """Return a text listing of the files, and of the steps up to the current one."""
         answer = self.answer
         lines = [*_listed(self._directory), "", _describe_query(self.by, self.value)]
         lines += [

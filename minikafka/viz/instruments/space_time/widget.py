@@ -28,19 +28,24 @@ MAX_LINES = 24
 
 
 class SpaceTime(Played, files="space_time"):
-    """Shows the messages and waits of a run over time, with their causes and effects.
+    """A space-time diagram of a run's messages and waits, with their causes and effects.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         SpaceTime(sim)
 
-    `since_ms` and `until_ms` are measured from the beginning of the trace. `nodes` selects nodes by
-    name. `with_chatter` also shows client setup (ApiVersions, Metadata, …) and a cluster's
-    heartbeats and metadata fetches. `look_for` replaces the sentences about the run with (opening
-    words, remaining text) pairs. More than 40,000 messages are refused with a ValueError.
+    - `since_ms`, `until_ms`: the time range to show, measured from the first event in the trace.
+    - `nodes`: the names of the nodes to show.
+    - `with_chatter`: if true, also show client setup (such as ApiVersions and Metadata) and the
+      cluster's heartbeats and metadata fetches.
+    - `look_for`: replacements for the "Look for" hints, each a pair of its opening words and the
+      remaining text.
 
-    `hidden_kinds`, `hidden_nodes` and `only_linked` are the reader's filters. You can set them too.
+    The attributes `hidden_kinds`, `hidden_nodes` and `only_linked` hold the filters chosen in the
+    widget. You can also set them from code.
+
+    Raises ValueError if there are more than 40,000 messages.
     """
 
     selected = traitlets.Int(-1).tag(sync=True)
@@ -98,7 +103,7 @@ class SpaceTime(Played, files="space_time"):
         ]
 
     def svg(self, width: int = 720) -> str:
-        """The end of the story as a static SVG, with the selection."""
+        """Return the diagram at the end of the run as a static SVG, including the selection."""
         return space_time_svg(
             self._story,
             width=width,
@@ -109,7 +114,7 @@ class SpaceTime(Played, files="space_time"):
         )
 
     def text(self) -> str:
-        """The messages, one per line."""
+        """Return the messages as text, one per line."""
         names = [escaped(lane.name) for lane in self._story.lanes]
         return "\n".join(map(escaped, lines(names, self._shown())))
 

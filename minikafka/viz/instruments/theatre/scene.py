@@ -84,17 +84,17 @@ class Price(NamedTuple):
     """The cost of a run's faults, in records and seconds."""
 
     acknowledged: int
-    """With acks=0, a record counts as soon as it is sent."""
+    """The number of acknowledged records. With acks=0, a record counts as soon as it is sent."""
     lost: int
-    """At the end of the run. Records that a later leader has again do not count."""
+    """The acknowledged records missing at the end. A record that a later leader has is not lost."""
     leaderless_s: float
     """The time during which the leader of at least one partition was down, paused or isolated."""
     duplicates: int = 0
-    """Records that are in a log twice, because their batch arrived twice."""
+    """The number of records that were duplicated in a log because their batch arrived twice."""
     unread_s: float = 0.0
     """The longest time that a record was in the log before a consumer polled it.
 
-    For another library, whose polls are not recorded, the time ends with the fetch.
+    Polls by other client libraries are not recorded, so for them the time ends at the fetch.
     """
 
 

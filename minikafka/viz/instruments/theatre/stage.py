@@ -65,7 +65,7 @@ class Stage(Widget):
     moment = traitlets.Int(0).tag(sync=True)
     at_ms = traitlets.Int(0, min=0).tag(sync=True)
     view = traitlets.Enum(VIEWS, "auto").tag(sync=True)
-    """What the picture shows; see `Theatre`."""
+    """The kind of diagram to show. See `Theatre` for the choices."""
     request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The reader's latest act, such as {"id": 1, "act": "5000k3"}, or all "acts" of a run."""
     response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
@@ -75,7 +75,7 @@ class Stage(Widget):
     replaced_rules: traitlets.List[str] = traitlets.List().tag(sync=True)
     """The names of the rules that a token needs, but does not contain."""
     problem = traitlets.Unicode().tag(sync=True)
-    """Why the run cannot fork. Empty if it can."""
+    """The reason why no faults can be added to this run, or "" if they can."""
     asked = traitlets.Unicode().tag(sync=True)
     answered = traitlets.Unicode().tag(sync=True)
 
@@ -90,20 +90,30 @@ class Stage(Widget):
 
     @property
     def token(self) -> str:
-        """This moment as a token, which the widget's class and `minikafka sim --at` open."""
+        """A string that identifies the story, seed, faults and current time.
+
+        To return to this moment, pass it to the widget's class or to `minikafka sim --at`.
+        """
         return str(self._take._replace(acts=self._acts, at_ms=self.at_ms or None))
 
     @property
     def acts(self) -> list[str]:
-        """The acts of the selected run."""
+        """The faults and repairs in the selected run."""
         return [str(act) for act in self._acts]
 
     def act(self, act: Act | str) -> None:
-        """Fork the selected run. Its later acts are not part of the fork. Raises ValueError."""
+        """Fork the selected run by adding a fault or repair, such as "5 s: kill broker-3".
+
+        The fork omits any acts that come later in the selected run. Raises ValueError if the act is
+        invalid or the run cannot fork.
+        """
         self.play(self._with(act))
 
     def play(self, acts: Sequence[str | Act]) -> None:
-        """Select the run with exactly these acts. On an error, the tree does not change."""
+        """Select the run with exactly these faults and repairs, simulating it if necessary.
+
+        If this raises an error, the existing runs are unchanged.
+        """
         chosen, runs = parse_acts(acts), dict(self._runs)
         for count in range(1, len(chosen) + 1):
             if (path := chosen[:count]) not in runs:

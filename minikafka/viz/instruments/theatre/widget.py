@@ -42,46 +42,57 @@ HAS_LISTENED = (
 
 
 class Theatre(Stage, files="theatre"):
-    """Brokers with their logs, controllers with their votes, clients, and messages in flight.
+    """An animated cluster into which you can inject faults.
 
         Theatre("failover", acts=["5 s: kill broker-3"])
 
-    `story` is a function that takes a simulator, its name, a token, or a finished simulation.
-    `acts` are faults, such as `["5 s: kill broker-3"]`. The playhead starts at `at_ms`, or just
-    before the first fault. `partitions` names one or two to show, such as `["orders-2"]`.
+    The widget shows the brokers and their logs, the controllers and their votes, the clients, and
+    the messages in flight. When you inject a fault, the run forks: the simulator repeats it with
+    that fault added.
 
-    `view` is "plain" (no technical terms), "brokers" (each with its logs), "replicas" (the logs of
-    one partition, lined up by offset) or "raft" (the controllers' logs). "auto" suits the run.
+    - `story`: the scenario to show. Pass a story (a function that takes a simulator and runs a
+      scenario), the name of a story, a token, or a simulator that has already run.
+    - `acts`: timed faults and repairs, such as `["5 s: kill broker-3"]`.
+    - `at_ms`: where the playhead starts; by default, just before the first fault. The static image
+      also shows this time. Without `at_ms`, it summarizes the first fault in four small panels.
+    - `partitions`: one or two partitions to show, such as `["orders-2"]`.
+    - `view`: "plain" (no technical terms), "brokers" (each broker with its logs), "replicas" (one
+      partition's logs, aligned by offset), "raft" (the controllers' logs), or "auto" to choose one
+      that suits the run.
+    - `rules`: replacements for functions in `minikafka.rules`, used in every run of the story.
+    - `network`: "one rack", "one region", "two regions" or a `Link`. By default, messages are slow
+      enough to watch.
 
-    A token opens only built-in stories and your own. `Theatre(story=function, token=…)` opens it
-    with any other. `rules` replaces functions of `minikafka.rules` in every run of a story. A token
-    names no rule, so pass the same `rules` to open it. `network` is "one rack", "one region",
-    "two regions" or a `Link`; by default, messages are slow enough to see.
+    A token is a string that identifies a story, a seed, a time and the faults. On its own, it can
+    open only a built-in story or one of your own. For any other story, use
+    `Theatre(story=function, token=…)`. A token does not include `rules`, so pass the same rules
+    when you open it.
 
-    The still picture shows `at_ms`. Without it, four small pictures summarise the first fault.
+    Forking has these limits:
 
-    Forks have these limits:
+    - The widget keeps 12 runs. Beyond that, it discards the oldest side branches that are not
+      needed for undo.
+    - You cannot inject faults into an individual client or its links.
+    - A fork of `Theatre(sim)` ends at most 15 s after the original run. It calls your serializers
+      and partitioners again, so they must not have side effects.
+    - `Theatre(sim)` cannot fork if your code made more than 20,000 calls, passed more than 32 MiB
+      of values, changed a node directly, or sent a record from a delivery callback. The "Why"
+      panel, which shows the rule behind a decision, is then unavailable too.
 
-    - A theatre keeps 12 runs, and then removes the oldest side branches that undo does not need.
-    - Single clients and their links cannot be broken.
-    - A fork of `Theatre(sim)` ends at most 15 s after the original. It calls your serializers and
-      partitioners again, so they must have no side effects. A simulator cannot fork after 20,000
-      calls or 32 MiB of values, or if your code changes a node directly or sends from a delivery
-      callback. It then has no *Why* either.
+    Keyboard shortcuts:
 
-    The theatre has these keys:
-
-    - Space, `b` or `.` plays or pauses. `+` and `-` set the speed, and `0` makes it automatic.
-    - ← and → follow a record. With Shift, they jump between the cluster's events.
-    - `1` to `9` select a node. Then `k` kills, `p` pauses, `i` isolates, `o` powers off, `w` slows
-      down and `r` restores it. `e` expires its election timer, and `x` cuts off its rack.
+    - Space, `b` or `.` plays or pauses. `+` and `-` change the speed, and `0` makes it automatic.
+    - ← and → follow a record. With Shift, they jump between cluster events.
+    - `1` to `9` select a node. Then `k` kills it, `p` pauses it, `i` isolates it, `o` powers it
+      off, `w` slows it down and `r` restores it. `e` expires its election timer, and `x` cuts off
+      its rack.
     - `l` selects a link. Then `c` cuts it, `o` and `i` cut one direction, `w` slows it down, and
       `r` repairs it.
-    - `m` selects a message. Then `k` drops, `p` delays and `u` duplicates it.
-    - `d` sends a record, and `n` with a digit sets `min.insync.replicas`.
-    - `a` aligns the election timers, and `s` spreads them.
+    - `m` selects a message. Then `k` drops it, `p` delays it and `u` duplicates it.
+    - `d` sends a record, and `n` followed by a digit sets `min.insync.replicas`.
+    - `a` aligns the election timers, and `s` spreads them out.
     - `z` undoes a fault, ↑ and ↓ select another fork, and `t` copies a token.
-    - `v` shows the next picture, `g` the next partitions, and `f` the full screen.
+    - `v` switches to the next view, `g` shows the next partitions, and `f` enters full screen.
     """
 
     partitions: traitlets.List[str] = traitlets.List().tag(sync=True)
@@ -148,12 +159,12 @@ class Theatre(Stage, files="theatre"):
 
     @property
     def price(self) -> Price:
-        """The cost of the faults in the selected run."""
+        """The cost of the faults in the selected run, such as lost records and leaderless time."""
         return self._run.scenes[0].price
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The drawing data for each run (viz/instruments/theatre/scene.py)."""
+        """The data used to draw each run (see viz/instruments/theatre/scene.py)."""
         return [each.scenes[0].to_json() for each in self._runs.values()]
 
     def __repr__(self) -> str:
@@ -161,12 +172,12 @@ class Theatre(Stage, files="theatre"):
         return f"Theatre({self.token}; {count} run{'s' * (count != 1)}{self._rules_note})"
 
     def svg(self, width: int = 720) -> str:
-        """The instant at the playhead, or four instants, as a static SVG."""
+        """Return a static SVG of the moment at `at_ms`, or a four-panel summary without it."""
         picture = still("theatre", width=width - 2 * MARGIN, **self._view)
         return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
-        """The same picture in text form."""
+        """Return a text description of the diagram."""
         return str(run("theatre", "inWords", **self._view))
 
     @property

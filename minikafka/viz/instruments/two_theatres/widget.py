@@ -34,7 +34,7 @@ from minikafka.viz.twins import sides_of
 
 
 class TwoTheatres(Stage, files="two_theatres"):
-    """Two clusters, A and B, under one playhead.
+    """Two animated clusters, A and B, that run with different settings under the same faults.
 
         def shop(sim, acks):
             sim.cluster(brokers=3, default_replication_factor=3)
@@ -44,14 +44,20 @@ class TwoTheatres(Stage, files="two_theatres"):
 
         TwoTheatres(shop, {"acks": 1}, {"acks": "all"}, acts=["3 s: isolate broker-3"])
 
-    `story` is a function that takes a simulator and the settings `a` or `b`. `acts` apply to both,
-    such as `["4 s: kill broker-3"]`. The playhead starts at `at_ms`, or before the first fault;
-    the still picture shows `at_ms`, or the end. `quorum=False` leaves out the controllers.
-    `rules` replaces rules on both sides, or is a pair with the rules for each side.
-    `view` is as for `Theatre`.
+    The two clusters share one playhead.
 
-    `story` may also be a token, which contains the settings. If its story is neither built in nor
-    your own, use `TwoTheatres(story=function, token=…)`.
+    - `story`: a function that takes a simulator and runs a scenario.
+    - `a`, `b`: the keyword arguments to pass to the story on each side.
+    - `acts`: timed faults and repairs for both sides, such as `["4 s: kill broker-3"]`.
+    - `at_ms`: where the playhead starts; by default, before the first fault. The static image shows
+      this time, or by default the end of the run.
+    - `rules`: replacements for functions in `minikafka.rules` on both sides, or a pair with the
+      replacements for each side.
+    - `quorum`: pass False to hide the controllers.
+    - `view`: as for `Theatre`.
+
+    `story` can also be the `token` of another `TwoTheatres`, which includes the settings. If the
+    token's story is neither built in nor your own, use `TwoTheatres(story=function, token=…)`.
     """
 
     names: traitlets.List[str] = traitlets.List().tag(sync=True)
@@ -106,12 +112,12 @@ class TwoTheatres(Stage, files="two_theatres"):
 
     @property
     def prices(self) -> tuple[Price, ...]:
-        """The cost of the faults in A and in B."""
+        """The cost of the faults in A and in B, such as lost records and leaderless time."""
         return tuple(scene.price for scene in self._run.scenes)
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The drawing data for A and B (viz/instruments/theatre/scene.py)."""
+        """The data used to draw A and B (see viz/instruments/theatre/scene.py)."""
         return [scene.to_json() for scene in self._run.scenes]
 
     def __repr__(self) -> str:
@@ -122,13 +128,13 @@ class TwoTheatres(Stage, files="two_theatres"):
         return f"TwoTheatres({'; '.join(words)}{self._rules_note})"
 
     def svg(self, width: int = 720) -> str:
-        """The instant at the playhead in both runs, A above B, as a static SVG."""
+        """Return a static SVG of both runs at the playhead, with A above B."""
         shown = {"quorum": self.quorum, "view": self.view}
         picture = still("two_theatres", width=width - 2 * MARGIN, **shown, **self._now)
         return svg(with_small_print(picture, shortened_in(self.settings)))
 
     def text(self) -> str:
-        """The same picture in text form."""
+        """Return a text description of the diagram."""
         words: str = run("two_theatres", "inWords", **self._now)
         return words
 

@@ -45,16 +45,20 @@ LARGE_BYTES = 8_000
 
 
 class WireExplorer(Widget, files="wire_explorer"):
-    """Shows which bytes belong to which field, and what other versions change.
+    """Shows the bytes of a protocol message field by field, and how they vary by API version.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         WireExplorer(sim.trace.of("sent")[-1].what)
 
-    `selected` is the path of the selected piece, as indexes from the root. `corruptions` holds
-    the responses to corrupt bytes by version (corruption.py). `mask` names the flipped bits.
-    `revealed` shows all results, not only those that the reader has tried.
+    With `ask`, the widget also shows how a broker responds when each byte of a request is
+    corrupted. It has these attributes:
+
+    - `selected`: the path to the selected field, as a list of indexes from the root.
+    - `corruptions`: the broker's responses to the corrupted requests, by API version.
+    - `mask`: which bits of a byte are flipped, either "lowest bit" or "all bits".
+    - `revealed`: whether to show all responses, rather than only those for the bytes you tried.
     """
 
     frames: traitlets.List[dict[str, Any]] = traitlets.List().tag(sync=True)
@@ -74,9 +78,14 @@ class WireExplorer(Widget, files="wire_explorer"):
         settings: str = "",
         caption: str = "",
     ) -> None:
-        """`ask` sends a request to a broker and returns the result, like `broker.ask` of a
-        simulated broker. It is called twice for each byte of the request. `field` names the field
-        that is selected at first. Raises ValueError."""
+        """Dissect a request, a response, a captured frame, or the bytes of a request.
+
+        `ask` is a function that sends a request to a broker and returns the result, such as a
+        simulated broker's `ask` method. It is called twice for each of the request's first 512
+        bytes. `field` is the name of the field to select initially.
+
+        Raises ValueError if there is no such field, or if you pass `ask` with a response.
+        """
         if isinstance(message, Captured):
             found, version = [(message.version, message.frame, message.tree)], message.version
         elif isinstance(message, bytes):
@@ -114,7 +123,7 @@ class WireExplorer(Widget, files="wire_explorer"):
 
     @property
     def outcomes(self) -> dict[str, int]:
-        """The number of corrupt bytes per result: `{"checksum": 66, "same": 17, …}`."""
+        """How many corrupted bytes led to each outcome: `{"checksum": 66, "same": 17, …}`."""
         results = self.corruptions.get(str(self.version))
         return dict(Counter(kinds_of(results, self.mask))) if results else {}
 
@@ -144,7 +153,7 @@ class WireExplorer(Widget, files="wire_explorer"):
         return f"WireExplorer({tree.name}, {tree.end} bytes)"
 
     def svg(self, width: int = 720) -> str:
-        """The current version as a static SVG."""
+        """Return the message in the selected API version as a static SVG."""
         return still_svg(
             "wire_explorer",
             width=width,
@@ -155,7 +164,7 @@ class WireExplorer(Widget, files="wire_explorer"):
         )
 
     def text(self) -> str:
-        """The tree of fields, and a map of the results of corrupt bytes."""
+        """Return the tree of fields as text, with the outcome of corrupting each byte."""
         lines = str(self._trees[self.version]).splitlines()
         more = [f"… {len(lines) - MAX_LINES} more"] if len(lines) > MAX_LINES else []
         with suppress(IndexError):  # another version may lack the selected field

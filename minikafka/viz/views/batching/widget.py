@@ -42,25 +42,30 @@ USUAL = {"acks": -1, "compression_type": "none", "max_in_flight_requests_per_con
 
 
 class Batching(TimedView, files="batching"):
-    """How long a producer's records wait, why each batch leaves, and what the broker answers.
+    """Shows how long records wait in a producer, why each batch is sent, and the broker's response.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer(linger_ms=20).send("orders", b"tea").result()
         Batching(sim)
 
-    It draws one producer: the `client` with that name or id, or one that had trouble, or else the
-    busiest. `topic`, `partition`, `since_ms` and `until_ms` choose a part of the run. For a real
-    client, the waits come from the records' timestamps, and no reason is named.
+    Pass a simulator to draw one producer from your own run. `client` selects the producer by name
+    or client id. By default, the view picks a producer that had problems, or else the busiest one.
+    `topic`, `partition`, `since_ms` and `until_ms` select part of the run.
 
-    `Batching()` plays twelve records of 100 bytes. `knobs["a"]` follows its sliders, and `times_ms`
-    the records that the reader drags. `producer` is a class such as `minikafka.tiny.Producer`, in
-    place of the engine's producer. With `kafka=minikafka.tiny` or your own Kafka, it is that
-    package's producer.
+    For a real client, waiting times are derived from the record timestamps, and the view cannot
+    show why a batch was sent.
+
+    Without a simulator, the view runs a built-in scenario with twelve records of 100 bytes.
+    `knobs["a"]` holds the slider values, and `times_ms` holds the records' arrival times, which you
+    can change by dragging. To use a different producer in this scenario, pass one of:
+
+    - `producer`: a producer class, such as `minikafka.tiny.Producer`.
+    - `kafka`: `minikafka.tiny` or the Kafka that you built in the course, to use its producer.
     """
 
     times_ms: traitlets.List[int] = traitlets.List(list(TIMES_MS)).tag(sync=True)
-    """When each record of the built-in story arrives, in ms from the start of the time axis."""
+    """When each record of the built-in scenario arrives, in ms from the start of the axis."""
     _axis_ms = 80
 
     def __init__(

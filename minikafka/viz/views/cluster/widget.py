@@ -26,28 +26,30 @@ STOPPED = "The simulator no longer listens, so the picture has stopped."
 
 
 class Cluster(StoryView, files="cluster"):
-    """A whole cluster: a column for each broker, a row for each partition, and their clients.
+    """Shows a whole cluster, with a column per broker, a row per partition, and the clients.
 
         sim = mk.Simulator(seed=7)
         sim.cluster(brokers=3, num_partitions=3, default_replication_factor=2)
         sim.producer().send("orders", b"tea").result()
         Cluster(sim)
 
-    It draws up to six brokers and six partitions, and those in trouble come first. `topic`,
-    `partition`, `since_ms` and `until_ms` choose a part of the run, and `group` the readers.
+    The view draws up to six brokers and six partitions, giving priority to those with problems.
+    `topic`, `partition`, `since_ms` and `until_ms` select part of the run, and `group` selects the
+    consumers.
 
-    While the simulator listens to real clients, the picture updates itself, until you `close` it.
-    With `since_ms`, `until_ms` or `partition`, it replays the run instead.
+    While the simulator is listening for real clients (see `sim.listen`), the diagram updates live
+    until you call `close`. If you pass `since_ms`, `until_ms` or `partition`, it replays the run
+    instead.
 
-    `Cluster()` has a built-in story. `act` does what one of its four buttons does: "send", "kill",
-    "broker" or "consumer".
+    Without a simulator, the view runs a built-in scenario with four buttons. To press one from
+    code, call `act` with "send", "kill", "broker" or "consumer".
     """
 
     shown = ("film",)
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The scenes that cluster.js draws: a `Film` of film.py."""
     buttons: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
-    """The words on the buttons of the built-in story, by the names that `act` takes."""
+    """The button labels in the built-in scenario, keyed by the names that `act` accepts."""
     click: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The last click's "act", with a random "id". The name `request` belongs to the theatre."""
     _live: Live | None = None
@@ -98,7 +100,7 @@ class Cluster(StoryView, files="cluster"):
         self._show_act("", OPENING, since=0)
 
     def act(self, what: str) -> None:
-        """Do what the button "send", "kill", "broker" or "consumer" of the built-in story says.
+        """Press a button in the built-in scenario: "send", "kill", "broker" or "consumer".
 
         Raises ValueError for any other name, or if the view shows your own run.
         """
@@ -185,7 +187,7 @@ class Cluster(StoryView, files="cluster"):
             threading.Thread(target=follow, name="Cluster", daemon=True).start()
 
     def close(self) -> None:
-        """Disconnect from the browser and stop updating, until the view is displayed again."""
+        """Disconnect from the browser and stop updating until the view is displayed again."""
         if self._closed:
             self._closed.set()
         super().close()

@@ -25,24 +25,27 @@ NO_PARTITION = (
 
 
 class Election(StoryView, instrument=Theatre, files="election"):
-    """The controllers elect their leader, step by step.
+    """Shows how the KRaft controllers elect a leader, step by step.
 
         Election()
 
-    `Election(sim)` draws the last election of your own run, or the last one between `since_ms` and
+    `Election(sim)` draws the last election in your own run, or the last one between `since_ms` and
     `until_ms`.
 
-    The built-in story has three nodes and Apache Kafka's timing. The first crash of the leader is
-    stored, so the reader can follow it without a kernel. `acts` are other faults in its place, as
-    in a `Theatre`. The view opens at the last step before `at_ms`. `kafka` is `minikafka.tiny` or
-    your own Kafka, whose nodes then hold the election.
+    Without a simulator, the view runs a built-in scenario with three nodes and Apache Kafka's
+    timing, in which the leader is killed. That first failure is precomputed, so you can step
+    through it without a notebook kernel. These arguments change the scenario:
+
+    - `acts`: timed faults to inject instead, in the same form as for `Theatre`.
+    - `at_ms`: the view opens at the last step before this time.
+    - `kafka`: `minikafka.tiny` or the Kafka that you built in the course, to use its nodes.
     """
 
     shown = ("quorum", "at_ms")
     quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """What election.js draws: a theatre's scene, and the `Details` of ballots.py."""
     at_ms = traitlets.Int(0, min=0).tag(sync=True)
-    """The time in ms up to which the built-in story is shown."""
+    """The time, in ms, up to which the built-in scenario is shown."""
 
     def __init__(
         self,
@@ -86,7 +89,7 @@ class Election(StoryView, instrument=Theatre, files="election"):
 
     @property
     def sim(self) -> Simulator:
-        """The simulator of the run in the picture."""
+        """The simulator of the displayed run."""
         return self._drawn.sim
 
     def __repr__(self) -> str:

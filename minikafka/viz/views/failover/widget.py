@@ -28,17 +28,21 @@ NO_FAILURE = "No replica has failed here. Call kill() on a broker, and then sim.
 
 
 class Failover(ThreeLogs, files="failover"):
-    """How another broker takes over when the leader fails. With `acks=1`, records can be lost.
+    """Shows how another broker takes over from a failed leader, and whether records are lost.
 
         Failover(acks="all", fault="kill")
 
-    `Failover(sim)` draws your own run: the partition that has lost or repeated a record, or else
-    one whose leader has failed, or else one of whose followers has. `topic`, `partition`,
-    `since_ms` and `until_ms` overrule that.
+    `Failover(sim)` draws one partition from your own run. It prefers a partition that lost or
+    duplicated a record, then one whose leader failed, and then one with a failed follower. Use
+    `topic`, `partition`, `since_ms` and `until_ms` to choose for yourself.
 
-    The other arguments change the built-in story. `acks` is 1 or "all". `fault` is "cut off",
-    "kill", or "" for the moment before. A broker that is silent for 3 s counts as dead. `kafka` is
-    a package such as `minikafka.tiny`, whose brokers and producer then make the run.
+    Without a simulator, the view runs a built-in scenario in which the broker session timeout is
+    3 s. These arguments change the scenario:
+
+    - `acks`: 1 or "all". With `acks=1`, acknowledged records can be lost.
+    - `fault`: what happens to the leader. Pass "cut off" for a network partition, "kill", or "" to
+      show the moment before the fault.
+    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer.
     """
 
     shown = ("runs", "acks", "fault", "fault_ms")

@@ -18,7 +18,7 @@ STOPS = {"fetch_min_bytes": [1, 400, 600, 800, 1_200], "fetch_max_wait_ms": [5, 
 
 
 class Fetching(TimedView, files="fetching"):
-    """How long a consumer's fetches wait, why each returns, and when `poll` gets its records.
+    """Shows how long a consumer's fetches wait, why each returns, and when `poll` gets the records.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
@@ -28,14 +28,17 @@ class Fetching(TimedView, files="fetching"):
         consumer.poll(1_000)
         Fetching(sim)
 
-    It draws one consumer's fetches from one broker at a time, and follows a partition to its new
-    leader. It prefers fetches with a reset, then with a new leader, and then with the most records.
-    `client` chooses a consumer by its name or id. `topic`, `partition`, `since_ms` and `until_ms`
-    choose a part of the run. A fetch is always drawn with all its partitions, because their bytes
-    count together.
+    Pass a simulator to draw one consumer from your own run. The view shows fetches from one broker
+    at a time, and follows a partition to its new leader. It prefers fetches with an offset reset,
+    then those with a leader change, and then those with the most records.
 
-    `Fetching()` plays twelve records of 200 bytes, and `knobs["a"]` follows its sliders. `kafka` is
-    a package such as `minikafka.tiny`, whose broker and clients then make the run.
+    `client` selects the consumer by name or client id. `topic`, `partition`, `since_ms` and
+    `until_ms` select part of the run. A fetch is always drawn with all of its partitions, because
+    they all count towards `fetch.min.bytes`.
+
+    Without a simulator, the view runs a built-in scenario with twelve records of 200 bytes, and
+    `knobs["a"]` holds the slider values. Pass a package such as `minikafka.tiny` as `kafka` to use
+    its broker and clients in this scenario.
     """
 
     _axis_ms = 90

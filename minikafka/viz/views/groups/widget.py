@@ -33,18 +33,19 @@ SCENES = {
 
 
 class Groups(StoryView, instrument=GroupView, files="groups"):
-    """A consumer group on its logs: who reads each partition, and where the next owner begins.
+    """Shows which group member consumes each partition, and where a new owner resumes.
 
         view = Groups()
         view.scene = "leave C"
 
-    `Groups(sim)` draws the group with the most changes in your own run, and explains its latest
-    rebalance. `group`, `topic`, `partition`, `since_ms` and `until_ms` choose another part.
-    `client` chooses a member, with the partitions that it has had.
+    `Groups(sim)` draws the consumer group with the most changes in your own run, and explains its
+    latest rebalance. `group`, `topic`, `partition`, `since_ms` and `until_ms` select another part
+    of the run. `client` selects one member and the partitions that it has owned.
 
-    In the built-in story, a `scene` is a run of ten seconds, in which the newest consumer joins,
-    leaves or is killed. All scenes are stored, so the buttons need no kernel. `kafka` is a package
-    such as `minikafka.tiny`, whose broker and clients then make the runs.
+    Without a simulator, the view runs a built-in scenario. Set `scene` to choose a ten-second run
+    in which the newest consumer joins, leaves or is killed. All scenes are precomputed, so the
+    buttons work without a notebook kernel. Pass a package such as `minikafka.tiny` as `kafka` to
+    use its broker and clients in these scenes.
     """
 
     shown = ("film", "scene")

@@ -81,28 +81,32 @@ class _TinyClients:
 
 
 class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
-    """Logs with their records, the position of each reader, and each group's committed offset.
+    """Shows the records in each log, with consumer positions and committed offsets.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         Offsets(sim)
 
-    All logs share one scale. `topic`, `partition`, `since_ms` and `until_ms` choose a part of the
-    run. `group` and `client` choose the readers, or the logs that a producer has written to.
+    All logs are drawn to the same scale. `topic`, `partition`, `since_ms` and `until_ms` select
+    part of the run. `group` and `client` select the consumers. If `client` is a producer, it
+    selects the logs that the producer wrote to.
 
-    `Offsets()` has a built-in story: a shop writes orders, which billing and audit read. `act` does
-    what a button does: "send", "billing", "audit" or "rewind". When the log has 40 orders, "send"
-    starts the story again. `kafka` is `minikafka.tiny` or your own Kafka, whose broker and clients
-    then make that run.
+    Without a simulator, the view runs a built-in scenario in which a shop writes orders, and the
+    consumers "billing" and "audit" read them. Call `act` to press its buttons from code. Pass
+    `minikafka.tiny` or the Kafka that you built in the course as `kafka` to use its broker and
+    clients in this scenario.
     """
 
     shown = ("film",)
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The logs and the steps that offsets.js draws: a `Film` of story.py."""
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The state of the built-in story: the "orders" in its log, each reader's next offset in
-    "positions", the "last" act with its offset, and the "count" of acts so far."""
+    """The state of the built-in scenario.
+
+    "orders" holds the records in the log, "positions" each consumer's next offset, "last" the
+    latest action and its offset, and "count" the number of actions so far.
+    """
 
     def __init__(
         self,
@@ -134,9 +138,13 @@ class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
             self._do(what)
 
     def act(self, what: str) -> None:
-        """Do what a button does: send an order, let a reader read one, or rewind audit.
+        """Press a button in the built-in scenario.
 
-        Raises ValueError for any other act, or if the view shows your own run.
+        - "send" sends an order. Once the log has 40 orders, it restarts the scenario instead.
+        - "billing" or "audit" makes that consumer read one order.
+        - "rewind" moves audit back to offset 0.
+
+        Raises ValueError for any other name, or if the view shows your own run.
         """
         if not self.is_built_in:
             raise ValueError("a view never changes your run; use its clients, and draw it again")

@@ -22,23 +22,25 @@ OF_CONNECT = ("connect-configs", "connect-offsets", "connect-status")
 
 
 class Overview(View, files="overview"):
-    """A whole run: its partitions, the lag over time, and up to three findings.
+    """A summary of a whole run: its partitions, the lag over time, and up to three findings.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
         sim.producer().send("orders", b"tea").result()
         Overview(sim)
 
-    A notebook cell that ends with `sim` shows the same. Each finding names the view that draws it.
-    After a broker's death, a further line may say whether an acknowledged record was lost.
-    The lag counts the offsets from a reader's position to the high watermark.
+    A notebook cell that ends with `sim` shows the same summary. A finding is a sentence about
+    something notable in the run, with the name of the view (a more detailed diagram) that shows it.
+    If a broker died, an extra line may say whether any acknowledged record was lost.
+
+    Lag is the high watermark minus the consumer's position.
     """
 
     shown = ("scene", "findings")
     invitation = ""
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     findings: traitlets.List[list[str]] = traitlets.List().tag(sync=True)
-    """Each finding's sentence, and the call of the view that draws it, or "" if none does."""
+    """The findings, each as a sentence and the call that draws it, or "" if no view does."""
 
     def __init__(self, sim: Simulator, *, title: str = "") -> None:
         run = Run(sim)

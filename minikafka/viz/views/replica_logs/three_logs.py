@@ -120,7 +120,7 @@ class ThreeLogs(StoryView, instrument=Theatre):
 
     @property
     def sim(self) -> Simulator:
-        """The simulator of the run in the picture."""
+        """The simulator of the displayed run."""
         return self._made.sim if self.is_built_in else self._drawn.sim
 
     def _choose(self, partitions: list[Replicas]) -> Choice:

@@ -19,18 +19,21 @@ TIMES_MS = (4_000, 5_200, 6_400, 7_600, 8_800)
 
 
 class Replication(ThreeLogs, files="replication"):
-    """How the followers fetch a record, the high watermark moves, and the leader acknowledges.
+    """Shows followers fetching a record, the high watermark advancing, and the acknowledgement.
 
         Replication(delay_ms=200)
 
-    `Replication(sim)` follows one batch of your own run: the first that was refused or lost, or the
-    one at which the ISR changed or a reassignment began, or else the last. `topic`, `partition`,
-    `since_ms` and `until_ms` overrule that. If the run has gone on after that batch, the picture
-    shows its last state.
+    `Replication(sim)` follows one batch from your own run. It prefers the first batch that was lost
+    or rejected, then the batch at which the ISR changed or a reassignment began, and otherwise
+    takes the last batch. Use `topic`, `partition`, `since_ms` and `until_ms` to choose for
+    yourself. If the run continued after that batch, the diagram shows its final state.
 
-    In the built-in story, `delay_ms` is how long a message to or from the second follower takes:
-    20, 50, 100 or 200. `offset` is that of the order in the picture, from 1 to 4. `kafka` is a
-    package such as `minikafka.tiny`, whose brokers and producer then make the run.
+    Without a simulator, the view runs a built-in scenario:
+
+    - `delay_ms`: the one-way latency to and from the second follower: 20, 50, 100 or 200.
+    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer.
+
+    Set the `offset` attribute, from 1 to 4, to choose which record of that scenario is shown.
     """
 
     shown = ("runs", "delay_ms", "offset")

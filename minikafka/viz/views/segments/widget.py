@@ -58,7 +58,7 @@ class Scene(TypedDict):
 
 
 class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
-    """A log's files: how they fill, roll and are deleted, and how the broker finds an offset.
+    """Shows how a log's segment files fill, roll and are deleted, and how an offset is looked up.
 
         sim = mk.Simulator(seed=7)
         sim.broker()
@@ -66,12 +66,14 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         view = Segments(sim)
         view.offset = 0  # adds the search for this offset
 
-    It draws the leader's copy of the partition with the most removed batches, or else the most
-    files. `topic`, `partition`, `since_ms` and `until_ms` choose another part of the run.
+    Pass a simulator to draw the leader's replica of one partition from your own run. The view picks
+    the partition with the most removed batches, or else the one with the most segments. `topic`,
+    `partition`, `since_ms` and `until_ms` select another part of the run.
 
-    `Segments()` has a built-in story, to which `act("append")` adds a record. `kafka` is a package
-    such as `minikafka.tiny`, whose broker and producer then make that run. Each search is then a
-    real fetch, and the picture shows where that broker has begun to read.
+    Without a simulator, the view runs a built-in scenario, to which `act("append")` adds a record.
+    Pass a package such as `minikafka.tiny` as `kafka` to use its broker and producer in this
+    scenario. Each lookup is then an actual fetch, and the diagram shows where that broker started
+    reading.
     """
 
     shown = ("log", "offset", "last")
@@ -97,9 +99,9 @@ class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
         super().__init__(sim, part, title, kafka=kafka)
 
     def act(self, what: str) -> None:
-        """Append a record to the built-in story, if the picture has room.
+        """Append a record in the built-in scenario, if the diagram has room for it.
 
-        Raises ValueError if `what` is not "append", or if the view draws your own run.
+        Raises ValueError if `what` is not "append", or if the view shows your own run.
         """
         if not self.is_built_in:
             raise ValueError("a view never changes your run; send a record, and draw it again")
