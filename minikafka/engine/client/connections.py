@@ -451,7 +451,7 @@ class Connections:
     ) -> None:
         if self._trouble is not None:
             self._trouble.refusal = None
-            self._trouble.reached(now, connection.address)
+            self._note_response(self._trouble, now, connection.address)
         connection.versions = offered
         connection.chosen.clear()
         connection.attempts = 0
@@ -499,15 +499,18 @@ class Connections:
         if not self._has_worked:
             self._has_worked = connection.versions is not None
         call, trouble = calls.popleft(), self._trouble
-        # If the next response is overdue as well, the broker has not recovered yet.
-        if (
-            trouble
-            and trouble.unreachable
-            and connection.versions is not None  # a login may still fail
-            and not (calls and calls[0].overdue_at <= now)
-        ):
-            trouble.reached(now, connection.address)
+        # Until the connection has its versions, a login may still fail.
+        if trouble and trouble.unreachable and connection.versions is not None:
+            self._note_response(trouble, now, connection.address)
         call.then(now, response.body)
+
+    def _note_response(self, trouble: Trouble, now: int, address: str) -> None:
+        """A broker has not recovered while a response on any of its lanes is overdue."""
+        if not any(
+            other.address == address and other.in_flight and other.in_flight[0].overdue_at <= now
+            for other in self._by_channel.values()
+        ):
+            trouble.reached(now, address)
 
     def _on_sent(self, now: int, calls: deque[_Call], correlation_id: int) -> None:
         """Finish a sent request that gets no response. Earlier requests may still be waiting."""

@@ -56,7 +56,8 @@ def test_a_consumer_does_not_reread_a_log_with_a_damaged_base_offset(damaged, of
         assert values == list(range(damaged))
 
 
-def test_several_overdue_responses_cause_one_warning():
+@pytest.mark.parametrize("lanes", [("", "", ""), ("", "fetch", "group")])
+def test_several_overdue_responses_cause_one_warning(lanes):
     node, warnings = Node("client"), []
     node.random = mk.Simulator(1).random_for("client")
     trouble = Trouble(node)
@@ -70,11 +71,12 @@ def test_several_overdue_responses_cause_one_warning():
         response = Response(request.channel, body, request.version, request.correlation_id)
         connections.receive(now, response)
 
-    connections.ready(0, "broker:9092")
-    respond(0, ApiVersionsResponse())
-    connection = connections.ready(0, "broker:9092")
-    connection.versions = {MetadataRequest.API_KEY: MetadataRequest.VERSIONS}
-    for _ in range(3):
+    for lane in dict.fromkeys(lanes):
+        connections.ready(0, "broker:9092", lane)
+        respond(0, ApiVersionsResponse())
+    for lane in lanes:
+        connection = connections.ready(0, "broker:9092", lane)
+        connection.versions = {MetadataRequest.API_KEY: MetadataRequest.VERSIONS}
         connections.send(0, connection, MetadataRequest(), lambda now, response: None)
     for now in SILENCE_US, 2 * SILENCE_US, 3 * SILENCE_US:
         connections.poll(now)
