@@ -20,8 +20,11 @@ from minikafka.engine.security.certificates import MappingRule, mapping_rules, u
 from minikafka.engine.timers import Timers
 from minikafka.node import MS, NEVER, Channel, Closed, Node, Request
 from minikafka.wire.errors import AuthenticationError, ErrorCode, cut
-from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateResponse
-from minikafka.wire.messages.sasl_handshake import SaslHandshakeResponse
+from minikafka.wire.messages.sasl_authenticate import (
+    SaslAuthenticateRequest,
+    SaslAuthenticateResponse,
+)
+from minikafka.wire.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
 from minikafka.wire.schema import Message
 
 LINGER_MS = 10
@@ -83,7 +86,8 @@ class Authenticator:
         return self._close(now, channel, f"{name} before authentication; the listener needs SASL")
 
     def handshake(self, now: int, request: Request) -> SaslHandshakeResponse | None:
-        channel, mechanism = request.channel, request.body.mechanism
+        body: SaslHandshakeRequest = request.body
+        channel, mechanism = request.channel, body.mechanism
         config, passwords, _ = self._listeners[channel.server]
         response = SaslHandshakeResponse(mechanisms=list(config.sasl_enabled_mechanisms))
         if mechanism not in response.mechanisms:
@@ -97,11 +101,12 @@ class Authenticator:
         return response
 
     def authenticate(self, now: int, request: Request) -> SaslAuthenticateResponse | None:
+        body: SaslAuthenticateRequest = request.body
         channel = request.channel
         login = self._logins[channel]
         assert login is not None
         try:
-            token = login.send(bytes(request.body.auth_bytes))
+            token = login.send(bytes(body.auth_bytes))
         except StopIteration as done:
             user, token = done.value
             del self._logins[channel]

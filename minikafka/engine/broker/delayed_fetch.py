@@ -78,9 +78,9 @@ class DelayedFetch:
     """One fetch in progress. The purgatory holds it while it waits."""
 
     __slots__ = (
-        "broker", "channel", "context", "deadline", "early_reason", "found", "in_old_segment",
-        "is_follower", "is_over_rate", "max_bytes", "min_bytes", "rack", "request", "sender",
-        "since", "size_bytes", "unknown", "watched",
+        "body", "broker", "channel", "context", "deadline", "early_reason", "found",
+        "in_old_segment", "is_follower", "is_over_rate", "max_bytes", "min_bytes", "rack",
+        "request", "sender", "since", "size_bytes", "unknown", "watched",
     )  # fmt: skip
 
     def __init__(
@@ -89,6 +89,7 @@ class DelayedFetch:
         body: FetchRequest = request.body
         self.broker = broker
         self.request = request
+        self.body = body
         self.channel = request.channel
         self.context = context
         self.since = now
@@ -146,7 +147,7 @@ class DelayedFetch:
         return self._is_enough(self.in_old_segment is None and found.diverging_epoch.end_offset < 0)
 
     def _is_enough(self, can_grow: bool) -> bool:
-        min_bytes = self.request.body.min_bytes
+        min_bytes = self.body.min_bytes
         return self.broker.rules.answers_fetch(self.size_bytes, min_bytes, self.max_bytes, can_grow)
 
     def expire(self, now: int) -> None:
@@ -304,7 +305,7 @@ class DelayedFetch:
         if self.is_follower and self.unknown is None and diverging is None:  # on the first read
             partition.log.check_holds(wanted.offset)
             self._note_progress(wanted, partition)
-        read_committed = self.request.body.isolation_level == READ_COMMITTED
+        read_committed = self.body.isolation_level == READ_COMMITTED
         stable, start = partition.last_stable_offset, partition.log.log_start_offset
         # Keyword arguments would double the cost of this object.
         result = PartitionData(wanted.index, NO_ERROR, partition.high_watermark, stable, start)

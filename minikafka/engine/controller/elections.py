@@ -127,9 +127,8 @@ def _eligible(old: PartitionImage, new: PartitionImage, given: Conditions) -> tu
         return ()
     lost_data = None if given.unclean == NO_LEADER else given.unclean
     eligible, old_isr = (
-        [
-            replica for replica in ids if replica in new.replicas
-        ]  # a reassignment may have removed some
+        # A reassignment may have removed some.
+        [replica for replica in ids if replica in new.replicas]
         for ids in (new.eligible_leader_replicas, old.isr)
     )
     return tuple(

@@ -86,9 +86,7 @@ class ClassicGroup:
         self.protocol: str | None = None
         self.leader: str | None = None
         self.members: dict[str, Member] = {}
-        self.joining: dict[
-            str, Reply[JoinGroupResponse]
-        ] = {}  # pending JoinGroup callbacks, by member id
+        self.joining: dict[str, Reply[JoinGroupResponse]] = {}  # by member id
         self.pending_joins: dict[str, Timer] = {}  # new member ids that have not joined yet
         self.pending_syncs: set[str] = set()  # members that have joined but not sent SyncGroup
         self._supporters: Counter[str] = Counter()  # how many members support an assignor

@@ -19,8 +19,6 @@ from minikafka.wire.types import array, string
 if TYPE_CHECKING:
     from minikafka.wire.messages.sync_group import SyncGroupResponse
 
-"""Called with `now` and the response to a request, or with a KafkaError."""
-
 
 class Member:
     """A group member. `protocols` maps its assignors, in order of preference, to their metadata."""

@@ -400,7 +400,7 @@ class ConsumerGroup:
         if self.assignment_epoch < self.epoch:  # the target may include unsubscribed topics
             topics = existing(self.subscriptions.of(member.metadata), self.shard.image)
             subscribed = {topic.topic_id for topic in topics}
-            target = frozenset(member_id for member_id in target if member_id[0] in subscribed)
+            target = frozenset(partition for partition in target if partition[0] in subscribed)
         return reconcile(member.current, target, self.assignment_epoch, reported, self.owners)
 
     def _write_current(self, member: Member, current: Current, now: int) -> None:

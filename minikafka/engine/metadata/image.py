@@ -476,7 +476,7 @@ class MetadataImage:
             return
         for broker_id in partition.replicas:
             hosted.setdefault(broker_id, {}).setdefault(topic_id, {})[index] = None
-        for broker_id in [directory for directory in before if directory not in partition.replicas]:
+        for broker_id in [replica for replica in before if replica not in partition.replicas]:
             del hosted[broker_id][topic_id][index]
             if not hosted[broker_id][topic_id]:
                 del hosted[broker_id][topic_id]

@@ -251,7 +251,9 @@ class Follower:
                 timeout_ms=raft.config.controller_quorum_request_timeout_ms,
                 voter_id=me.node_id,
                 voter_directory_id=me.directory_id,
-                listeners=[messages.add_raft_voter.Listener(*each) for each in me.listeners],
+                listeners=[
+                    messages.add_raft_voter.Listener(*listener) for listener in me.listeners
+                ],
                 ack_when_committed=False,  # the commit may depend on this node's next fetch
             )
         raft.send(now, raft.leader_id, request, lambda now, response: None)

@@ -283,7 +283,8 @@ class Observer(ClientNode):
                     result.error_code, "describe_configs on topics", alarms.UNDER_MIN_ISR.name
                 )
                 for config in result.configs:
-                    self.min_isr[result.resource_name] = int(config.value or 0)
+                    if config.value is not None:
+                        self.min_isr[result.resource_name] = int(config.value)
 
         self.min_isr = {topic: self.min_isr[topic] for topic in topics if topic in self.min_isr}
         is_slow_round = self._round % SLOW_ROUNDS == 0

@@ -36,6 +36,7 @@ from minikafka.wire.messages.produce import (
     ProduceResponse,
     TopicProduceResponse,
 )
+from minikafka.wire.types import Buffer
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
@@ -141,10 +142,11 @@ def maybe_prepare_logs(broker: Broker, now: int, request: Request) -> bool:
     Each of those logs has to write a checkpoint first. After a failover, there may be thousands.
     With acks=0 a request cannot wait: its sender may disconnect, which drops those behind it.
     """
+    body: ProduceRequest = request.body
     by_id = request.version >= TOPIC_ID_VERSION
     unprepared = [
         partition
-        for topic in request.body.topic_data
+        for topic in body.topic_data
         for data in topic.partition_data
         if (partition := broker.replicas.find(topic.topic_id if by_id else topic.name, data.index))
         and partition.leadership is not None
@@ -172,14 +174,16 @@ def resume(broker: Broker, request: Request, now: int, verified: Verified | None
 
 def verify(broker: Broker, now: int, request: Request, transactional_id: str) -> None:
     """Ask the coordinator about the request's transactional batches, and then resume."""
+    body: ProduceRequest = request.body
     sequences: dict[Partition, int] = {}
     producers: dict[tuple[int, int], None] = {}
-    for topic in request.body.topic_data:
+    for topic in body.topic_data:
         key = topic.topic_id if request.version >= TOPIC_ID_VERSION else topic.name
         for data in topic.partition_data:
             partition = broker.replicas.find(key, data.index)
-            if partition and partition.leadership and len(data.records or b"") >= HEADER_BYTES:
-                attributes, producer_id, epoch, sequence = PRODUCER.unpack_from(data.records)
+            records = data.records if isinstance(data.records, Buffer) else b""
+            if partition and partition.leadership and len(records) >= HEADER_BYTES:
+                attributes, producer_id, epoch, sequence = PRODUCER.unpack_from(records)
                 if attributes & TRANSACTIONAL:
                     sequences.setdefault(partition, sequence)
                     producers[producer_id, epoch] = None
