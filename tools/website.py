@@ -64,7 +64,7 @@ def main(arguments: list[str] | None = None, only: Container[str] | None = None)
             add = front.add if place.file == place.home else site.add
             add(place, notebook)
     for file, title, write in reference.PAGES:
-        text = re.sub(r"(?<=\s)docs/([\w-]+)\.md", r"[\g<0>](manual-\1.html)", write())
+        text = re.sub(r"(?<=\s)docs/([\w-]+)\.md(#[\w-]+)?", r"[\g<0>](manual-\1.html\2)", write())
         site.add_prose(Place(file, title), markdown(f"# {title}\n\n{text}", link=str))
     if site.frame.search:
         script = search.library() + search.documents(site.outlines)
