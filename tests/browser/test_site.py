@@ -185,7 +185,7 @@ def test_the_reference_has_every_public_name_and_event(folder: Path) -> None:
         assert f'<h3 id="{name}">' in api
     anchors = re.findall(r'<h\d [^>]*id="(.*?)"', api)
     assert len(anchors) == len(set(anchors))
-    assert "Commit without waiting." in api
+    assert "but without waiting for the result." in api
     assert 'href="manual-configs.html#producer"' in api
     assert 'href="manual-design.html#apache-kafkas-failover"' in api
     events = (folder / "events.html").read_text(encoding="utf-8")
