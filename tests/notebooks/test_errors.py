@@ -204,17 +204,21 @@ class Outputs:
         for cause, tag in tags:
             self.sources.setdefault((cause, client), []).append((path, tag))
 
+    def printed(self, cause, client):
+        """The lines that a client has printed for a cause."""
+        return [
+            line
+            for path, tag in self.sources.get((cause, client), ())
+            for line in path.read_text("utf-8", "replace").splitlines()
+            if tag in line
+        ]
+
     def lacking(self, quoted):
         """The quotations that were not printed yet."""
-        paths = {path for cause, client, _ in quoted for path, _ in self.sources[cause, client]}
-        lines = {path: path.read_text("utf-8", "replace").splitlines() for path in paths}
 
         def is_printed(cause, client, fragment):
             pattern = re.compile(".*".join(map(re.escape, fragment.split("…"))))
-            sources = self.sources[cause, client]
-            return any(
-                tag in it and pattern.search(it) for path, tag in sources for it in lines[path]
-            )
+            return any(map(pattern.search, self.printed(cause, client)))
 
         return [it for it in quoted if not is_printed(*it)]
 
@@ -287,12 +291,18 @@ def test_each_client_prints_what_the_tables_quote(tmp_path):
         wait_until(move_the_leader, lambda lacking: not lacking, within_s=120, pause_s=1)
         pair.nodes[2].stop()
 
-        for cause, configs in mistakes_of("kcat", quoted, at):
-            outputs.run(kcat_command(configs, tmp_path), "kcat", [(cause, "")])
         member = mk.Consumer(server.address, group_id="active", auto_offset_reset="earliest")
         stack.enter_context(member).subscribe(["orders"])
         wait_until(lambda: member.poll(500))
         for (cause, script), arguments in tools.items():
             heap = "-Xmx256m"  # as in kafka-run-class.sh
             outputs.run(java(*arguments, options=[*LIGHT, heap]), script, [(cause, "")])
-        wait_until(lambda: outputs.lacking(quoted), lambda it: not it, within_s=120, pause_s=1)
+
+        def run_kcat():
+            """kcat exits after one attempt, so start it again for each fragment that is missing."""
+            lacking = outputs.lacking(quoted)
+            for cause, configs in mistakes_of("kcat", lacking, at):
+                outputs.run(kcat_command(configs, tmp_path), "kcat", [(cause, "")])
+            return [(*it, outputs.printed(*it[:2])[-1:]) for it in lacking]
+
+        wait_until(run_kcat, lambda lacking: not lacking, within_s=120, pause_s=10)
