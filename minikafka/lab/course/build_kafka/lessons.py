@@ -79,8 +79,8 @@ def show_tiny(name: str, *others: str, folded: bool = False) -> Source:
 
         show_tiny("Log.append", "Log.read")
 
-    Use it as the last line of a cell. All the names must come from the same file. Raises ValueError
-    for an unknown name.
+    Use it as the last line of a cell. The heading shows only the file of the first name, so pass
+    names from the same file. Raises ValueError for an unknown name.
     """
     file, first = find(name)
     code = "\n\n\n".join(map(our_code, (name, *others)))

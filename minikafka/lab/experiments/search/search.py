@@ -387,8 +387,8 @@ def verify(
         verify(shop, acts=["3 s: kill broker-1"])
 
     Use it in a test to reproduce what `search` found. A story is a function that takes a simulator
-    and runs a scenario. Harm is anything that goes wrong, such as a lost or duplicated record or a
-    failed assertion.
+    and runs a scenario. Harm includes a lost acknowledged record, a duplicated record and a failed
+    assertion. See `search` for what does not count as harm.
 
     - `acts`: timed faults and repairs, such as `["3 s: kill broker-1"]`.
     - `seed`: the simulator's seed.
@@ -446,9 +446,11 @@ def search(
 
         print(search(shop, {"acks": 1}, seeds=20, workers=1))
 
-    A story is a function that takes a simulator and runs a scenario. Harm is anything that goes
-    wrong, such as a lost or duplicated record or a failed assertion. Returns a `Finding`, which is
-    truthy if there was harm, and lists the seed and the faults that caused it.
+    A story is a function that takes a simulator and runs a scenario. Harm includes a lost
+    acknowledged record, a duplicated record and a failed assertion. It does not include a lost
+    record that was sent with `acks=0`, or a `KafkaError` that the story raises in a run with
+    faults. Returns a `Finding`, which is truthy if there was harm, and lists the seed and the
+    faults that caused it.
 
     - `story`: the function to run, which is called as `story(sim, **settings)`.
     - `settings`: keyword arguments for the story.

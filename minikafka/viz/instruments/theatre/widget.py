@@ -54,7 +54,8 @@ class Theatre(Stage, files="theatre"):
       scenario), the name of a story, a token, or a simulator that has already run.
     - `acts`: timed faults and repairs, such as `["5 s: kill broker-3"]`.
     - `at_ms`: where the playhead starts; by default, just before the first fault. The static image
-      also shows this time. Without `at_ms`, it summarizes the first fault in four small panels.
+      also shows this time. Without `at_ms`, it summarizes the first fault in four small panels, or
+      shows the end of the run if the run has no faults or has programs (see `sim.process`).
     - `partitions`: one or two partitions to show, such as `["orders-2"]`.
     - `view`: "plain" (no technical terms), "brokers" (each broker with its logs), "replicas" (one
       partition's logs, aligned by offset), "raft" (the controllers' logs), or "auto" to choose one
@@ -172,7 +173,11 @@ class Theatre(Stage, files="theatre"):
         return f"Theatre({self.token}; {count} run{'s' * (count != 1)}{self._rules_note})"
 
     def svg(self, width: int = 720) -> str:
-        """Return a static SVG of the moment at `at_ms`, or a four-panel summary without it."""
+        """Return a static SVG of the moment at `at_ms`.
+
+        Without `at_ms`, the image summarizes the first fault in four panels. If the run has no
+        faults, or has programs (see `sim.process`), it shows the end of the run instead.
+        """
         picture = still("theatre", width=width - 2 * MARGIN, **self._view)
         return svg(with_small_print(picture, shortened_in(self.settings)))
 
