@@ -42,8 +42,8 @@ class NewTopic:
         mk.NewTopic("orders", partitions=3, configs={"retention.ms": 60_000})
 
     - `name`: the name of the topic.
-    - `partitions`: the number of partitions. Defaults to the broker's `num.partitions`.
-    - `replication_factor`: the number of replicas of each partition. Defaults to the broker's
+    - `partitions`: the number of partitions. Defaults to the controller's `num.partitions`.
+    - `replication_factor`: the number of replicas of each partition. Defaults to the controller's
       `default.replication.factor`.
     - `configs`: topic configs. Use Kafka's dotted names, because they are sent to the broker
       unchanged.

@@ -90,7 +90,9 @@ class TransactionCalls(Calls):
 
         - `states`: transaction states, such as `"Ongoing"`.
         - `producer_ids`: producer ids.
-        - `older_than_ms`: matches transactions that started more than this long ago.
+        - `older_than_ms`: matches ids whose latest transaction started more than this long ago,
+          even if it has ended, and ids that never began one. Add `states=["Ongoing"]` to find
+          long-running transactions.
         - `pattern`: a regular expression that must match the whole transactional id.
         """
         body = messages.list_transactions.ListTransactionsRequest(

@@ -685,6 +685,9 @@ class Consumer(Lookups):
         whether or not you processed it. A `with` block also closes the consumer, but if the block
         raises an exception, the records from the last `poll` are not committed, because your code
         may not have finished processing them.
+
+        A static member (one with a `group.instance.id`) stays in the group, and its partitions are
+        not reassigned until its session times out.
         """
         if self._closed:
             return
@@ -727,7 +730,7 @@ class Consumer(Lookups):
 
         Nothing is committed, because the application may not have finished processing its last
         records. The consumer still leaves its group, so that its partitions are reassigned
-        immediately.
+        immediately, unless it is a static member.
         """
         if not self._closed:
             finish(self._shut_down(timeout_ms=0))

@@ -18,7 +18,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 class RecordMetadata(NamedTuple):
     """The topic, partition, offset and timestamp of a delivered record.
 
-    With `acks=0`, the broker sends no response, so `offset` is -1. If the topic has
+    With `acks=0`, the broker sends no response, so `offset` is -1. Otherwise, if the topic has
     `message.timestamp.type=LogAppendTime`, `timestamp_ms` is the broker's timestamp.
     """
 

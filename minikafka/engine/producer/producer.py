@@ -455,7 +455,11 @@ class Producer(Facade):
     async def commit_transaction(self) -> None:
         """Flush the remaining records and commit the transaction.
 
-        Raises `TransactionError` if any record in the transaction failed.
+        Raises `TransactionError` if the delivery of any record in the transaction failed.
+
+        A record for which `send` raised an exception is not part of the transaction, so the other
+        records can still be committed. In Kafka's Java client, an oversized record or a `send` that
+        times out makes the commit fail.
         """
         await self._transact(lambda node, now: node.commit())
 
