@@ -17,11 +17,13 @@ from collections.abc import Iterator
 from fnmatch import fnmatch
 from pathlib import Path
 
+import kernels
 import pytest
 
 os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
 # Plotly 5 would add its whole script to a chart, which the stored notebooks lack.
 os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
+kernels.use_unix_sockets()  # otherwise, another worker can take a starting kernel's ports
 
 QUICK = "not slow and not soak"
 DETERMINISTIC = "slow and not real_time and not soak"

@@ -37,6 +37,7 @@ from io import StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import kernels
 import nbformat
 import timings
 from editions import Edition, TranslationError, editions
@@ -197,6 +198,7 @@ def run(source: Edition) -> Notebook:
         coalesce_streams=True,
         resources={"metadata": {"path": str(_target(source).parent)}},
     )
+    kernels.use_unix_sockets()
     client.execute(env={**os.environ, "MINIKAFKA_PROGRESS": ""})
     for cell in notebook.cells:
         if cell.cell_type == "code":  # a finished progress line leaves an empty output

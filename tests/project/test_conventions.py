@@ -216,6 +216,7 @@ def test_each_test_runs_in_one_lane_and_the_deterministic_one_refuses_sockets(
     lanes = re.findall(r"-m '(.*?)'", (ROOT / "Makefile").read_text("utf-8"))
     pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
     pytester.makeini("[pytest]\nmarkers = slow\n soak\n real_time")
+    pytester.makepyfile(kernels=(ROOT / "tools/kernels.py").read_text(encoding="utf-8"))
     tests = """
         import pytest, socket
         def test_plain(): pass
