@@ -181,10 +181,10 @@ _range = versions  # `versions` is also the name of an option above
 
 def error_response(request: Message, error: KafkaError) -> Message:
     """The response that rejects a request whose response has a top-level error code."""
-    fields = {"error_code": error.code, "error_message": error.message}
-    return request.RESPONSE(
-        **{name: value for name, value in fields.items() if hasattr(request.RESPONSE, name)}
-    )
+    fields: dict[str, Any] = {"error_code": error.code}
+    if hasattr(request.RESPONSE, "error_message"):
+        fields["error_message"] = error.message
+    return request.RESPONSE(**fields)
 
 
 def encode(message: Message, version: int) -> list[Part]:

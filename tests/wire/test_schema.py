@@ -11,7 +11,7 @@ from typing import ClassVar, get_type_hints
 
 import pytest
 
-from minikafka.wire.errors import MalformedFrame, UnsupportedVersion
+from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame, UnsupportedVersion
 from minikafka.wire.messages import API_KEYS, NODE_API_KEYS, REQUESTS
 from minikafka.wire.messages.fetch import (
     EpochEndOffset,
@@ -26,7 +26,7 @@ from minikafka.wire.messages.produce import (
     ProduceRequest,
     TopicProduceData,
 )
-from minikafka.wire.schema import Message, Struct, decode, encode
+from minikafka.wire.schema import Message, Struct, decode, encode, error_response
 from minikafka.wire.types import (
     Versions,
     array,
@@ -344,3 +344,10 @@ def test_the_response_that_a_request_declares_for_mypy_is_its_real_one():
     assert FetchRequest in declaring
     for request in declaring:
         assert get_type_hints(request)["RESPONSE"] == ClassVar[type[request.RESPONSE]]
+
+
+def test_an_error_response_never_drops_its_error():
+    error = KafkaError(ErrorCode.NOT_CONTROLLER, "ask another")
+    assert error_response(FetchRequest(), error).error_code == ErrorCode.NOT_CONTROLLER
+    with pytest.raises(TypeError, match="error_code"):  # it has one only for each partition
+        error_response(ProduceRequest(), error)
