@@ -218,6 +218,11 @@ def name_of(story: Story) -> str:
     return name if module == "__main__" and name not in STORIES else f"{module}:{name}"
 
 
+def is_token(text: str) -> bool:
+    """Whether a string is a token, and not just the name of a story such as `shop.tests:rush`."""
+    return "." in text.rpartition(":")[2]
+
+
 def find(name: str, story: Story | None = None) -> Story:
     """The story with this name, or `story` instead, with the name's settings. Raises ValueError."""
     if story is not None and not (isfunction(story) and len(signature(story).parameters) > 1):

@@ -78,6 +78,17 @@ def test_a_token_reopens_both_runs_or_one(both: TwoTheatres) -> None:
         replay("failover~acks=1.7.0")
 
 
+@pytest.mark.slow
+def test_a_story_can_be_given_by_its_name() -> None:
+    named = TwoTheatres("election", {}, {})
+    assert named.token.startswith("election~~.")
+    assert named.stories == TwoTheatres(named.token).stories
+    with pytest.raises(TypeError, match="two dicts of settings"):
+        TwoTheatres("election")
+    with pytest.raises(ValueError, match="no story 'elektion'"):
+        TwoTheatres("elektion", {}, {})
+
+
 @pytest.mark.parametrize("value", [1, "1", "all", "", True, None, 0.5, "a.7.1~b,c=d:e", ["a", 2]])
 def test_a_setting_survives_its_token(value: Any) -> None:
     token = str(Take("shop" + settings_text({"x": value, "y": 1}) + settings_text({})))

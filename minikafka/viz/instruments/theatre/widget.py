@@ -31,7 +31,7 @@ from minikafka.viz.instruments.theatre.scene import Price, scene
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, detailed_scene, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
-from minikafka.viz.replay import Take, find, name_of
+from minikafka.viz.replay import Take, find, is_token, name_of
 from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 
 HAS_LISTENED = (
@@ -120,8 +120,7 @@ class Theatre(Stage, files="theatre"):
             take, scope = Take.parse(token), "nowhere"
             story = find(take.story, story)
         elif isinstance(story, str):
-            is_token = "." in story.rpartition(":")[2]
-            take = Take.parse(story) if is_token else Take(story, seed)
+            take = Take.parse(story) if is_token(story) else Take(story, seed)
             story, scope = find(take.story), scope_of(find(take.story.partition("~")[0]))
         elif isinstance(story, Simulator | Trace):
             take = Take("run", story.seed if isinstance(story, Simulator) else seed)

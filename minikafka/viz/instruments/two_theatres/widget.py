@@ -28,7 +28,7 @@ from minikafka.viz.instruments.theatre.stage import Fork, Stage, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.linker import files_in
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
-from minikafka.viz.replay import Take, find, name_of, settings_in, settings_text
+from minikafka.viz.replay import Take, find, is_token, name_of, settings_in, settings_text
 from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 from minikafka.viz.twins import sides_of
 
@@ -46,7 +46,7 @@ class TwoTheatres(Stage, files="two_theatres"):
 
     The two clusters share one playhead.
 
-    - `story`: a function that takes a simulator and runs a scenario.
+    - `story`: a function that takes a simulator and runs a scenario, or the name of one.
     - `a`, `b`: the keyword arguments to pass to the story on each side.
     - `acts`: timed faults and repairs for both sides, such as `["4 s: kill broker-3"]`.
     - `at_ms`: where the playhead starts; by default, before the first fault. The static image shows
@@ -80,6 +80,8 @@ class TwoTheatres(Stage, files="two_theatres"):
         settings: str = "",
         caption: str = "",
     ) -> None:
+        if isinstance(story, str) and "~" not in story and not is_token(story):
+            story = find(story)
         if isinstance(story, str) or token is not None:
             take = Take.parse(story if isinstance(story, str) else token or "")
             if len(take.sides) != 2 or a is not None or b is not None:
