@@ -22,6 +22,12 @@ CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
 """A cluster node's config file has at least one of these settings."""
 
 
+def _last_address(_context: object, _option: object, addresses: tuple[str, ...]) -> str | None:
+    if len(set(addresses)) > 1:
+        warn(f"only the last --listen applies, {addresses[-1]}; for several, use --set listeners=…")
+    return addresses[-1] if addresses else None
+
+
 @click.command()
 @click.option(
     "--config",
@@ -33,6 +39,8 @@ CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
 @click.option(
     "--listen",
     type=Address(),
+    multiple=True,
+    callback=_last_address,
     help="The address to listen on. Port 0 picks a free port; host 0.0.0.0 means all interfaces "
     "on this machine. For several addresses, use --set listeners=… instead.  "
     "[default: 127.0.0.1:9092]",

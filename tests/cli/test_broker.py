@@ -88,6 +88,14 @@ def test_set_listeners_warns_that_the_files_advertised_address_stays(tmp_path: P
     assert "keeps advertised.listeners = PLAINTEXT://127.0.0.1:1" in warning
 
 
+def test_a_repeated_listen_warns_that_only_the_last_applies(tmp_path: Path) -> None:
+    options = ["--listen", "localhost:0", "--listen", "127.0.0.1:0", "--data", str(tmp_path)]
+    broker = Started(*options, "--log-level", "ERROR")
+    (warning,) = broker.end()
+    assert "ready at 127.0.0.1:" in broker.line
+    assert "only the last --listen applies, 127.0.0.1:0" in warning
+
+
 def test_an_option_is_stronger_than_the_file(tmp_path: Path) -> None:
     file = tmp_path / "server.properties"
     file.write_text(FILE)
