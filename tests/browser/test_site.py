@@ -335,6 +335,9 @@ def test_the_search_finds_the_common_questions(browser: Any, folder: Path) -> No
         "Is it possible to use Kafka without ZooKeeper?": "run without",
         "UNKNOWN_TOPIC_OR_PARTITION": "topic does not exist",
         "NotLeaderOrFollowerException": "new leader",
+        "notleaderorfollowerexception": "new leader",
+        "recordtoolargeexception": "too large",
+        "unknown_topic_or_partition": "topic does not exist",
         "org.apache.kafka.common.errors.RecordTooLargeException: The message is 20": "too large",
         "WARN [Producer] Connection to node -1 (/kafka:9092) could not be established": "No broker",
     }.items():

@@ -7,6 +7,7 @@ const EXCERPT_LETTERS = 180;
 const PAIR_BONUS = 2; // for two words that follow each other, times their rarity
 const HEADING_BOOST = 6; // for a heading with the same words as the query, or a text with the error that it names
 const NAME_BOOST = 200; // for the exact name of a term, a class or a config
+const ERROR_NAME = /\b(?!Kafka)([A-Z]\w+(Exception|Error)|([A-Z][a-z]+){3,})\b/g; // `KafkaError` could be any
 const COMMON_WORDS = new Set(
   `about achieve actually after also am an and any are as at be been being best better between but by can cannot concept could define
   definition describe did difference do does doesn don else ensure explain for from get getting give good happen happens has
@@ -80,6 +81,8 @@ class Search {
       each.headings = [...each.headings, ...each.wordings].map(heading => [...new Set(phraseOf(wordsOf(heading)))]);
     }
     this.members = this.sections.flatMap(membersOf);
+    const names = this.sections.flatMap(({ blocks }) => errorsIn(blocks.join(" ")));
+    this.errors = new Map(names.map(name => [name.toLowerCase(), name]));
     this.index = new MiniSearch({ fields: ["page", "title", "wordings", "text"], tokenize: wordsOf, processTerm: word => termsOf(stemOf(word)) });
     this.index.addAll(this.sections.map(({ page, title, wordings, blocks }, id) =>
       ({ id, page, title, wordings: wordings.join("\n"), text: blocks.join("\n") })));
@@ -147,7 +150,7 @@ class Search {
   boostOf({ title, headings, blocks, weight }, query, asked) {
     const name = query.replace(/^(mk|minikafka)\.|\(.*/g, "");
     if (plain(title) === plain(name) || blocks.some(block => defines(block, query))) return NAME_BOOST * weight;
-    const errors = query.match(/\b(?!Kafka)([A-Z]\w+(Exception|Error)|([A-Z][a-z]+){3,})\b/g) ?? []; // `KafkaError` could be any
+    const errors = query.match(ERROR_NAME) ?? [];
     const namesError = errors.some(error => blocks.some(block => block.includes(error)));
     const sumOf = stems => [...new Set(stems)].reduce((sum, stem) => sum + this.rarityOf(this.counts.get(stem) ?? this.sections.length), 0);
     const likenessOf = heading => Math.max(...asked.map(stems =>
@@ -174,7 +177,8 @@ class Search {
 
   show() {
     if (!this.index) return;
-    const query = this.input.value.trim();
+    // The capitals in an error's name separate its words, so they are restored if the query has none.
+    const query = this.input.value.trim().replace(/\w+/g, word => this.errors.get(word) ?? word);
     const { named, guesses } = this.findMembers(query);
     const found = [...named, ...this.find(query)];
     found.splice(SECTIONS_BEFORE_GUESSES, 0, ...guesses.slice(0, MOST_GUESSES));
@@ -220,6 +224,12 @@ function membersOf({ address, page, blocks, members }) {
     const excerpt = excerptOf(text.split("\n", 2).join("\n"), 0, 0);
     return { name, owner, address: `${address}.${title.split(".").at(-1)}`, page, title, excerpt };
   });
+}
+
+// The names of the errors in a text. Clients also print `NOT_ENOUGH_REPLICAS` as `NotEnoughReplicas`, with or without a suffix.
+function errorsIn(text) {
+  const codes = (text.match(/\b[A-Z]+(_[A-Z]+)+\b/g) ?? []).map(code => code.replace(/([A-Z])([A-Z]*)_?/g, (_, first, rest) => first + rest.toLowerCase()));
+  return [...codes.flatMap(name => [name, `${name}Exception`, `${name}Error`]), ...text.match(ERROR_NAME) ?? []];
 }
 
 // An error's name counts as its words, so that `NotEnoughReplicasException` finds `NOT_ENOUGH_REPLICAS`.
