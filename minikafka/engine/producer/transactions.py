@@ -17,6 +17,9 @@ Java's does so only after some errors.
 
 Differs: if a commit comes after transaction.timeout.ms, our producer can abort and continue. For
 Java's, INVALID_TXN_STATE from EndTxn is fatal, so the program needs a new producer.
+
+Differs: if `send` raises an exception, the transaction can still be committed without that record.
+Java's producer must abort it after an oversized record or a `send` that exceeds max.block.ms.
 """
 
 from __future__ import annotations
