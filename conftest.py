@@ -13,17 +13,16 @@ a socket, but it cannot see those of a child process.
 
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from fnmatch import fnmatch
 from pathlib import Path
 
-import kernels
 import pytest
+from kernels import NbvalManager
 
 os.environ["MINIKAFKA_PROGRESS"] = ""  # a reader's own progress is left alone
 # Plotly 5 would add its whole script to a chart, which the stored notebooks lack.
 os.environ["PLOTLY_RENDERER"] = "plotly_mimetype"
-kernels.use_unix_sockets()  # otherwise, another worker can take a starting kernel's ports
 
 QUICK = "not slow and not soak"
 DETERMINISTIC = "slow and not real_time and not soak"
@@ -85,6 +84,19 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if config.getoption("markexpr") != QUICK:
         return None
     return is_among(SLOW_FILES, collection_path.relative_to(config.rootpath).as_posix()) or None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
+    """Start nbval's kernels with our manager, for which nbval has no option.
+
+    The patch must not outlast the set-up, because `search` and `sweep` use no workers while a
+    library is patched.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        if hasattr(item, "cell"):
+            patch.setattr("nbval.kernel.KernelManager", NbvalManager)
+        return (yield)
 
 
 @pytest.fixture(scope="session")

@@ -1,4 +1,4 @@
-"""Starts the Jupyter kernels of the tests and of the notebook build without TCP ports.
+"""Kernel managers for the tests and the notebook build, which use no TCP ports except on Windows.
 
 With TCP, Jupyter picks five free ports and releases them, and the kernel binds them about a second
 later. If another process takes one of them in the meantime, the kernel dies. Unix sockets with
@@ -8,32 +8,31 @@ random names do not have this race. Jupyter deletes them when it shuts the kerne
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
-from functools import cache
 from secrets import token_hex
 from typing import Any
 
 from jupyter_client.manager import AsyncKernelManager, KernelManager
 
 
-@cache
-def use_unix_sockets() -> None:
-    """Make all kernels that this process starts from now on use Unix sockets, except on Windows.
-
-    This patches Jupyter's kernel managers, because nbval has no option for the transport. The patch
-    also keeps the kernel's error output, which nbval would discard.
-    """
-    if sys.platform != "win32":
-        for cls in KernelManager, AsyncKernelManager:
-            cls.start_kernel = _on_unix_sockets(cls.start_kernel)
+def _transport() -> dict[str, str]:
+    if sys.platform == "win32":
+        return {}
+    # A socket's path is limited to about 100 bytes, and $TMPDIR can be longer than that.
+    return {"transport": "ipc", "ip": f"/tmp/kernel-{token_hex(8)}"}
 
 
-def _on_unix_sockets(start: Callable[..., Any]) -> Any:
-    def start_kernel(manager: KernelManager, **options: Any) -> Any:
-        # A socket's path is limited to about 100 bytes, and $TMPDIR can be longer than that.
-        manager.transport, manager.ip = "ipc", f"/tmp/kernel-{token_hex(8)}"
-        manager.cache_ports = False
-        options.pop("stderr", None)
-        return start(manager, **options)
+class NbclientManager(AsyncKernelManager):
+    """The `kernel_manager_class` for a `NotebookClient`."""
 
-    return start_kernel
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options, **_transport())
+
+
+class NbvalManager(KernelManager):
+    """A replacement for nbval's manager. It also keeps the output that says why a kernel died."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options, **_transport())
+
+    def start_kernel(self, **options: Any) -> None:
+        super().start_kernel(**options | {"stderr": None})

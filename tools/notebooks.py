@@ -37,10 +37,10 @@ from io import StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import kernels
 import nbformat
 import timings
 from editions import Edition, TranslationError, editions
+from kernels import NbclientManager
 from nbclient import NotebookClient
 
 from minikafka.bench.chromium import chromium, executable, png_of_svg, with_palette
@@ -193,12 +193,12 @@ def run(source: Edition) -> Notebook:
     notebook.nbformat_minor = 5
     client = NotebookClient(
         notebook,
+        kernel_manager_class=NbclientManager,
         timeout=120,
         record_timing=False,
         coalesce_streams=True,
         resources={"metadata": {"path": str(_target(source).parent)}},
     )
-    kernels.use_unix_sockets()
     client.execute(env={**os.environ, "MINIKAFKA_PROGRESS": ""})
     for cell in notebook.cells:
         if cell.cell_type == "code":  # a finished progress line leaves an empty output

@@ -1,27 +1,39 @@
 """The kernels that run the notebooks do not compete with other tests for TCP ports."""
 
 import sys
+from pathlib import Path
 
 import nbformat
 import pytest
+from kernels import NbclientManager
 from nbclient import NotebookClient
-from nbval.kernel import CURRENT_ENV_KERNEL_NAME, RunningKernel
 
-pytestmark = [
-    pytest.mark.real_time,
-    pytest.mark.skipif(sys.platform == "win32", reason="Jupyter has only TCP on Windows"),
-]
+ROOT = Path(__file__).parents[2]
+TRANSPORT = "tcp" if sys.platform == "win32" else "ipc"
+CHECK = f"assert get_ipython().kernel.parent.transport == {TRANSPORT!r}"
 
-
-def test_nbval_starts_its_kernel_on_unix_sockets():
-    kernel = RunningKernel(CURRENT_ENV_KERNEL_NAME)
-    try:
-        assert kernel.kc.transport == "ipc"
-    finally:
-        kernel.stop()
+pytestmark = pytest.mark.real_time
 
 
-def test_nbclient_starts_its_kernel_on_unix_sockets():
-    cell = nbformat.v4.new_code_cell("print(get_ipython().kernel.parent.transport)")
-    NotebookClient(nbformat.v4.new_notebook(cells=[cell]), coalesce_streams=True).execute()
-    assert [output.text for output in cell.outputs] == ["ipc\n"]
+@pytest.fixture
+def notebook():
+    return nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(CHECK)])
+
+
+def test_nbval_uses_unix_sockets_and_is_patched_only_for_that(notebook, pytester):
+    pytester.makeconftest((ROOT / "conftest.py").read_text(encoding="utf-8"))
+    pytester.makepyfile(
+        kernels=(ROOT / "tools/kernels.py").read_text(encoding="utf-8"),
+        test_later="""
+            import jupyter_client, nbval.kernel
+            def test_it(): assert nbval.kernel.KernelManager is jupyter_client.KernelManager
+        """,
+    )
+    nbformat.write(notebook, pytester.path / "first.ipynb")
+    options = "--nbval-lax", "--nbval-current-env", "-p", "no:asyncio"
+    pytester.runpytest_subprocess(*options).assert_outcomes(passed=2)
+
+
+def test_nbclient_uses_unix_sockets(notebook):
+    NotebookClient(notebook, kernel_manager_class=NbclientManager).execute()
+    assert notebook.cells[0].execution_count == 1

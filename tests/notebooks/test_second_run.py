@@ -4,6 +4,7 @@ from pathlib import Path
 
 import nbformat
 import pytest
+from kernels import NbclientManager
 from nbclient import NotebookClient
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
@@ -33,7 +34,8 @@ def run_twice(cells, folder):
     new_cell = nbformat.v4.new_code_cell
     twice = [new_cell(cell.source, metadata=cell.metadata) for cell in cells for _ in range(2)]
     twice += [new_cell(cell.source, metadata=cell.metadata) for cell in reversed(cells)]
-    client = NotebookClient(nbformat.v4.new_notebook(cells=twice), coalesce_streams=True)
+    notebook = nbformat.v4.new_notebook(cells=twice)
+    client = NotebookClient(notebook, kernel_manager_class=NbclientManager, coalesce_streams=True)
     return client.execute(cwd=folder).cells
 
 

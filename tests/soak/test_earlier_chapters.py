@@ -8,6 +8,7 @@ from itertools import pairwise
 
 import nbformat
 import pytest
+from kernels import NbclientManager
 from nbclient import NotebookClient
 
 from tests.compat.git_history import unpack
@@ -53,7 +54,9 @@ def test_no_cell_raises_unless_it_did_in_its_release(version, names, tmp_path):
         if path.name[0].isdigit():  # the workshop's answers are only parts of a cell
             answers += add_answers(notebook, version)
         expected = errors_in(notebook)
-        client = NotebookClient(notebook, timeout=300, allow_errors=True)
+        client = NotebookClient(
+            notebook, kernel_manager_class=NbclientManager, timeout=300, allow_errors=True
+        )
         client.execute(cwd=path.parent, env=environment)
         for (number, name), text in errors_in(notebook).items():
             if (number, name) not in expected:
