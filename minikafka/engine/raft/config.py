@@ -25,10 +25,7 @@ class QuorumConfig(Config, kind="quorum"):
         at_least(0),
     )
     controller_quorum_election_backoff_max_ms: int = int_(
-        1000,
-        "The longest wait of a successor after the leader resigns. In minikafka, it also limits "
-        "the wait of a candidate that has lost.",
-        at_least(0),
+        1000, "The longest wait of a successor after the leader resigns.", at_least(0)
     )
     controller_quorum_request_timeout_ms: int = int_(
         2000, "How long a member waits for a response from another member.", at_least(0)

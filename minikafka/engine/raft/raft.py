@@ -33,9 +33,6 @@ and state.py holds what they share. rules/raft.py decides votes and commits.
 ARCHITECTURE.md explains where KRaft departs from the Raft paper. See Kafka's KafkaRaftClient,
 KIP-595 (quorum), KIP-630 (snapshots) and KIP-853 (changing voters).
 
-Differs: a candidate that has lost tries again after a random backoff. In Kafka 4.3, it waits until
-its election timeout ends.
-
 Differs: a leader of the quorum repeats EndQuorumEpoch only if it has resigned in order to shut
 down. Kafka's also does so after it has resigned for another reason, such as a lost majority.
 
@@ -94,7 +91,7 @@ TRANSITIONS: dict[tuple[Role, Role], str] = {
     (Role.PROSPECTIVE, Role.FOLLOWER): "a majority would not, or another leader is found",
     (Role.PROSPECTIVE, Role.UNATTACHED): "the same, and no leader is known",
     (Role.CANDIDATE, Role.LEADER): "a majority votes for this node",
-    (Role.CANDIDATE, Role.PROSPECTIVE): "the election is lost or takes too long",
+    (Role.CANDIDATE, Role.PROSPECTIVE): "nobody is elected before the election timeout",
     (Role.CANDIDATE, Role.FOLLOWER): "another node is elected",
     (Role.CANDIDATE, Role.UNATTACHED): "a higher epoch begins",
     (Role.LEADER, Role.RESIGNED): "a majority is no longer fetching, or the node stops",
@@ -109,7 +106,6 @@ TRANSITIONS: dict[tuple[Role, Role], str] = {
 }
 """All transitions. The figure, the documentation and the property tests read this table."""
 
-LOST_ELECTION_MS = 100
 __all__ = ["TRANSITIONS", "Context", "Raft", "Role"]
 
 
@@ -123,7 +119,6 @@ class Raft(State):
         self.leader: Leader | None = None  # set while this node leads
         self.follower: Follower | None = None  # set while it follows, or looks for a leader
         self._votes: dict[int, bool] = {}
-        self._lost_elections = 0
         self.is_stopping = False
         """Whether this leader resigns in order to shut down. It then begins no more epochs."""
 
@@ -318,15 +313,8 @@ class Raft(State):
                 self._become_candidate(now)
             else:
                 self._lead(now)
-        elif has_won is not None:
-            if is_pre_vote:
-                self._lose_election(now)
-            else:  # retry after a random, exponentially growing backoff
-                self._lost_elections += 1
-                longest_ms = LOST_ELECTION_MS << min(self._lost_elections, 10)
-                backoff_us = self.context.random.randrange(longest_ms * MS)
-                max_ms = self.config.controller_quorum_election_backoff_max_ms
-                self.wait(min(backoff_us, max_ms * MS), self._lose_election, now)
+        elif has_won is not None and is_pre_vote:  # a candidate waits for its election timeout
+            self._lose_election(now)
 
     def _become_candidate(self, now: int) -> None:
         self._ask_for_votes(Role.CANDIDATE, now)
@@ -338,7 +326,6 @@ class Raft(State):
             self.miss_leader(now)
 
     def _lead(self, now: int) -> None:
-        self._lost_elections = 0
         self._become(Role.LEADER, self.election._replace(leader_id=self.me.node_id), now)
         leader = self.leader = Leader(self, now)
         leader.begin([node_id for node_id, granted in sorted(self._votes.items()) if granted], now)
