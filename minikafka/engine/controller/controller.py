@@ -15,9 +15,6 @@ for ten topics needs only one commit and one fsync, and a test can inspect a dec
 The active controller plans against its own image, to which its records are applied as soon as they
 are appended (see replica/decisions.py). Only sessions, which come from heartbeats, are not in the
 log.
-
-Differs: a silent broker is fenced as soon as its session ends. Kafka looks for such brokers eight
-times per session, so its failover takes up to an eighth longer.
 """
 
 from __future__ import annotations
@@ -81,6 +78,9 @@ PRODUCER_ID_BLOCK = 1_000
 
 MAX_ELECTIONS = 1_000
 """The maximum number of leader changes in one round of leader balancing."""
+
+CHECKS_PER_SESSION = 8
+"""How often the controller looks for silent brokers, so fencing is up to an eighth late."""
 
 Decide = Callable[[Sequence[Message], int], None]
 """Appends records and applies them. Called with `now`."""
@@ -161,7 +161,9 @@ class Controller(Cluster):
             if session.contact + session_us <= now:
                 self._maybe_decide(self.lost(broker_id, now), now)
         contacts = [session.contact for session in self._sessions.values()]
-        due = min(contacts) + session_us if contacts else now + max(session_us, MS)
+        first_end = min(contacts, default=now) + max(session_us, 1)
+        period_us = max(session_us // CHECKS_PER_SESSION, MS)
+        due = first_end + (due - first_end) % period_us  # earlier checks would find nothing
         self._schedule(due, partial(self._expire_sessions, due))
 
     def _balance(self, now: int) -> None:

@@ -358,5 +358,7 @@ def _assign(
     directories = tuple(
         directory if each == broker_id else old.directory(each) for each in old.replicas
     )
-    plan.change(topic, index, old._replace(directories=directories), Election.ONLINE)
+    new = plan.change(topic, index, old._replace(directories=directories), Election.ONLINE)
+    if len(new.replicas) == 1:  # its disk is new, but there is no better copy to wait for
+        plan.change(topic, index, new, Election.ONLINE)
     return ErrorCode.NONE
