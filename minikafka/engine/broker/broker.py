@@ -38,7 +38,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.engine.broker.access import Access
 from minikafka.engine.broker.api_table import APIS, SAME, Api, served_versions
-from minikafka.engine.broker.internal_topics import automatic_topic
+from minikafka.engine.broker.internal_topics import automatic_topic, shortage
 from minikafka.engine.broker.metadata_follower import MetadataFollower
 from minikafka.engine.broker.own_requests import ITSELF, OwnRequests
 from minikafka.engine.broker.producer_ids import ProducerIds, Reserved
@@ -151,10 +151,10 @@ class Broker(Node):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_changed", "access", "authenticator", "config", "controller_addresses", "coordinators",
-        "groups", "has_authorizer", "image", "loggers", "mutes", "own_requests", "purgatory",
-        "quorum", "quotas", "refusals", "replicas", "request_counts", "sessions", "static",
-        "timers", "transactions",
+        "_changed", "_refused_topics", "access", "authenticator", "config", "controller_addresses",
+        "coordinators", "groups", "has_authorizer", "image", "loggers", "mutes", "own_requests",
+        "purgatory", "quorum", "quotas", "refusals", "replicas", "request_counts", "sessions",
+        "static", "timers", "transactions",
     )  # fmt: skip
 
     files: Files
@@ -189,6 +189,7 @@ class Broker(Node):
         self.refusals = Refusals()
         self.mutes = Mutes(self.timers, self.outbox)
         self._changed: dict[Partition, int] = {}  # this turn's changes and their causes
+        self._refused_topics: set[str] = set()  # only internal topics, so at most three
         self.request_counts: dict[int, int] = {}
         """The number of requests handled, by API key."""
         self.unclean_elections = 0  # in the metadata that this node has followed
@@ -507,6 +508,11 @@ class Broker(Node):
         return self.quorum.leads
 
     @property
+    def broker_count(self) -> int:
+        """The number of registered brokers, including fenced ones."""
+        return 1
+
+    @property
     def is_replaced(self) -> bool:
         """Whether another process has taken over this broker's id."""
         return False
@@ -581,16 +587,23 @@ class Broker(Node):
 
     def create_topic(self, now: int, name: str, client: Channel | None = None) -> None:
         """Auto-create a topic for a client, or for this broker. Failures are logged."""
+        why = shortage(self, name)
+        if why is None:
+            self._create_topic(now, automatic_topic(self, name), client)
+        elif name not in self._refused_topics:  # clients retry repeatedly
+            self._refused_topics.add(name)
+            self.emit("topic_not_created", topic=name, reason=why)
 
+    def _create_topic(self, now: int, topic: NewTopic, client: Channel | None) -> None:
         def done(now: int, error: KafkaError | None) -> None:
             if error is not None:
                 reason = error.message or error.code.name
-                self.emit("topic_not_created", topic=name, reason=reason)
+                self.emit("topic_not_created", topic=topic.name, reason=reason)
 
-        if name in self.controller.image.topics:
+        if topic.name in self.controller.image.topics:
             return  # another request has just created it
         try:
-            records = self.plan_topic(automatic_topic(name, self.config, is_alone=True))
+            records = self.plan_topic(topic)
         except KafkaError as error:
             done(now, error)
         else:

@@ -8,10 +8,11 @@ Only automatic creation follows these rules. A client that sends CreateTopics ge
 as in Kafka, and a topic that already exists is unchanged. The exception is that the first two are
 always compacted (metadata_follower.py), or their state would be lost.
 
-A cluster creates such a topic only when enough brokers are registered for its replication factor.
+Such a topic is created only when enough brokers are registered for its replication factor. Until
+then, groups or transactions have no coordinator.
 
-Differs: a stand-alone broker creates Kafka's internal topics with one replica, regardless of
-`offsets.topic.replication.factor` and similar configs.
+Differs: if `offsets.topic.replication.factor` or a similar config is not set, a single broker that
+is its own controller uses 1. Kafka's default is always 3, but its sample configuration sets 1.
 """
 
 from __future__ import annotations
@@ -21,15 +22,22 @@ from typing import TYPE_CHECKING
 from minikafka.engine.controller.controller import NewTopic
 
 if TYPE_CHECKING:
-    from minikafka.engine.broker.settings.config import BrokerConfig
+    from minikafka.engine.broker.broker import Broker
+
+FACTORS = {
+    "__consumer_offsets": "offsets.topic.replication.factor",
+    "__transaction_state": "transaction.state.log.replication.factor",
+    "__share_group_state": "share.coordinator.state.topic.replication.factor",
+}
+"""The config for each topic's number of replicas."""
 
 
-def automatic_topic(name: str, config: BrokerConfig, *, is_alone: bool) -> NewTopic:
+def automatic_topic(broker: Broker, name: str) -> NewTopic:
     """The topic to create when a client asks for a name that does not exist yet."""
+    config = broker.static
     match name:
         case "__consumer_offsets":
             partitions = config.offsets_topic_num_partitions
-            replicas = config.offsets_topic_replication_factor
             configs = {
                 "cleanup.policy": "compact",
                 "compression.type": "producer",
@@ -37,7 +45,6 @@ def automatic_topic(name: str, config: BrokerConfig, *, is_alone: bool) -> NewTo
             }
         case "__transaction_state":
             partitions = config.transaction_state_log_num_partitions
-            replicas = config.transaction_state_log_replication_factor
             configs = {
                 "cleanup.policy": "compact",
                 "compression.type": "uncompressed",
@@ -47,7 +54,6 @@ def automatic_topic(name: str, config: BrokerConfig, *, is_alone: bool) -> NewTo
             }
         case "__share_group_state":
             partitions = config.share_coordinator_state_topic_num_partitions
-            replicas = config.share_coordinator_state_topic_replication_factor
             configs = {
                 "cleanup.policy": "delete",
                 "compression.type": "producer",
@@ -57,6 +63,25 @@ def automatic_topic(name: str, config: BrokerConfig, *, is_alone: bool) -> NewTo
             }
         case _:
             return NewTopic(name)
-    return NewTopic(
-        name, partitions, replication_factor=1 if is_alone else replicas, configs=configs
+    return NewTopic(name, partitions, _replication_factor(broker, name), configs=configs)
+
+
+def shortage(broker: Broker, name: str) -> str | None:
+    """Why there are too few brokers to create this topic, or None if there are enough."""
+    if name not in FACTORS:
+        return None
+    needed = _replication_factor(broker, name)
+    if needed <= broker.broker_count:
+        return None
+    return (
+        f"{name} cannot be created, because {FACTORS[name]} is {needed}"
+        f" and the number of registered brokers is {broker.broker_count}"
     )
+
+
+def _replication_factor(broker: Broker, name: str) -> int:
+    """An explicit value is never lowered, because other brokers may be about to register."""
+    is_alone = broker.quorum.is_alone and broker.broker_count == 1
+    if is_alone and FACTORS[name] not in broker.static.given:
+        return 1
+    return int(getattr(broker.static, FACTORS[name].replace(".", "_")))

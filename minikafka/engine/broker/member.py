@@ -33,7 +33,6 @@ from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.controller_registration import ControllerRegistration
 from minikafka.engine.broker.directories import Directories
 from minikafka.engine.broker.forwarding import Forwarded, is_from_deposed, unwrap, wrap
-from minikafka.engine.broker.internal_topics import automatic_topic
 from minikafka.engine.broker.join_problems import JoinProblems
 from minikafka.engine.broker.levels import is_for_loggers
 from minikafka.engine.broker.producer_ids import Reserved
@@ -53,17 +52,15 @@ from minikafka.engine.broker.storage.format import mark_as_member
 from minikafka.engine.broker.storage.identity import identify
 from minikafka.engine.client.connections import NO_SECURITY
 from minikafka.engine.client.peers import ConnectedPeers
-from minikafka.engine.controller.controller import Controller
+from minikafka.engine.controller.controller import Controller, NewTopic
 from minikafka.engine.controller.features import (
     TRANSACTION_VERSION,
     bootstrap_records,
     supported_features,
 )
-from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.peers import Answered, Peers
 from minikafka.engine.raft.voters import Voter, listeners_of
 from minikafka.engine.replica.isr_changes import LANE as ISR_LANE
-from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.record.records import Record
 from minikafka.ruleset import Rules
@@ -84,7 +81,6 @@ from minikafka.wire.messages.metadata_records import (
     METADATA_VERSION,
     NodeListener,
     RegisterBrokerRecord,
-    decode_record,
 )
 from minikafka.wire.schema import Message as Body
 from minikafka.wire.schema import R, RequestFor
@@ -141,9 +137,8 @@ class Member(Broker):
         self._refusing: set[str] = set()  # addresses that refused to connect since it resigned
         self._was_replaced = False  # as of the previous metadata
         self.directories = Directories(self, lambda: self.registration, self._ask_active)
-        self._refused_topics: set[str] = set()  # only internal topics, so at most three
         self._envelopes: dict[Channel, Request] = {}  # by the channel of the request inside
-        self._deciding: dict[Channel, Forwarded] = {}
+        self._deciding: dict[Channel, Request] = {}
         """This controller's own clients' requests. It forwards them if it is deposed meanwhile."""
         self.metadata_offset = -1  # of the last metadata record that this node has applied
 
@@ -380,6 +375,10 @@ class Member(Broker):
         return leader_id if leader_id >= 0 else None
 
     @property
+    def broker_count(self) -> int:
+        return len(self.image.brokers)
+
+    @property
     def is_replaced(self) -> bool:
         return self.registration is not None and self.registration.is_replaced
 
@@ -460,9 +459,9 @@ class Member(Broker):
         if channel.server in self.controller_addresses and APIS[body.API_KEY].on_controller != SAME:
             return False
         if self.active is not None:
-            self._deciding[channel] = Forwarded(request, self)
+            self._deciding[channel] = request
             return False
-        self._forward(now, Forwarded(request, self))
+        self._forward(now, Forwarded(request))
         return True
 
     def controller_for(self, now: int, request: Request) -> Controller:
@@ -493,12 +492,9 @@ class Member(Broker):
         channel = request.channel
         if channel in self._envelopes:
             request, response = self._envelopes.pop(channel), wrap(request, response)
-        elif channel in self._deciding:
-            own = self._deciding.pop(channel)
-            if own.request is request and is_from_deposed(response):
-                own.is_in_doubt = True
-                self._forward(now, own)
-                return
+        elif self._deciding.pop(channel, None) is request and is_from_deposed(response):
+            self._forward(now, Forwarded(request))
+            return
         super().respond(now, request, response, mute_ms)
 
     # --- requests to the active controller ---
@@ -521,9 +517,6 @@ class Member(Broker):
             response = None
             if isinstance(envelope, EnvelopeResponse):
                 response = forwarded.response(envelope)
-                forwarded.is_in_doubt = True
-            elif envelope is not None and envelope.code != ErrorCode.BROKER_NOT_AVAILABLE:
-                forwarded.is_in_doubt = True  # a refused connection has carried nothing
             if response is not None:
                 self.respond(now, forwarded.request, response, mute_ms=0)
             elif now < deadline:
@@ -534,47 +527,16 @@ class Member(Broker):
 
         send(now)
 
-    def latest_image(self) -> MetadataImage:
-        """The metadata with the records that this node does not know to be committed yet.
-
-        A client may have heard of them already, through another node.
-        """
-        log, delivery = self.quorum.log, self.quorum.delivery
-        if self.active is not None:
-            return self.controller.image
-        if delivery.is_loading or not log.start_offset <= delivery.offset < log.end_offset:
-            return self.image
-        image = self.image.copy()
-        for record in log.read_committed(delivery.offset, log.end_offset)[0]:
-            image.apply(decode_record(record.value or b""), record.offset)
-        return image
-
-    def create_topic(self, now: int, name: str, client: Channel | None = None) -> None:
-        count = len(self.image.brokers)
-        # Other brokers may be about to register, so an explicit replication factor is respected.
-        prefix = "transaction.state.log" if name == TRANSACTION_TOPIC else "offsets.topic"
-        is_explicit = f"{prefix}.replication.factor" in self.static.given
-        is_alone = self.quorum.is_alone and count == 1 and not is_explicit
-        new_topic = automatic_topic(name, self.config, is_alone=is_alone)
-        if new_topic.replication_factor > count:
-            if name not in self._refused_topics:  # clients retry repeatedly
-                self._refused_topics.add(name)
-                why = (
-                    f"it needs {new_topic.replication_factor} replicas; registered brokers: {count}"
-                )
-                self.emit("topic_not_created", topic=name, reason=why)
-            return
-        configs = [CreatableTopicConfig(key, value) for key, value in new_topic.configs.items()]
-        topic = CreatableTopic(
-            new_topic.name, new_topic.partitions, new_topic.replication_factor, [], configs
-        )
-        body = CreateTopicsRequest([topic], timeout_ms=FORWARD_TIMEOUT_MS)
+    def _create_topic(self, now: int, topic: NewTopic, client: Channel | None) -> None:
+        configs = [CreatableTopicConfig(key, value) for key, value in topic.configs.items()]
+        wanted = CreatableTopic(topic.name, topic.partitions, topic.replication_factor, [], configs)
+        body = CreateTopicsRequest([wanted], timeout_ms=FORWARD_TIMEOUT_MS)
         version = CreateTopicsRequest.VERSIONS.max
         own = Channel("127.0.0.1:0", "itself")  # Kafka needs an IP address in an envelope
         request = Request(client or own, body, version, 0, self.name)
         # Without an envelope, the controller checks the permissions of this broker.
         is_own = client is None and self.has_authorizer
-        sent = body if is_own else Forwarded(request, self).envelope()
+        sent = body if is_own else Forwarded(request).envelope()
         self._ask_active(now, sent, lambda now, response: None)
 
     def _reserve_producer_ids(self, now: int, reserved: Reserved) -> None:

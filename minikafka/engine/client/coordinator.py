@@ -117,12 +117,15 @@ class Coordinator:
             return
         found = response.coordinators[0] if response.coordinators else response
         code = ErrorCode.of(found.error_code)
+        why = found.error_message or ""
+        # The usual message only restates the code. One that names a config explains it.
+        self.node.trouble.lacks_coordinator(why if "replication.factor" in why else "")
         if code is ErrorCode.NONE:
             self.broker = found.node_id
             self._attempts = 0
             if self.broker not in self.node.metadata.brokers:
                 self.node.metadata.request_update()
         elif not code.retriable:
-            why = found.error_message or code.description
+            why = why or code.description
             kind = "group" if self.key_type == GROUP else "transactional id"
             self.error = KafkaError(code, f"no coordinator for {kind} {self.key}: {why}")

@@ -47,7 +47,8 @@ class Trouble:
     """The current problems. Its `str()` is appended to errors that they may have caused."""
 
     __slots__ = (
-        "_absent", "_node", "calls", "mistakes", "refusal", "unreachable", "waiting", "warn",
+        "_absent", "_node", "calls", "mistakes", "no_coordinator", "refusal", "unreachable",
+        "waiting", "warn",
     )  # fmt: skip
 
     def __init__(self, node: ClientNode) -> None:
@@ -64,15 +65,18 @@ class Trouble:
         """Unresponsive brokers, by address."""
         self.mistakes: dict[str, str] = {}
         """Which broker wrongly advertises an address, as a clause. Only the simulator sets this."""
+        self.no_coordinator = ""
+        """Why there is no coordinator, if a broker has said so."""
         self._absent: dict[str, _Issue] = {}  # missing topics and partitions, by description
 
     def __str__(self) -> str:
+        hint = self.no_coordinator and f"; {self.no_coordinator}"
         if self.warn is None:
-            return "".join(f"; {mistake}" for mistake in self.mistakes.values())
+            return hint + "".join(f"; {mistake}" for mistake in self.mistakes.values())
         # `list` copies in one step, since the caller may not hold the lock.
         reasons = dict.fromkeys(self._node.connecting_to(), "no response yet")
         reasons |= {address: issue.why for address, issue in list(self.unreachable.items())}
-        return "".join(f"; {address}: {why}" for address, why in reasons.items())
+        return hint + "".join(f"; {address}: {why}" for address, why in reasons.items())
 
     def cannot_reach(self, now: int, address: str, reason: str, is_quiet: bool = False) -> None:
         issue = self.unreachable.setdefault(address, _Issue(now, self.calls))
@@ -104,6 +108,12 @@ class Trouble:
         for what, issue in self._absent.items():
             if now - issue.since >= PROPAGATION_US:
                 self._maybe_warn(issue, f"{what}; waiting for it")
+
+    def lacks_coordinator(self, why: str) -> None:
+        """Record a broker's explanation. An empty one clears it."""
+        if why and not self.no_coordinator:
+            self.report(f"{why}; waiting for a coordinator")
+        self.no_coordinator = why
 
     def _maybe_warn(self, issue: _Issue, text: str) -> None:
         matters = self.waiting or self.calls != issue.calls or self._node.has_work()

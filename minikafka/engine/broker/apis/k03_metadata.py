@@ -6,16 +6,13 @@ KIP-516 (topic ids, from 10; in requests from 12).
       topics                  before version 1     from version 1
       null                    (not allowed)        all topics
       []                      all topics           no topics, only brokers
-      [names]                 these topics; created first if client and broker allow it
+      [names]                 these topics; created if client and broker allow it
 
-A broker of a cluster auto-creates a topic in the background, as Kafka does. It returns an error,
-and the client retries. If the creation fails, the topic stays unknown, and only the log says why.
+The request that causes a topic to be auto-created gets UNKNOWN_TOPIC_OR_PARTITION, and the client
+retries. If the creation fails, the topic stays unknown, and only the log says why.
 
 A list of all topics leaves out those that the client may not describe. If it names such a topic, it
 gets TOPIC_AUTHORIZATION_FAILED, whether the topic exists or not.
-
-Differs: a stand-alone broker auto-creates a missing topic before it answers Metadata. Kafka first
-answers UNKNOWN_TOPIC_OR_PARTITION, so the first write of a client that does not retry fails there.
 """
 
 from __future__ import annotations
@@ -49,7 +46,7 @@ LISTENER_VERSION = 6
 """The first version that supports LISTENER_NOT_FOUND."""
 
 
-def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | None:
+def handle(broker: Broker, now: int, request: Request) -> MetadataResponse:
     body: MetadataRequest = request.body
     topics = body.topics
     if topics is None or (request.version == 0 and not topics):
@@ -58,15 +55,12 @@ def handle(broker: Broker, now: int, request: Request) -> MetadataResponse | Non
     # id, Kafka ignores all names.
     by_id = {each.topic_id: each for each in topics if each.topic_id != ZERO_UUID}
     requested = list(by_id.values() or {each.name: each for each in topics}.values())
+    result = response(broker, request, requested)  # first: a lone broker creates topics at once
     if creates_topics(broker, request):
-        missing = [name for each in requested if (name := creatable_name(broker, request, each))]
-        if missing:
-            for name in missing:
+        for each in requested:
+            if name := creatable_name(broker, request, each):
                 broker.create_topic(now, name, request.channel)
-            if broker.is_controller:
-                broker.decide(now, request, [], lambda error: response(broker, request, requested))
-                return None
-    return response(broker, request, requested)
+    return result
 
 
 def response(

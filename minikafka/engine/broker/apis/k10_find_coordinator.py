@@ -3,8 +3,10 @@
 Versions: 0 to 6. KIPs: KIP-98 (transactions), KIP-699 (many keys at once, from 4).
 
 Groups are stored in `__consumer_offsets`, and transactions in `__transaction_state`. The first
-request creates the topic. Apache Kafka fails that request, and the client retries; here a
-controller's response waits until the topic exists.
+request causes the topic to be created, and gets COORDINATOR_NOT_AVAILABLE, so the client retries.
+
+Differs: if an internal topic needs more brokers than there are, the error message of
+FindCoordinator says so. Kafka says it only in the broker's log.
 
 Not done: share groups, which are rejected.
 """
@@ -15,11 +17,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from minikafka.engine.broker.internal_topics import shortage
 from minikafka.engine.group.coordinator import TOPIC
 from minikafka.engine.security.acls import Operation, ResourceType
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.node import Channel, Request
-from minikafka.wire.errors import ErrorCode, KafkaError
+from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.find_coordinator import (
     Coordinator,
     FindCoordinatorRequest,
@@ -35,7 +38,7 @@ MANY_KEYS_VERSION = 4
 NO_NODE = -1
 
 
-def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorResponse | None:
+def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorResponse:
     body: FindCoordinatorRequest = request.body
     name = TOPICS.get(body.key_type)
     if name is None:
@@ -43,36 +46,32 @@ def handle(broker: Broker, now: int, request: Request) -> FindCoordinatorRespons
     kind = ResourceType.GROUP if body.key_type == GROUP else ResourceType.TRANSACTIONAL_ID
     keys = body.coordinator_keys if request.version >= MANY_KEYS_VERSION else [body.key]
     denials = {key: broker.access.denial(request, Operation.DESCRIBE, kind, key) for key in keys}
-    if name not in broker.image.topics and None in denials.values():
-        broker.create_topic(now, name)
 
     def find(key: str) -> Coordinator:
         if denial := denials[key]:
             return refusal(denial.code, key)
         return coordinator_of(broker, request.channel, key, name)
 
-    def build_response(error: KafkaError | None) -> FindCoordinatorResponse:
-        return response(request, find)
-
-    if not broker.is_controller:
-        return build_response(None)
-    broker.decide(now, request, [], build_response)
-    return None
+    result = response(request, find)  # first: a lone broker creates topics at once
+    if name not in broker.image.topics and None in denials.values():
+        broker.create_topic(now, name)
+    return result
 
 
 def coordinator_of(broker: Broker, channel: Channel, key: str, name: str = TOPIC) -> Coordinator:
     """The leader of the partition that holds this key, in the topic with this name."""
     topic = broker.image.topics.get(name)
-    if topic is not None:
-        partition = topic.partitions[broker.coordinators[name].partition_of(key)]
-        leader = broker.endpoints(channel).get(partition.leader)
-        if leader is not None:
-            return Coordinator(key, leader.node_id, leader.host, leader.port, error_message="")
-    return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, key)
+    if topic is None:
+        return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, key, shortage(broker, name))
+    partition = topic.partitions[broker.coordinators[name].partition_of(key)]
+    leader = broker.endpoints(channel).get(partition.leader)
+    if leader is None:
+        return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, key)
+    return Coordinator(key, leader.node_id, leader.host, leader.port, error_message="")
 
 
-def refusal(error: ErrorCode, key: str) -> Coordinator:
-    return Coordinator(key, NO_NODE, "", -1, error, error.description)
+def refusal(error: ErrorCode, key: str, why: str | None = None) -> Coordinator:
+    return Coordinator(key, NO_NODE, "", -1, error, why or error.description)
 
 
 def response(request: Request, find: Callable[[str], Coordinator]) -> FindCoordinatorResponse:

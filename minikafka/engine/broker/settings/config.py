@@ -217,7 +217,7 @@ class BrokerConfig(
         50, "Partition count of __consumer_offsets, which must not change later.", at_least(1)
     )
     offsets_topic_replication_factor: int = short(
-        3, "Replication factor of __consumer_offsets in a cluster.", at_least(1)
+        3, "Replication factor of __consumer_offsets. If unset, a lone broker uses 1.", at_least(1)
     )
     offsets_topic_segment_bytes: int = int_(
         100 << 20, "Segment size of __consumer_offsets, in bytes.", at_least(1)
@@ -226,7 +226,7 @@ class BrokerConfig(
         50, "Partition count of __transaction_state, which must not change later.", at_least(1)
     )
     transaction_state_log_replication_factor: int = short(
-        3, "Replication factor of __transaction_state in a cluster.", at_least(1)
+        3, "Replication factor of __transaction_state. If unset, a lone broker uses 1.", at_least(1)
     )
     transaction_state_log_segment_bytes: int = int_(
         100 << 20, "Segment size of __transaction_state, in bytes.", at_least(1)
@@ -238,7 +238,7 @@ class BrokerConfig(
         50, "Partition count of __share_group_state, which must not change later.", at_least(1)
     )
     share_coordinator_state_topic_replication_factor: int = short(
-        3, "Replication factor of __share_group_state in a cluster.", at_least(1)
+        3, "Replication factor of __share_group_state. If unset, a lone broker uses 1.", at_least(1)
     )
     share_coordinator_state_topic_segment_bytes: int = int_(
         100 << 20, "Segment size of __share_group_state, in bytes.", at_least(1)
