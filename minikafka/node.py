@@ -65,8 +65,8 @@ class Channel:
     """
 
     __slots__ = (
-        "client", "has_bare_tokens", "in_service", "is_authenticated", "link", "muted", "principal",
-        "server", "subject", "tls", "waiting",
+        "client", "has_bare_tokens", "in_service", "is_accepted", "is_authenticated", "link",
+        "muted", "principal", "server", "subject", "tls", "waiting",
     )  # fmt: skip
 
     def __init__(self, client: str, server: str) -> None:
@@ -78,6 +78,7 @@ class Channel:
         self.tls: Any = None  # one of the client's `tls_configs`, if the channel is encrypted
         self.subject: str | None = None  # the name in the client's verified certificate
         self.has_bare_tokens = False  # frames have no headers, as after SaslHandshake version 0
+        self.is_accepted = False  # the driver has completed TCP's handshake with the server
         # The other attributes belong to the driver. Nodes must not use them.
         self.link: Any = None
         self.in_service = False  # the server is handling a request from this channel

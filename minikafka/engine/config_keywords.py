@@ -34,7 +34,7 @@ def cluster(
     default_replication_factor=1,
     min_insync_replicas=1,
     auto_create_topics_enable=True,
-    fast_failover_enable=True,
+    fast_failover_enable=False,
     broker_session_timeout_ms=9000,
     broker_heartbeat_interval_ms=2000,
     replica_lag_time_max_ms=30000,

@@ -17,26 +17,19 @@ def max_silence_ms(timeout_ms: int, is_gone: bool) -> float:
 
     The controller asks this about brokers (`broker.session.timeout.ms`), and the voters ask it
     about their leader (`controller.quorum.fetch.timeout.ms`). A silent node may only be slow or cut
-    off, so it gets time. But if its address refuses connections, its process `is_gone`. Such a node
-    is silent too, so the shorter of the two limits applies.
+    off, so it gets time. Kafka treats a killed node in the same way, and so does minikafka.
+
+    Only with `fast.failover.enable` do the nodes find out that a process `is_gone`, because its
+    address refuses connections. Such a node is silent too, so the shorter limit applies.
 
     >>> max_silence_ms(9_000, is_gone=False), max_silence_ms(9_000, is_gone=True)
     (9000, 0)
 
     Without it: with too short a limit, every pause causes an election. With too long a limit,
     partitions have no leader for that long.
-    In Kafka: `BrokerHeartbeatTracker` and `FollowerState`. Both always wait; see below.
+    In Kafka: `BrokerHeartbeatTracker` and `FollowerState`. Both always wait for the timeout.
     """
     return 0 if is_gone else timeout_ms
-
-
-def kafka_max_silence_ms(timeout_ms: int, is_gone: bool) -> float:
-    """Apache Kafka's version of `max_silence_ms`. `fast.failover.enable=false` selects it.
-
-    >>> kafka_max_silence_ms(9_000, is_gone=True)
-    9000
-    """
-    return timeout_ms
 
 
 def eligible_replicas(
@@ -55,8 +48,8 @@ def eligible_replicas(
     [2]
 
     `lost_data` is a broker that has returned from an unclean shutdown. Its log may be too short.
-    For Kafka, every kill is unclean. minikafka trusts a killed broker whose machine has stayed up,
-    unless `fast.failover.enable` is false.
+    Every kill is unclean, for Kafka and in the simulator. On real disks, minikafka trusts a killed
+    broker whose machine has stayed up.
 
     >>> eligible_replicas([1, 2], old_isr=[], isr=[], min_isr=2, lost_data=1)
     [2]

@@ -71,6 +71,8 @@ class SimulatedHost(HidesInternals):
     """The process to which this client belongs."""
     cluster = ""
     """The name of the cluster to which this server belongs."""
+    _has_power = True
+    """False from a `crash` until the restart. Meanwhile, `channels` has the ends that wait."""
     _closing: Node | None = None
     """The node, while its clean shutdown is in progress."""
     _after_close: Callable[[], None] | None = None
@@ -134,6 +136,8 @@ class SimulatedHost(HidesInternals):
         self.alive = True
         self.busy_until = sim.now
         sim.record(node.name, "started", {"process": self.process} if self.process else {})
+        self._has_power = True
+        self._close_channels("connection reset")
         self._call(node.start)
         self.turn()
 
@@ -160,10 +164,13 @@ class SimulatedHost(HidesInternals):
     def crash(self, *, torn: bool = False) -> None:
         """Simulate a power failure, which loses in-memory state and unflushed data.
 
-        Peers see a connection reset. Work in progress is cut short: its messages are not sent,
-        although its flushed writes may be on disk. With `torn=True`, a random part of the unflushed
-        data survives.
+        The machine goes silent. Unlike after `kill`, it neither resets nor refuses connections
+        until `restart`, so its peers have to wait for their timeouts.
+
+        Work in progress is cut short: its messages are not sent, although its flushed writes may be
+        on disk. With `torn=True`, a random part of the unflushed data survives.
         """
+        self._has_power = False
         self._die("crashed", {"torn": torn})
         if self.files is not None:
             now = self._sim.now
@@ -179,14 +186,16 @@ class SimulatedHost(HidesInternals):
         if sim.now < self.busy_until:
             sim.withdraw(*self._departing)
         sim.record(self.name, how, fields)
-        if self.alive and sim.recording.is_listening:
-            sim._listener._on_killed(self)
         self.alive = self.is_paused = False
         self._closing = None
         self._wake = NEVER
         self._arrived.clear()
+        if self._has_power:
+            self._close_channels("connection reset")
+
+    def _close_channels(self, reason: str) -> None:
         for channel in list(self.channels):
-            sim.close(channel, by=self, reason="connection reset")
+            self._sim.close(channel, by=self, reason=reason)
 
     @recorded
     def pause(self) -> None:
@@ -263,8 +272,7 @@ class SimulatedHost(HidesInternals):
         self.alive = self.is_paused = False
         self._closing = None
         self._wake = NEVER
-        for channel in list(self.channels):
-            self._sim.close(channel, by=self, reason="peer stopped")
+        self._close_channels("peer stopped")
         if self._after_close is not None:
             self._after_close()
 

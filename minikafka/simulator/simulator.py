@@ -71,7 +71,7 @@ from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.programs.process import Process
 from minikafka.simulator.replay.recording import Recording, recorded
-from minikafka.simulator.snapshot import FAST_FAILOVER, Snapshot
+from minikafka.simulator.snapshot import Snapshot
 from minikafka.simulator.targets import Target
 from minikafka.simulator.transport import Transport
 from minikafka.support.annotations import MaybeNone
@@ -159,6 +159,7 @@ class Simulator(Transport, HidesInternals):
     """A simulation has no effect on the outside world, even at exit."""
     _listener: Any = None  # from `listen` until it has closed, and its error has been raised
     _must_repeat = False  # whether a story is being played
+    _trusts_killed_logs = False  # as Kafka; a search for bugs also tests what real brokers do
 
     def __init__(
         self,
@@ -410,8 +411,7 @@ class Simulator(Transport, HidesInternals):
         The result has the new machines in `hosts`, and lists what was left out in `not_copied`.
         """
         snapshot = Snapshot.of(source, topics)
-        configs = {FAST_FAILOVER: "false", **snapshot.configs}
-        configs = {key.replace(".", "_"): value for key, value in configs.items()}
+        configs = {key.replace(".", "_"): value for key, value in snapshot.configs.items()}
         hosts = self._start_cluster(list(snapshot.nodes), name, configs)
         with self.admin(cluster=name, client_id=f"{name or 'the'}-copier") as admin:
             snapshot.create_topics(admin, self.run)
@@ -449,7 +449,7 @@ class Simulator(Transport, HidesInternals):
         addresses = {f"{name}:{each.endpoint.port}": each for each in listeners}
 
         def make() -> Member:
-            member = Member(config, membership, self.rules)
+            member = Member(config, membership, self.rules, self._trusts_killed_logs)
             member.name = name
             for address, listener in addresses.items():
                 host, port = listener.advertised
@@ -619,7 +619,6 @@ class Simulator(Transport, HidesInternals):
         ):
             number += 1
             node.name = f"{name}#{number}"
-        self._maybe_make_patient(node)
         host = start()
         if is_consumer:
             self._consumers[node.name] = host
@@ -642,7 +641,7 @@ class Simulator(Transport, HidesInternals):
         """Let real Kafka clients, in any language, connect to the simulated brokers.
 
             sim = mk.Simulator(seed=7)
-            leader, _, _ = sim.cluster(brokers=3, fast_failover_enable=False)
+            leader, _, _ = sim.cluster(brokers=3)
             with sim.listen() as kafka:
                 print(kafka.bootstrap_servers)  # such as 127.0.0.1:40123
                 leader.kill()
@@ -652,9 +651,8 @@ class Simulator(Transport, HidesInternals):
         Only clients on this machine can connect.
 
         Faults, tables and views (notebook diagrams) identify a real client by its `client.id`. A
-        fault affects all clients that use that id within one process. To match Apache Kafka's
-        slower failover, create the cluster with `fast_failover_enable=False` (see
-        docs/design.md#apache-kafkas-failover). docs/listening.md is the full guide.
+        fault affects all clients that use that id within one process. docs/listening.md is the full
+        guide.
 
         Restrictions:
 

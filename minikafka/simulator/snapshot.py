@@ -33,8 +33,6 @@ MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
 
 FAST_FAILOVER = "fast.failover.enable"
 """Only minikafka has this config. Without it, the copy fails over as Apache Kafka does."""
-NO_EFFECT = "Has no effect here."
-"""Only minikafka describes some of Kafka's configs like this."""
 BROKER_CONFIGS = (
     *("broker.session.timeout.ms", "broker.heartbeat.interval.ms", FAST_FAILOVER),
     *("replica.lag.time.max.ms", "replica.fetch.wait.max.ms", "replica.fetch.backoff.ms"),
@@ -227,15 +225,6 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
     }
     entries = admin.describe_configs([("broker", str(id)) for id in sorted(cluster.brokers)])
     first, *others = (_values(configs, BROKER_CONFIGS, True) for configs in entries.values())
-    if all(
-        any(it.documentation == NO_EFFECT for it in configs.values())
-        for configs in entries.values()
-    ):
-        for configs in first, *others:  # minikafka reports this config only if it was set
-            configs.setdefault(FAST_FAILOVER, "true")
-    else:
-        for configs in first, *others:  # at least one broker is Apache Kafka's
-            configs.pop(FAST_FAILOVER, None)
     voters = {replica.node_id for replica in quorum.replicas if replica.is_voter}
     placed = {id for topic in topics.values() for replicas in topic.replicas for id in replicas}
     registered = admin.describe_cluster(include_fenced=True)  # also those that are down

@@ -167,25 +167,14 @@ class Transport:
         held.append((target.deliver, parcel, cause))
         return True
 
-    def _maybe_make_patient(self, node: Node) -> None:
-        """Let a client wait as Java's does, if its cluster has fast.failover.enable=false."""
-        if not isinstance(node, ClientNode):
-            return
-        servers = filter(None, map(self._hosts.get, node.metadata.brokers.values()))
-        configs = filter(None, (getattr(server.node, "static", None) for server in servers))
-
-        def is_accepted(address: str) -> bool:
-            ends = self.network.place(node.name), address.partition(":")[0]
-            return self.network.held.keys().isdisjoint([ends, ends[::-1]])
-
-        if not all(config.fast_failover_enable for config in configs):
-            node.connections.is_patient, node.connections.is_accepted = True, is_accepted
-
     def _connect(self, source: SimulatedHost, channel: Channel, sent: int) -> bool:
-        """Open a channel for its first message. Returns whether a server is listening."""
+        """Open a channel for its first message. Returns False if it is refused.
+
+        A machine without power cannot refuse, so its channel opens, and then carries nothing.
+        """
         server = self._hosts.get(channel.server)
         self._note_wrong_address(source.node, channel.server)
-        if server is None or not server.alive:
+        if server is None or (server._has_power and not server.alive):
             latency = self.network.direction(source.place, channel.server).link.latency_us
             closed = Closed(channel, "connection refused")
             channel.link = ENDED
@@ -198,6 +187,9 @@ class Transport:
             self.network.direction(source.place, server.place),
             self.network.direction(server.place, source.place),
         )
+        ends = source.place, server.place
+        is_cut = ends in self.network.held or ends[::-1] in self.network.held
+        channel.is_accepted = server.alive and not is_cut
         if self._bytes_on_wire:
             path.codec = BytesOnWire(channel, server.node)
         source.channels[channel] = server.channels[channel] = None

@@ -41,9 +41,6 @@ class FaultyMember(FaultyBroker, Member):
             and all(each.leader >= 0 for topic in topics for each in topic.partitions.values())
         )
 
-    def prepare_stop(self, now: int) -> None:
-        """Do not hand over partitions: all brokers stop together."""
-
 
 def cluster_drivers(
     count: int,

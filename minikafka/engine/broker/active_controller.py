@@ -1,13 +1,12 @@
 """The active controller: the work that a node does while it leads the quorum.
 
       broker 2 ── BrokerHeartbeat, AlterPartition, … ─► on_request ─► the controller ─► records
-      its connection closes ─► its address refuses connections ─► its process is gone
 
 A new instance is created for each epoch in which this node is the active controller.
 
-Differs: a broker is fenced as soon as its process is known to be gone, and the voters replace such
-a leader of the quorum at once. Kafka waits for a timeout, which is 9 s for a broker.
-`fast.failover.enable=false` selects Kafka's rule (rules/failover.py).
+With `fast.failover.enable`, which Kafka lacks, it also finds out when a broker's process is gone:
+
+      its connection closes ─► its address refuses connections ─► fenced at once
 """
 
 from __future__ import annotations
@@ -53,6 +52,8 @@ class ActiveController:
 
     def on_request(self, now: int, request: Request) -> None:
         """See a request before the controller decides it."""
+        if not self.controller.config.fast_failover_enable:
+            return
         body = request.body
         if type(body) is BrokerHeartbeatRequest:
             self._heartbeat_channels[body.broker_id] = request.channel

@@ -74,8 +74,7 @@ from minikafka.engine.transaction.coordinator import TransactionCoordinator
 from minikafka.files import Files
 from minikafka.node import MS, Channel, Closed, Message, Node, Request, Response
 from minikafka.record.records import Record
-from minikafka.rules.failover import kafka_max_silence_ms
-from minikafka.ruleset import Rules, RuleSet
+from minikafka.ruleset import Rules
 from minikafka.support.loggers import Loggers
 from minikafka.trace import NO_CAUSE
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -165,9 +164,6 @@ class Broker(Node):
 
     def __init__(self, config: BrokerConfig, rules: Rules = None) -> None:
         super().__init__(f"broker-{config.node_id}", rules)
-        if not config.fast_failover_enable:
-            replaced = {"max_silence_ms": kafka_max_silence_ms, **self.rules.replaced}
-            self.rules = RuleSet(replaced, self.rules.watch)
         self.loggers = Loggers()
         self.static = config  # the config at startup
         self.config = config  # the effective config, including dynamic changes
@@ -288,6 +284,7 @@ class Broker(Node):
         log = ReplicatedLog(files, first, now, self.emit, files.exists(CLEAN_SHUTDOWN))
         self.quorum = Raft(me, log, config, self)
         self.quorum.add_report = self.add_report
+        self.quorum.has_fast_failover = self.static.fast_failover_enable
         self.quorum.start(now)
 
     def _open_partitions(self, now: int, lost_power: bool | None = None) -> Iterator[None]:

@@ -105,11 +105,18 @@ class Member(Broker):
     __slots__ = (
         "_deciding", "_deferred", "_envelopes", "_is_serving", "_refusing", "_was_replaced",
         "active", "broker_peers", "directories", "is_leaving", "listeners", "membership",
-        "quorum_peers", "registration",
+        "quorum_peers", "registration", "trusts_killed_logs",
     )  # fmt: skip
 
-    def __init__(self, config: BrokerConfig, membership: Membership, rules: Rules = None) -> None:
+    def __init__(
+        self,
+        config: BrokerConfig,
+        membership: Membership,
+        rules: Rules = None,
+        trusts_killed_logs: bool = True,  # only the simulator does not: see registration.py
+    ) -> None:
         super().__init__(config, rules)
+        self.trusts_killed_logs = trusts_killed_logs
         self.membership = membership
         if not membership.is_broker:
             self.name = f"controller-{config.node_id}"
@@ -272,8 +279,9 @@ class Member(Broker):
             min_isr = max(self.controller.min_isr(""), vars(self.static)["min_insync_replicas"])
             active.decide([*bootstrap_records(min_isr), *self._first_credentials()], now)
         self.controller.lead(now, self.timers, active.decide)
-        for broker in self.image.live_brokers():
-            active.probe(broker.broker_id, now)
+        if self.static.fast_failover_enable:
+            for broker in self.image.live_brokers():
+                active.probe(broker.broker_id, now)
 
     def on_committed(self, records: Iterable[Record], end_offset: int, now: int) -> None:
         super().on_committed(records, end_offset, now)
@@ -319,7 +327,7 @@ class Member(Broker):
     def _register(self, now: int) -> None:
         """Register with the controller as a broker."""
         config = self.static
-        is_trusted = config.fast_failover_enable or self.replicas.logs.had_clean_shutdown
+        is_trusted = self.trusts_killed_logs or self.replicas.logs.had_clean_shutdown
         if self.previous_epoch >= 0 and not is_trusted:
             self._note_loss()  # on disk, so a clean stop before it has registered cannot undo this
         request = BrokerRegistrationRequest(

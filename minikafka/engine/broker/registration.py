@@ -18,10 +18,10 @@ lead its partitions.
 A restarted broker reports its previous epoch if it cannot have lost any records. Then it stays
 eligible as a leader (KIP-966; see controller/elections.py).
 
-Differs: Kafka assumes that every unclean stop may have lost records. By default, minikafka assumes
-so only after a reboot. If just the process died, the page cache still holds everything that was
-written, unless a disk error has ended the process. `fast.failover.enable=false` selects Kafka's
-behaviour.
+Differs: Kafka assumes that every unclean stop may have lost records, and so does the simulator. A
+broker on real disks assumes so only after a reboot or a disk error, or if it cannot tell that there
+was no reboot (it can on Linux). If just the process died, the page cache still holds everything
+that was written, so the broker keeps records that Kafka can lose.
 Differs: a running broker registers again after it was unregistered. Kafka's must be restarted.
 
 As in Kafka, flushed segments are not read at startup. A replica with damaged bytes inside an older
@@ -169,7 +169,7 @@ class Registration:
         if self._is_busy or self._has_left:
             return
         controller = self.metadata.controller_id
-        if self.is_leaving and (controller is None or not self._has_successor):
+        if self.is_leaving and (controller is None or self._is_last_to_leave):
             self._leave_now(now)
             return
         if controller is None:
@@ -213,10 +213,9 @@ class Registration:
         self.advance(now)
 
     @property
-    def _has_successor(self) -> bool:
-        """Whether another active broker can take over. False if all are stopping."""
-        brokers = self.metadata.image.brokers.values()
-        return any(is_active(each) and each.broker_id != self.request.broker_id for each in brokers)
+    def _is_last_to_leave(self) -> bool:
+        """Whether all brokers are known to be stopping, so that the quorum may end at any time."""
+        return not any(map(is_active, self.metadata.image.brokers.values()))
 
     @property
     def _is_unregistered(self) -> bool:

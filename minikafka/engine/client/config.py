@@ -51,7 +51,7 @@ class ClientConfig(SecurityConfig, kind="client"):
     )
     socket_connection_setup_timeout_ms: int = long(
         10_000,
-        "The connection timeout, including ApiVersions. Doubles with each failure.",
+        "How long opening a connection may take, including any login. Doubles with each failure.",
         at_least(0),
     )
     socket_connection_setup_timeout_max_ms: int = long(

@@ -14,11 +14,11 @@ out. A timeout closes the whole connection, because later responses cannot overt
 Requests that may wait at the broker get their own connection, called a `lane`. Otherwise, a request
 behind a fetch would wait for `fetch.max.wait.ms`.
 
-**Silence.** A broker that hangs or is cut off does not close its connections, and a request times
-out only after 30 s. A connection therefore counts as *silent* when its oldest response is 4 s
-overdue. Requests that any broker can handle then go to other brokers, and node.py finds out which
-broker has taken over. A *patient* client does not try to find that out, and waits for the timeouts
-of Java's client instead. Only the simulator makes a client patient.
+**Silence.** A broker that hangs, loses power or is cut off does not close its connections, so only
+a timeout ends the wait. The timeouts are those of Java's client. Until TCP's handshake and any
+login are complete, `socket.connection.setup.timeout.ms` applies, and then `request.timeout.ms`.
+A hung broker's machine still completes TCP's handshake. A response that is 4 s overdue causes a
+warning, and nothing else.
 
 **Versions** (KIP-35, KIP-511). The first request on a connection is ApiVersions, in the newest
 version that the client supports. An older broker responds in version 0 with UNSUPPORTED_VERSION and
@@ -102,7 +102,7 @@ class Connection:
 
     __slots__ = (
         "address", "attempts", "channel", "chosen", "features", "in_flight", "lane",
-        "not_before", "refusal", "throttled_until", "versions",
+        "not_before", "refusal", "setup_deadlines", "throttled_until", "versions",
     )  # fmt: skip
 
     def __init__(self, address: str, lane: str) -> None:
@@ -116,25 +116,13 @@ class Connection:
         self.attempts = 0  # consecutive failures
         self.refusal: AuthenticationError | None = None  # why the last attempt has failed
         self.not_before = 0
+        self.setup_deadlines = NEVER, NEVER  # before and after TCP's handshake
         self.throttled_until = 0  # send nothing before this time (KIP-219)
 
     def __repr__(self) -> str:
         state = "closed" if self.channel is None else "up" if self.versions else "connecting"
         lane = f" {self.lane}" if self.lane else ""
         return f"Connection({self.address}{lane}, {state}, {len(self.in_flight)} in flight)"
-
-    def is_silent(self, now: int) -> bool:
-        """Whether a response is overdue, allowing for any throttle time."""
-        if not self.in_flight or self.in_flight[0].overdue_at > now:
-            return False
-        return self.throttled_until + SILENCE_US <= now
-
-    def waits_long(self, now: int) -> bool:
-        """Whether the oldest request, such as a JoinGroup, may wait much longer at the broker.
-
-        In that case, silence does not indicate a failure.
-        """
-        return bool(self.in_flight) and self.in_flight[0].overdue_at - SILENCE_US > now
 
     def version_of(self, request: RequestFor[R], at_most: int | None = None) -> int:
         """The newest version of a request that both sides support.
@@ -188,13 +176,7 @@ class Connections:
         self._lost_requests = 0  # and those that were closed after their setup
         self.client_id = ""  # for requests, if it is not the node's name
         self.wake = NEVER
-        self.silent: list[Connection] = []
-        """The connections with overdue responses, as of the last poll."""
         self.silence_us = SILENCE_US
-        self.is_patient = False
-        self.is_accepted: Callable[[str], bool] = lambda address: False
-        """Whether TCP's handshake with an address succeeds, if known. Java's setup timeout ends
-        there, and request.timeout.ms applies to ApiVersions. A hung broker's machine accepts."""
         self.by_address: dict[tuple[str, str], Connection] = {}
         """Keyed by address and lane."""
         self._by_channel: dict[Channel, Connection] = {}
@@ -222,41 +204,43 @@ class Connections:
             self._on_closed(now, connection, message)
 
     def poll(self, now: int) -> None:
-        """Close connections whose responses have timed out. Sets `wake` and `silent`."""
-        self.wake, late, silent = NEVER, [], []
-        for connection in self._by_channel.values():
+        """Close connections whose responses have timed out. Sets `wake`."""
+        self.wake, late = NEVER, []
+        for channel, connection in self._by_channel.items():
             if connection.in_flight:
                 call = connection.in_flight[0]
                 due = call.overdue_at
                 if due <= now:
                     due = call.deadline
+                    if connection.versions is None:
+                        due = connection.setup_deadlines[channel.is_accepted]
                     if due <= now:
                         late.append(connection)
                         continue
-                    if connection.is_silent(now):
-                        silent.append(connection)
-                    else:
-                        self.wake_at(connection.throttled_until + SILENCE_US)
+                    self._note_overdue(now, connection)
                 if due < self.wake:
                     self.wake = due
-        self.silent = silent
-        if not (late or silent):
-            return
-        trouble = self._trouble
         for connection in late:
-            reason = f"no response to {connection.in_flight[0].what} in time"
-            if trouble is not None:
-                trouble.cannot_reach(now, connection.address, reason)
-            self.give_up(now, connection, reason)
-            if self.is_patient:  # Java has one connection for all lanes, so it loses these too
-                for other in list(self._by_channel.values()):
-                    if other.address == connection.address and not other.in_flight:
-                        self.give_up(now, other, reason)
-        if trouble is not None:
-            for connection in silent:
-                if connection.versions is not None:
-                    since = connection.in_flight[0].overdue_at - self.silence_us
-                    trouble.waits(now, since, connection.address)
+            self._time_out(now, connection)
+
+    def _note_overdue(self, now: int, connection: Connection) -> None:
+        """Warn of a silent broker, unless it is throttling this client."""
+        if now < connection.throttled_until + SILENCE_US and connection.throttled_until:
+            self.wake_at(connection.throttled_until + SILENCE_US)
+        elif self._trouble is not None:
+            since = connection.in_flight[0].overdue_at - self.silence_us
+            self._trouble.waits(now, since, connection.address)
+
+    def _time_out(self, now: int, connection: Connection) -> None:
+        reason = f"no response to {connection.in_flight[0].what} in time"
+        lost = [connection]
+        if self._trouble is not None:  # Java's client has one connection for all lanes
+            self._trouble.cannot_reach(now, connection.address, reason)
+            idle = (each for each in self._by_channel.values() if not each.in_flight)
+            lost += [each for each in idle if each.address == connection.address]
+        for each in lost:
+            if each.channel is not None:
+                self.give_up(now, each, reason)
 
     # --- sending ---------------------------------------------------------------------
     def ready(self, now: int, address: str, lane: str = "") -> Connection | None:
@@ -275,11 +259,9 @@ class Connections:
     def any_ready(self, now: int, addresses: Sequence[str], rotation: int = 0) -> Connection | None:
         """Return the least busy connection to any of these addresses, or start connecting.
 
-        Silent connections are skipped, including those that are silent while connecting.
         `rotation` chooses among those that are equally busy.
         """
         candidates = [self.connection(address) for address in addresses]
-        candidates = [connection for connection in candidates if not connection.is_silent(now)]
         up = [connection for connection in candidates if connection.versions is not None]
         if up:
             unthrottled = [connection for connection in up if connection.throttled_until <= now]
@@ -299,10 +281,9 @@ class Connections:
         return None
 
     def cannot_reach(self, now: int, addresses: Sequence[str]) -> bool:
-        """Whether every address is backing off after a failure, or silent while connecting."""
+        """Whether every address is backing off after a failure."""
         return all(
-            connection.versions is None
-            and (connection.is_silent(now) if connection.channel else connection.not_before > now)
+            connection.channel is None and connection.not_before > now
             for connection in map(self.connection, addresses)
         )
 
@@ -389,12 +370,13 @@ class Connections:
         self, now: int, connection: Connection, body: RequestFor[R], version: int, then: Answered[R]
     ) -> None:
         attempts = connection.attempts
-        if self.is_patient and connection.chosen:
+        if connection.chosen:
             attempts -= 1  # Java does not count the loss of a connection that has worked
-        timeout_us = self._setup_timeout.delay_us(attempts, self.node.random)
-        if self.is_accepted(connection.address):
-            timeout_us = self._request_timeout_us
-        self._send(connection, body, version, now, now + timeout_us, then)
+        unaccepted = accepted = now + self._setup_timeout.delay_us(attempts, self.node.random)
+        if self._request_timeout_us and not (self.security.uses_tls or self.security.uses_sasl):
+            accepted = now + self._request_timeout_us
+        connection.setup_deadlines = unaccepted, accepted
+        self._send(connection, body, version, now, min(unaccepted, accepted), then)
 
     def _learn_versions(
         self, connection: Connection, now: int, response: ApiVersionsResponse | KafkaError

@@ -110,9 +110,6 @@ class Metadata:
         # As in Kafka, brokers have negative ids until the first response provides the real ones.
         self._bootstrap = {-1 - i: address for i, address in enumerate(bootstrap)}
         self.brokers: dict[int, str] = dict(self._bootstrap)
-        self._seen_addresses: set[str] = set()  # every broker address seen so far
-        self.departed: set[str] = set()
-        """The addresses of brokers that are missing from the last response."""
         self.controller_id = -1
         self.cluster_id: str | None = None
         self.topics: dict[str, TopicInfo] = {}
@@ -129,7 +126,6 @@ class Metadata:
         self._due_since = NEVER
         self._backoff = backoff
         self._needed = False
-        self._may_be_stale = False
         self._urgent = False
         self.in_flight_on: object = None
         """The connection with the Metadata request in flight, or None."""
@@ -171,10 +167,6 @@ class Metadata:
 
     def request_update(self) -> None:
         self._needed = True
-
-    def doubt(self) -> None:
-        """Keep updating, with increasing backoff, while a broker is silent."""
-        self._needed = self._may_be_stale = True
 
     def leader_of(self, topic: str, partition: int) -> int:
         """The leader's id. If it is unknown, returns NO_LEADER and requests an update."""
@@ -282,8 +274,6 @@ class Metadata:
         before = self._layout()
         if answer.brokers:
             self.brokers = {b.node_id: f"{b.host}:{b.port}" for b in answer.brokers}
-            self._seen_addresses.update(self.brokers.values())
-            self.departed = self._seen_addresses.difference(self.brokers.values())
         self.controller_id = answer.controller_id
         self.cluster_id = answer.cluster_id
         for topic in answer.topics:
@@ -297,9 +287,8 @@ class Metadata:
         if self.is_stuck or (lacking and self._unchanged_count >= SAME_BROKER_RETRIES):
             self.rotation += 1
         self._back_off(now, random)
-        self._attempts = self._attempts + 1 if lacking or self._may_be_stale else 0
+        self._attempts = self._attempts + 1 if lacking else 0
         self._needed = self._urgent or lacking
-        self._may_be_stale = False
 
     def _layout(self) -> object:
         return self.brokers, {name: info.partitions for name, info in self.topics.items()}

@@ -14,13 +14,12 @@ changes. Kafka's `NetworkClient` works like this too.
 
 To schedule work, `work` calls `wake_at(time)`. The next poll runs at the earliest such time.
 
-**A leader that hangs or is cut off.** The client is not notified, and its request would time out
-only after request.timeout.ms. The cluster notices sooner:
+**A leader that hangs or is cut off.** The client is not notified. As in Java, it waits for its
+request to time out, although the cluster has chosen a new leader long before:
 
       0 s    Produce ──► broker 1     it has just stopped
-      4 s    broker 1 is silent, so keep asking other brokers for metadata        connections.py
       9 s    the controller fences it, and broker 2 becomes leader
-      10 s   the metadata no longer lists broker 1: retry its requests ──► broker 2
+      30 s   request.timeout.ms: close the connection, ask for metadata, retry ──► broker 2
 
 **A broker with stale metadata.** A broker that is cut off from the controller still answers its
 clients. A client whose retries do not help therefore asks the other brokers in turn (metadata.py).
@@ -28,10 +27,6 @@ clients. A client whose retries do not help therefore asks the other brokers in 
 Differs: a client asks the same idle broker for metadata until its retries do not help, and then the
 others in turn. The Java client chooses among its idle connections at random. An empty fetch is
 no retry, so a consumer can stay with a replaced leader until that leader reaches the controller.
-
-Differs: a client looks for a new leader when a broker has been silent for 4 s. The Java client
-waits for request.timeout.ms, which is 30 s, and librdkafka for up to 60 s. In a simulated cluster
-with fast.failover.enable=false, our clients wait as Java's do.
 
 Differs: a client that can reach no broker keeps its topics' metadata when it returns to
 bootstrap.servers. Java's forgets it, so its `send` blocks, unless metadata.recovery.strategy=none.
@@ -55,9 +50,6 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 
 T = TypeVar("T")
-
-DEPARTED = "it has left the cluster"
-"""The reason with which a client closes its connection to a silent broker that was fenced."""
 
 
 class Pending(Generic[T]):
@@ -141,8 +133,6 @@ class ClientNode(Node):
     def poll(self, now: int) -> int:
         connections = self.connections
         connections.poll(now)
-        if connections.silent and not connections.is_patient:
-            self._check_for_failover(now)
         self.work(now)
         due = self.metadata.due_at()
         if due <= now:
@@ -150,23 +140,6 @@ class ClientNode(Node):
         elif due < connections.wake:
             connections.wake = due
         return connections.wake
-
-    def _check_for_failover(self, now: int) -> None:
-        """Check whether other brokers have taken over from the silent ones."""
-        if self.metadata.in_flight_on in self.connections.silent:
-            self.metadata.failed(now, self.random)
-        self.metadata.doubt()
-        self._close_departed(now)
-
-    def _close_departed(self, now: int) -> None:
-        """Stop waiting for brokers that have left the cluster."""
-        if self.metadata.departed and not self.connections.is_patient:
-            for connection in list(self.connections.by_address.values()):
-                if connection.address in self.metadata.departed and (
-                    connection.is_silent(now) or connection.waits_long(now)
-                ):
-                    self.trouble.left(connection.address)
-                    self.connections.give_up(now, connection, DEPARTED)
 
     # --- sending ---------------------------------------------------------------------
     def ready(self, now: int, broker: int, lane: str = "") -> Connection | None:
@@ -194,8 +167,7 @@ class ClientNode(Node):
     def _next_in_turn(self, now: int) -> Connection | None:
         """The connection to the next broker, even if it is busy. Connects if there is none."""
         addresses = sorted(self.metadata.brokers.values())
-        connection = self.connections.ready(now, addresses[self.metadata.rotation % len(addresses)])
-        return None if connection is None or connection.is_silent(now) else connection
+        return self.connections.ready(now, addresses[self.metadata.rotation % len(addresses)])
 
     # --- metadata ------------------------------------------------------------------------
     def _maybe_ask_metadata(self, now: int) -> None:
@@ -222,5 +194,4 @@ class ClientNode(Node):
             self.metadata.maybe_rebootstrap()
         else:
             self.metadata.update(now, answer, self.random)
-            self._close_departed(now)
             self.trouble.waits_for(now, self.metadata.absent())

@@ -3,7 +3,6 @@
     cannot reach 127.0.0.1:9092 (Connection refused); trying again
     127.0.0.1:9092 is responding again after 4.2 s
     no response from 127.0.0.1:9092 yet; still waiting
-    127.0.0.1:9092 has left the cluster; continuing with the others
     topic orders does not exist; waiting for it
 
 Each warning appears once rather than on every retry, and only if it affects the program: a call is
@@ -89,12 +88,6 @@ class Trouble:
         issue = self.unreachable.setdefault(address, _Issue(since, self.calls))
         issue.why = issue.why or "no response yet"
         self._maybe_warn(issue, f"no response from {address} yet; still waiting")
-
-    def left(self, address: str) -> None:
-        """Record that this broker has left the cluster."""
-        issue = self.unreachable.pop(address, None)
-        if issue is not None and issue.was_issued:
-            self.report(f"{address} has left the cluster; continuing with the others")
 
     def reached(self, now: int, address: str) -> None:
         issue = self.unreachable.pop(address, None)

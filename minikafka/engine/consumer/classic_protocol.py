@@ -328,7 +328,7 @@ class ClassicMembership(Membership):
 
     # --- heartbeats ------------------------------------------------------------------------
     def _maybe_send_heartbeat(self, now: int) -> None:
-        if self._heartbeat_on is not None and self.node.connections.is_patient:
+        if self._heartbeat_on is not None:
             # Java's consumer does not wait for a silent coordinator beyond its session.
             if self._session_ends_at > now:
                 self.node.wake_at(self._session_ends_at)

@@ -14,8 +14,9 @@ A *fenced* broker is registered, but out of service. Heartbeats are not in the l
 controller gives every broker another 9 s. See Kafka's ClusterControlManager and
 BrokerHeartbeatManager; KIP-631, KIP-841, KIP-966.
 
-Differs: a broker that was allowed to stop, or whose connection has closed, can register again
-before its old session has ended. Kafka refuses the new process until then.
+Differs: after a controlled shutdown, a broker can register again before its old session has ended,
+so that a clean restart is quick. Kafka refuses the new process until then, as minikafka does after
+a kill.
 """
 
 from __future__ import annotations

@@ -244,7 +244,10 @@ class Controller(Cluster):
         is_new = broker is None or broker.incarnation_id != body.incarnation_id
         if broker is not None and is_new and session is not None:
             is_expired = now >= session.contact + self._session_us()
-            if session.epoch == broker.broker_epoch and not is_expired:
+            has_stopped = (
+                broker.in_controlled_shutdown and body.previous_broker_epoch == broker.broker_epoch
+            )
+            if session.epoch == broker.broker_epoch and not is_expired and not has_stopped:
                 why = "Another broker is registered with that broker id."
                 raise KafkaError(ErrorCode.DUPLICATE_BROKER_REGISTRATION, why)
         records, epoch = brokers.register(self, body)

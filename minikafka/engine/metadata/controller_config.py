@@ -14,10 +14,9 @@ class ControllerConfig(BrokerLogConfig, kind="broker"):
         "A broker that sends no heartbeat for this long is fenced, and stops leading partitions.",
     )
     fast_failover_enable: bool = boolean(
-        True,
-        "Whether a node whose address refuses connections counts as dead at once, and a killed "
-        "broker whose logs are intact stays eligible as a leader. Give all nodes the same value. "
-        "Kafka has no such config, and behaves like false.",
+        False,
+        "Whether a node whose process is known to have exited is replaced at once, which makes "
+        "tests quick. Give all nodes the same value. Kafka has no such config, and always waits.",
     )
     auto_leader_rebalance_enable: bool = boolean(
         True,

@@ -98,6 +98,7 @@ class State(ABC):
         self.config = config
         self.context = context
         self.rules = context.rules
+        self.has_fast_failover = False  # `fast.failover.enable`
         self.role = Role.UNATTACHED
         self.election = Election()
         self._catch_up_offset = -1  # the first high watermark that a leader has reported
@@ -216,6 +217,7 @@ class State(ABC):
     def max_silence_us(self, is_gone: bool = False) -> int:
         """How long a voter may be silent before it counts as dead."""
         timeout_ms = self.config.controller_quorum_fetch_timeout_ms
+        is_gone = is_gone and self.has_fast_failover
         return duration_us(self.rules.max_silence_ms(timeout_ms, is_gone))
 
     # --- the log ---

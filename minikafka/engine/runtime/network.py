@@ -317,6 +317,7 @@ class Network:
             self._connector.poll(now)
         elif (opened := self._connector.answered(number, now)) is not None:
             opening, sock = opened
+            opening.channel.is_accepted = True
             if self.node.resets_connections:
                 reset_on_close(sock)
             connection = self._logins.opened(sock, opening.channel, FrameReader(MAX_FRAME_BYTES))

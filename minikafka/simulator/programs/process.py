@@ -60,7 +60,7 @@ IN_BACKGROUND = (
 )
 
 GRACE_MS = 30_000
-"""How long a process may take to end after SIGTERM. This is Kubernetes' default."""
+"""How long a process may take to end after `stop`. This is Kubernetes' default."""
 
 _killed: list[object] = []
 _runs: ContextVar[list[_Run] | None] = ContextVar("runs", default=None)
@@ -115,7 +115,7 @@ class Process(HidesInternals):
         self.killed_at: list[Line | None] = []
         """Its line at each kill of any kind. None if no code of the user's was waiting."""
         self.stopped_at: list[Line | None] = []
-        """Its line at each SIGTERM that it has handled."""
+        """Its line at each `stop` that has not killed it."""
         self.had_handler = False  # for SIGTERM, at any step
         self.deaths: list[Death] = []  # in all of its starts
         self.exit_calls: list[Callable[[], object]] = []
@@ -157,7 +157,7 @@ class Process(HidesInternals):
         self.is_recovering = False
         """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
         self.is_stopped = False
-        """Whether the process has received SIGTERM since it started. It may still be running."""
+        """Whether `stop` has asked the process to shut down since it started."""
         self._run = _Run(self._sim, self)
 
     @recorded
@@ -199,21 +199,28 @@ class Process(HidesInternals):
 
     @recorded
     def stop(self, step: int | None = None) -> None:
-        """Send SIGTERM, either now or at the given step (see `kill_at_step`).
+        """Ask the program to shut down, either now or at the given step (see `kill_at_step`).
 
-        If the program has no SIGTERM handler, this is the same as `kill`. Only programs made with
-        `mk.script` or `mk.asyncio_program` can have a handler. They have 30 s to exit before they
-        are killed, and an exception in that time does not count as a failure.
+        An `async def program(app)` is cancelled at its current `await`, as Ctrl-C does on sockets.
+        Its `finally` blocks run, and its clients close: producers send what they have, and
+        consumers leave their groups without committing.
 
-        To stop an `async def program(app)` cleanly, make it return, for example by setting a flag
-        that it checks. Its consumers then leave their groups.
+        A program made with `mk.script` or `mk.asyncio_program` gets SIGTERM. If it has no handler
+        for that signal, this is the same as `kill`.
+
+        The program has 30 s to exit before it is killed, and an exception in that time does not
+        count as a failure.
         """
         if step:
             self._run.steps_left, self._run.stops_at_step = plain(step), True
-        elif not self.handles_sigterm:
+        elif not self._can_shut_down:
             self.kill()
         elif self.alive:
-            self._run.send_sigterm(self._run.line())
+            self._run.stop(self._run.line())
+
+    @property
+    def _can_shut_down(self) -> bool:
+        return self.handles_sigterm or not self._uses_asyncio
 
     @property
     def script(self) -> Any:
@@ -281,7 +288,7 @@ class _Wait:
 
 
 class _Cancelled(BaseException):
-    """Ends a child, as asyncio's CancelledError does on sockets."""
+    """Ends a program or a child, as asyncio's CancelledError does on sockets."""
 
 
 class _Strand:
@@ -309,7 +316,8 @@ class _Run:
         self._sleep_watch = SleepWatch(process.program)
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
-        self._strands = [_Strand(_Wait(self, never, sim.now), None)]
+        self._main = _Strand(_Wait(self, never, sim.now), None)
+        self._strands = [self._main]
         self.has_run = False
         self._is_checking = False  # whether a check is in the heap or in progress
         self._calls = self._calls_at = 0
@@ -361,12 +369,11 @@ class _Run:
         strand = _Strand(_Wait(self, never, self._sim.now), coroutine)
         self._strands.append(strand)
         self.check_soon()
+        return partial(self._cancel, strand)
 
-        def cancel() -> None:
-            strand.must_cancel = True
-            self.check_soon()
-
-        return cancel
+    def _cancel(self, strand: _Strand) -> None:
+        strand.must_cancel = True
+        self.check_soon()
 
     def on_child_error(self, child: Child, error: Exception) -> None:
         death = Death(self._sim.now, "child", error)
@@ -386,12 +393,12 @@ class _Run:
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
 
     def refusals(self) -> dict[str, float]:
-        """The round trip in seconds to each dead server. No refusal passes a link that is cut."""
+        """The round trip in seconds to each dead server that has power and can be reached."""
         network = self._sim.network
         found = {}
         for address, server in self._sim.servers.items():
             ways = (self.name, server.place), (server.place, self.name)
-            if not server.alive and not any(way in network.held for way in ways):
+            if server._has_power and not server.alive and network.held.keys().isdisjoint(ways):
                 found[address] = sum(network.latency_us(*way) for way in ways) / 1e6
         return found
 
@@ -406,18 +413,23 @@ class _Run:
             return True
         line = line_of_wait(coroutine)
         self._process.struck_at.append(line.text if line else "")
-        if self.stops_at_step and self._process.handles_sigterm:
-            self.send_sigterm(line)
+        if self.stops_at_step and self._process._can_shut_down:
+            self.stop(line)
             return True
         self._struck_line = line
         return False
 
-    def send_sigterm(self, line: Line | None) -> None:
-        self._process.is_stopped = True
-        self._process.stopped_at.append(line)
-        self._sim.record(self.name, "process_stopping", {})
-        self._main_task.get_loop().send_signal(SIGTERM)
-        self._sim.call_later(0, self._hosts[0].turn)
+    def stop(self, line: Line | None) -> None:
+        process, was_stopped = self._process, self._process.is_stopped
+        process.is_stopped = True
+        process.stopped_at.append(line)
+        signal = "SIGTERM" if process.handles_sigterm else "SIGINT"
+        self._sim.record(self.name, "process_stopping", {"signal": signal})
+        if process.handles_sigterm:
+            self._main_task.get_loop().send_signal(SIGTERM)
+            self._sim.call_later(0, self._hosts[0].turn)
+        elif not was_stopped:  # a second request must not interrupt the shutdown
+            self._cancel(self._main)
         self._sim.call_later(GRACE_MS, self.kill)
 
     def line(self) -> Line | None:

@@ -18,7 +18,6 @@ from typing import Any
 
 from minikafka.engine.admin import Admin
 from minikafka.engine.broker.member import Member
-from minikafka.engine.client.node import DEPARTED
 from minikafka.engine.producer.producer import Producer
 from minikafka.node import MS
 from minikafka.ruleset import Rules
@@ -46,10 +45,6 @@ SLOW = Link(latency_us=400_000, jitter_us=100_000)
 FAST_FAILOVER_NOTE = (
     "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
     "session timeout, and distrusts its log. For that, use sim.cluster(fast_failover_enable=False)."
-)
-FAST_CLIENTS_NOTE = (
-    "A client has left a silent broker as soon as it was fenced, but Java's waits for "
-    "request.timeout.ms. For that, use sim.cluster(fast_failover_enable=False)."
 )
 SHORT_STORY_NOTE = (
     "This story may end too early to show what a failover does, because a dead broker is replaced "
@@ -106,8 +101,6 @@ def notes_on(
     notes = []
     if is_fast and len(nodes) > 1 and "max_silence_ms" not in sim.rules.replaced:
         notes.append(FAST_FAILOVER_NOTE)
-    elif any(getattr(each.what, "reason", "") == DEPARTED for each in sim.trace.of("closed")):
-        notes.append(FAST_CLIENTS_NOTE)
     if killed and not is_fast and len(nodes) > 1:
         timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
         has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))

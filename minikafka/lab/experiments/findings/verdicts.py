@@ -89,14 +89,15 @@ def failed_stops(sim: Simulator) -> Iterator[str]:
     for stop in sim.trace.of("process_stopping"):
         ends = events_of(sim, stop.node, "process_killed", "process_ended")
         end = next((each.time for each in ends if each.time >= stop.time), None)
-        words = f"After SIGTERM, {stop.node} was still running"
+        words = f"After {stop.what['signal']}, {stop.node} was still running"
         if end is None and sim.now >= stop.time + SLOW_STOP_MS * MS:
             yield f"{words} when the story ended, so it may outlast its {grace}."
         elif end is not None and end >= stop.time + GRACE_MS * MS:
             yield f"{words} at the end of its {grace}, so it was killed."
     for event in sim.trace.of("process_ended"):
         if "error" in event.what:
-            yield f"After SIGTERM, {event.node} ended with {event.what['error']}."
+            signal = events_of(sim, event.node, "process_stopping")[-1].what["signal"]
+            yield f"After {signal}, {event.node} ended with {event.what['error']}."
 
 
 def explained(sim: Simulator, harm: Harm) -> Harm:
@@ -153,7 +154,8 @@ def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
         for event in events_of(sim, name, *kinds):
             if event.kind == "process_stopping":
                 line, is_stopping = next(lines), True
-                yield f"The program {name} got SIGTERM" + (f" at {line}." if line else ".")
+                where = f" at {line}" if line else ""
+                yield f"The program {name} got {event.what['signal']}{where}."
             elif event.kind == "process_started":
                 is_stopping = False
             elif is_stopping and is_commit(event) and harm.kind == "lost work":

@@ -15,7 +15,7 @@ STATES = {
     "process_started": ("running", "rule", "restarts"),
     "process_resumed": ("running", "rule", "resumes"),
     "process_paused": ("paused", "lost", "is paused"),
-    "process_stopping": ("running", "lost", "gets SIGTERM"),
+    "process_stopping": ("running", "lost", "is asked to stop"),
     "process_killed": ("killed", "lost", "is killed"),
     "process_failed": ("failed", "lost", "fails"),
     "process_ended": ("finished", "rule", "finishes"),
