@@ -18,8 +18,8 @@ A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A TwoTheatres t
 of them: `shop~acks=1~acks=all.7.5000.4000i3`.
 
 People pass tokens around, so a token is only data. It opens built-in stories and the user's own
-(viz/token_imports.py), and its size is limited. Its times do not extend a run, which ends with its
-story.
+(viz/token_imports.py), and its size is limited. A run ends with its story, which the token's acts
+can delay by at most three minutes.
 """
 
 from __future__ import annotations

@@ -151,7 +151,7 @@ def twins(
 
     `acts` are the faults, such as `["3 s: kill broker-1"]`, if the story has none of its own.
     `rules` replaces rules on both sides, or is a pair with the rules for each side. `network` is
-    "one rack", "one region", "two regions" or a `Link`; the default is the theatre's.
+    "one rack", "one region", "two regions" or a `Link`; the default is the same as for `Simulator`.
     """
     a, b, seeds = map(plain_argument, (a, b, seeds))
     chosen = tuple(range(seeds) if isinstance(seeds, int) else seeds)
@@ -168,7 +168,7 @@ def twins(
         check_acts(faults, sims)
         scenes = [scene_of(sim) for sim in sims]
         prices.append([scene.price for scene in scenes])
-        notes.update(note for sim in sims for note in notes_on(sim, network))
+        notes.update(note for sim in sims for note in notes_on(sim))
         notes.update(ACKS_0_NOTE for scene in scenes if scene.counted == "sent")
     of_a, of_b = zip(*prices, strict=True)
     return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b), tuple(sorted(notes)))

@@ -53,9 +53,11 @@ ACTS = {
 }
 """The acts and their letters in a token. An act applies to a node, a link, a rack, a message in
 flight, the topics, or the election timers of all controllers."""
-LETTERS = ACTS | {"stop": "x", "widen": "y", "close": "q"}
+LETTERS = ACTS | {"stop": "x", "widen": "y", "close": "q", "wait": "h"}
 """A theatre has no button for these. "close" is a node's clean shutdown, and "stop" is a program's
-SIGTERM. The search of a script uses "stop" and "widen"."""
+SIGTERM. A search uses "wait", and the search of a script also "stop" and "widen"."""
+LONGEST_WAIT_MS = 180_000
+"""The limit of "wait", so that a token from somebody else cannot make a run endless."""
 WORDS = {
     "kill": ["kill {one}"],
     "power": ["power off {one}"],
@@ -84,6 +86,7 @@ WORDS = {
     "min-isr": ["set min.insync.replicas to {number}"],
     "stop": ["send SIGTERM to {one}"],
     "widen": ["let feed create {number} partitions"],
+    "wait": ["let {number} ms pass"],
 }
 """How a reader writes each act after its time, as in "5 s: kill broker-3"."""
 _NODE, _NUMBER = r"(?:broker|controller|node)[- ](\d{1,9})", r"(\d{1,12})"
@@ -93,7 +96,7 @@ FOR_LINKS = ("cut", "cut-one-way", "slow")
 FOR_MESSAGES = ("lose", "delay", "repeat")
 FOR_TOPICS = ("send", "min-isr")
 FOR_PROGRAMS = ("kill", "stop", "pause", "isolate", "mend")
-WITHOUT_NODES = (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS, "widen")
+WITHOUT_NODES = (*FOR_ALL, *FOR_MESSAGES, *FOR_TOPICS, "widen", "wait")
 FOR_LEADERS = ("kill", "power", "close", "pause", "isolate", "slow", "mend")
 FOR_RACKS = ("cut-rack", "mend-rack")
 FOR_THE_ENGINE = ("expire", *FOR_ALL, *FOR_TOPICS)
@@ -185,6 +188,11 @@ class Act(NamedTuple):
         return self.other if self.what == "delay" else None
 
     @property
+    def wait_ms(self) -> int:
+        """How long this act keeps the story waiting."""
+        return self.broker if self.what == "wait" else 0
+
+    @property
     def partition(self) -> int | None:
         """The partition to which a record is sent."""
         return self.broker if self.what == "send" else None
@@ -268,7 +276,10 @@ def parse_acts(acts: Iterable[str | Act]) -> tuple[Act, ...]:
     """Check acts, and sort them by time. Raises ValueError."""
     if isinstance(acts, str):
         raise ValueError(f"acts must be a list, such as [{acts!r}]")
-    return tuple(sorted((Act.parse(str(act)) for act in acts), key=lambda act: act.at_ms))
+    parsed = [Act.parse(str(act)) for act in acts]
+    if sum(act.wait_ms for act in parsed) > LONGEST_WAIT_MS:
+        raise ValueError(f"the acts of one run can let at most {LONGEST_WAIT_MS} ms pass")
+    return tuple(sorted(parsed, key=lambda act: act.at_ms))
 
 
 def quoted(text: str) -> str:

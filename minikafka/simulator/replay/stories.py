@@ -38,21 +38,11 @@ from minikafka.wire.messages.create_topics import CreateTopicsRequest
 
 Story = Callable[[Simulator], object]
 
-LINK = Link(latency_us=15_000, jitter_us=8_000)
-"""Slow enough to make messages visible in a run of a few seconds."""
 SLOW = Link(latency_us=400_000, jitter_us=100_000)
 
-FAST_FAILOVER_NOTE = (
-    "A killed broker is replaced at once (fast.failover.enable), but Apache Kafka waits for its "
-    "session timeout, and distrusts its log. For that, use sim.cluster(fast_failover_enable=False)."
-)
 SHORT_STORY_NOTE = (
     "This story may end too early to show what a failover does, because a dead broker is replaced "
     "only after {timeout_s:g} s (broker.session.timeout.ms). Let it run for {enough_s:g} s or more."
-)
-SLOW_NETWORK_NOTE = (
-    "A message takes 15 to 23 ms here, so that the theatre can show it. For a data centre, pass "
-    'network="one region".'
 )
 
 
@@ -73,7 +63,7 @@ def play(
     network: Link | str | None = None,
 ) -> Simulator:
     """Play a story with these acts, to its end or to `at_ms`."""
-    sim = Simulator(seed, network=network or LINK, rules=rules)
+    sim = Simulator(seed, network=network, rules=rules)
     sim.recording.stop("it was played from a story")
     for act in parse_acts(acts):
         sim.call_later(act.at_ms, partial(begin, sim, act))
@@ -86,29 +76,18 @@ def play(
     return sim
 
 
-def notes_on(
-    sim: Simulator, network: Link | str | None, *, has_kills: bool = False
-) -> tuple[str, ...]:
-    """Where a result may differ from Apache Kafka on a real network, and what to change then.
-
-    `has_kills` means that other runs of this story had a node killed, although `sim` may have none.
-    """
+def notes_on(sim: Simulator) -> tuple[str, ...]:
+    """A note if a node has died, and the run may have ended before it was replaced."""
     assert sim.trace is not None
     dead = {event.node for event in sim.trace.of("killed", "crashed")}
     nodes = {host.name: host.node for host in sim.servers.values() if isinstance(host.node, Member)}
-    killed = [node for name, node in nodes.items() if has_kills or name in dead]
-    is_fast = any(node.static.fast_failover_enable for node in killed)
-    notes = []
-    if is_fast and len(nodes) > 1 and "max_silence_ms" not in sim.rules.replaced:
-        notes.append(FAST_FAILOVER_NOTE)
-    if killed and not is_fast and len(nodes) > 1:
-        timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
-        has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))
-        if sim.now / 1e6 < 2 * timeout_s and (has_kills or not has_failed_over):
-            notes.append(SHORT_STORY_NOTE.format(timeout_s=timeout_s, enough_s=3 * timeout_s))
-    if network is None:
-        notes.append(SLOW_NETWORK_NOTE)
-    return tuple(notes)
+    killed = [node for name, node in nodes.items() if name in dead]
+    has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))
+    if not killed or len(nodes) == 1 or has_failed_over or killed[0].static.fast_failover_enable:
+        return ()
+    timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
+    note = SHORT_STORY_NOTE.format(timeout_s=timeout_s, enough_s=3 * timeout_s)
+    return (note,) if sim.now / 1e6 < 2 * timeout_s else ()
 
 
 def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
@@ -188,6 +167,8 @@ def begin(sim: Simulator, act: Act) -> None:
                 _set_links(sim, names[0], name, SLOW)
         case "widen":
             sim.record("story", "topic_widened", {"partitions": act.broker})
+        case "wait":
+            sim.run(act.wait_ms)  # the story's own call cannot return meanwhile
         case "expire":
             expire_timer(hosts[act.broker])
         case "cut-rack" | "mend-rack":

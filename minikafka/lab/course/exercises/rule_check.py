@@ -28,7 +28,6 @@ from minikafka.node import MS
 from minikafka.ruleset import RuleError, RuleSet
 from minikafka.simulator.event_limit import OverBudget, budget, counted
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.replay.stories import LINK
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.decisions import parameters_of
 from minikafka.wire.errors import KafkaError
@@ -173,7 +172,7 @@ class Cafe:
         before: Callable[[Cafe], object] = id,
         view: str = "Failover",
     ) -> None:
-        self.sim = Simulator(7, network=LINK, rules=rules)
+        self.sim = Simulator(7, network=Link(15_000, jitter_us=8_000), rules=rules)
         assert self.sim.trace is not None
         self.trace, self.hosts = self.sim.trace, {}
         self._view = view if controllers else "Election"

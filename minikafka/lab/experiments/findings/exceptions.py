@@ -101,7 +101,8 @@ def first_fault(sim: Simulator, acts: Sequence[Act] = ()) -> int:
     events = [each for each in faults_of(sim) if each.kind != "process_failed"]
     events += [each for each in sim.trace.of("stopped") if each.node in servers]
     events += [*sim.trace.of("dropped"), *_topic_changes(sim.trace)]
-    times = [act.at_ms * MS for act in acts if act.what != "widen"]  # a delay leaves no event
+    # A delay leaves no event.
+    times = [act.at_ms * MS for act in acts if act.what not in ("widen", "wait")]
     return min([*times, *(each.time for each in events)], default=NEVER)
 
 

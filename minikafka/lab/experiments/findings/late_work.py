@@ -82,9 +82,9 @@ def obstacle(sim: Simulator) -> str:
 
 
 def _holds_consumers(sim: Simulator, broker: Any) -> bool:
-    """Whether a broker is paused or cut off from its whole cluster, under Kafka's failover."""
-    node, cuts = broker.node, sim.network.held
-    if not (broker.alive and isinstance(node, Member)) or node.static.fast_failover_enable:
+    """Whether a broker is paused or cut off from its whole cluster."""
+    cuts = sim.network.held
+    if not (broker.alive and isinstance(broker.node, Member)):
         return False
     links = [(broker.place, it.place) for it in sim.cluster_hosts() if it is not broker]
     is_isolated = all(link in cuts or link[::-1] in cuts for link in links)

@@ -2,6 +2,13 @@
 
 Who leads, and when records arrive, is known only during the run. So the acts are written down as
 they happen, and the theatre can then repeat the run from those acts alone.
+
+A failover takes 9 s, and a rebalance after a crash 45 s, which is longer than many stories. Such a
+story waits near its end (the act "wait"), and the seeds take turns among these schedules:
+
+      the story          ├──────────┤
+      one long fault       ─ ── ━━━━━━━━━━━━━━━━━━━━━━━━━┥       brief ones, then one on the leader
+      spread out           ──────   ────────────────────────  ─────────────┤     several failovers
 """
 
 from __future__ import annotations
@@ -9,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from random import Random
 from typing import Any, NamedTuple
 
 from minikafka.lab.chaos.schedules import Fault, ProgramFault, invent_for
@@ -21,13 +29,23 @@ from minikafka.lab.experiments.findings.traffic import (
 from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.node import MS
 from minikafka.simulator.programs.process import closing_programs
-from minikafka.simulator.replay.fault_phrases import Act
+from minikafka.simulator.replay.fault_phrases import LONGEST_WAIT_MS, Act
 from minikafka.simulator.replay.stories import begin
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
+from minikafka.wire.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
+from minikafka.wire.messages.join_group import JoinGroupRequest
 
 AUTO_COMMIT_MS = 6_000
 """A story may end before its first automatic commit, which comes after 5 s by default."""
+RECOVERY_MS = 1_000
+"""A story that waits for its faults continues this long after their repair."""
+ELECTION_MS = 3_000
+"""A failover takes this much longer if the node was also the active controller."""
+REJOIN_MS = 5_000
+"""After a session has expired, the other members notice at their next heartbeat, and rejoin."""
+LONG_FAULTS = "isolate", "kill", None, "pause", None
+"""The seeds take turns among these. None spreads random faults over a longer time."""
 
 
 class Aim(NamedTuple):
@@ -63,6 +81,8 @@ class Plan:
     trial: Any
     first_ms: int
     last_ms: int
+    hold_ms: int  # how long a fault must last to cause a failover and a rebalance
+    awaits_work: bool  # whether the story calls `count_work`, which waits for a rebalance itself
     last_arrivals_ms: Mapping[str, int]
     stoppable: tuple[str, ...]  # the scripts with a handler for SIGTERM
     can_widen: bool
@@ -73,9 +93,15 @@ class Plan:
 
     def play_with_faults(self, aim: Aim | None = None, pause: Sequence[Act] = ()) -> FinishedRun:
         trial, acts = self.trial, [*self.trial.acts]
-        faults = invent_for(trial.seed, [*trial.nodes], self.first_ms, self.last_ms, trial.programs)
         if aim:  # an earlier fault would keep the records from the program
+            faults = self._random_faults(self.last_ms)
             faults = [each for each in faults if each.at_ms > (aim.from_ms + aim.repair_ms) // 2]
+            end_ms = 0 if self.awaits_work else aim.from_ms + self.hold_ms
+        else:
+            faults = self._lasting_faults()
+            end_ms = max(each.at_ms + each.for_ms for each in faults)
+        wait_ms = min(end_ms + RECOVERY_MS - self.last_ms, LONGEST_WAIT_MS)
+        waits = [Act(self.last_ms, "wait", wait_ms)] if end_ms > self.last_ms else []
 
         def story(sim: Simulator, **settings: Any) -> None:
             player = _Player(sim, acts, awaits_start=self.first_ms > 0)
@@ -85,10 +111,36 @@ class Plan:
                 player.add_aim(aim)
             for fault in faults:
                 player.add_fault(fault)
+            for act in waits:
+                player.add_act(act)
             trial.story(sim, **settings)
 
-        sim, harm, error = replace(trial, story=story).play()
+        limit_ms = trial.limit_ms + sum(act.wait_ms for act in waits)
+        sim, harm, error = replace(trial, story=story, limit_ms=limit_ms).play()
         return FinishedRun(tuple(acts), sim, harm, error)
+
+    def _random_faults(self, last_ms: int) -> list[Fault]:
+        trial = self.trial
+        return invent_for(trial.seed, [*trial.nodes], self.first_ms, last_ms, trial.programs)
+
+    def _lasting_faults(self) -> list[Fault]:
+        """Random faults, of which some can last for `hold_ms`."""
+        seed, programs = self.trial.seed, self.trial.programs
+        enough_ms = self.first_ms + min(2 * self.hold_ms, LONGEST_WAIT_MS - RECOVERY_MS)
+        if self.last_ms >= enough_ms:
+            return self._random_faults(self.last_ms)
+        rounds, turn = divmod(seed, len(LONG_FAULTS))
+        what = LONG_FAULTS[turn]
+        if what is None:
+            return self._random_faults(enough_ms)
+        random = Random(f"{seed}/long")
+        at_ms = self.first_ms + int(random.uniform(0.3, 0.8) * (self.last_ms - self.first_ms))
+        target = random.choice([*programs, "@leader"])
+        kind = ProgramFault if target in programs else Fault
+        # Other faults end first, because a node's repair also heals its links to the target. Some
+        # rounds have none, because after a kill there may be no leader to strike.
+        earlier = self._random_faults(at_ms) if rounds % 4 else []
+        return [*earlier, kind(at_ms, what, target, for_ms=self.hold_ms)]
 
     @closing_programs()
     def commits(self) -> list[Commit]:
@@ -177,6 +229,31 @@ def period(sim: Simulator) -> tuple[int, int]:
     if not sim.cluster_hosts() or sim.now // MS <= first_ms:
         raise ValueError("a story must start a cluster and let time pass, as with sim.run(10_000)")
     return first_ms, first_ms + (sim.now // MS - first_ms) * 9 // 10
+
+
+def hold_ms(sim: Simulator) -> int:
+    """How long this run's cluster needs for a failover, and then its groups for a rebalance."""
+    assert sim.trace is not None
+    configs = [getattr(host.node, "config", None) for host in sim.cluster_hosts()]
+
+    def longest_ms(name: str, default: int) -> int:  # a reader's own node may lack the config
+        return max(getattr(config, name, default) for config in configs)
+
+    needed_ms = 0
+    if len(configs) > 1:  # the controller checks the sessions eight times per timeout
+        needed_ms = ELECTION_MS + longest_ms("broker_session_timeout_ms", 9_000) * 9 // 8
+    bodies = [getattr(each.what, "body", None) for each in sim.trace.of("sent")]
+    sessions = [body.session_timeout_ms for body in bodies if isinstance(body, JoinGroupRequest)]
+    if any(isinstance(body, ConsumerGroupHeartbeatRequest) for body in bodies):
+        sessions.append(longest_ms("group_consumer_session_timeout_ms", 45_000))
+    if sessions:
+        needed_ms += max(sessions) + REJOIN_MS
+    if needed_ms + RECOVERY_MS > LONGEST_WAIT_MS and sim.now < 3 * needed_ms * MS:
+        raise ValueError(
+            f"a failover and a rebalance take {needed_ms // 1_000} s in this story; shorten its "
+            f"session timeouts, or let it run for {3 * needed_ms // 1_000} s"
+        )
+    return needed_ms
 
 
 def _starts(sim: Simulator) -> list[Event]:

@@ -43,7 +43,7 @@ from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_o
 from minikafka.lab.experiments.findings.verdicts import Harm as Harm
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.search.determinism_check import check_libraries, doubt
-from minikafka.lab.experiments.search.plans import Plan, period
+from minikafka.lab.experiments.search.plans import Plan, hold_ms, period
 from minikafka.lab.experiments.search.program_faults import runs_of
 from minikafka.lab.experiments.search.source_export import Script
 from minikafka.lab.experiments.search.summary import Report, describe, warnings_of
@@ -55,13 +55,7 @@ from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
-from minikafka.simulator.replay.stories import (
-    SLOW_NETWORK_NOTE,
-    check_acts,
-    notes_on,
-    play,
-    with_settings,
-)
+from minikafka.simulator.replay.stories import check_acts, notes_on, play, with_settings
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely
 from minikafka.support.numeric import plain_scalar
@@ -170,7 +164,8 @@ class Trial:
     def perform(self, sim: Simulator) -> BaseException | None:
         """Play the story until it ends, raises or is stuck. Returns what it has raised."""
         if self.limit_ms is not None:
-            sim.call_later(self.limit_ms, partial(_give_up, sim))
+            waits_ms = sum(act.wait_ms for act in self.acts)
+            sim.call_later(self.limit_ms + waits_ms, partial(_give_up, sim))
         try:
             with reporting_failures(sim):
                 self.story(sim, **self.settings)
@@ -282,7 +277,7 @@ class Finding:
     - `harm`: what went wrong, or None.
     - `summary`, `tried`: if no harm was found, a short and a full description of the runs.
     - `doubt`: a warning if the run may not be reproducible in a new process.
-    - `notes`: the minikafka defaults that the result may depend on.
+    - `notes`: warnings about a single run without harm, such as that it may have ended too early.
     """
 
     trial: Trial
@@ -313,8 +308,7 @@ class Finding:
         return self.harm is not None
 
     def __repr__(self) -> str:
-        notes = [note for note in self.notes if note != SLOW_NETWORK_NOTE]
-        end = "\n".join([*notes, self.doubt])
+        end = "\n".join([*self.notes, self.doubt])
         if self.harm is None:
             return f"No harm found. {self.summary or self.tried}\n{end}".rstrip()
         how = "these acts:" if self.acts else "no acts."
@@ -393,14 +387,10 @@ def verify(
     - `acts`: timed faults and repairs, such as `["3 s: kill broker-1"]`.
     - `seed`: the simulator's seed.
     - `settings`, `rules`, `network`: as for `search`.
-
-    To match Apache Kafka's slower failover, create the story's cluster with
-    `fast_failover_enable=False` (see docs/design.md#apache-kafkas-failover).
     """
     __tracebackhide__ = True  # pytest then points at the caller
     if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
-        folded = [SLOW_NETWORK_NOTE] if network is None else []  # the caller gets no `notes`
-        raise AssertionError("\n".join([repr(found), *folded]))
+        raise AssertionError(repr(found))
 
 
 @closing_programs()
@@ -423,8 +413,8 @@ def judge(
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
     tried = f"Tried seed {seed} with {len(trial.acts)} acts, and nothing else."
-    warnings = [] if harm else warnings_of(sim)
-    return Finding(trial, harm, tried, notes=(*warnings, *notes_on(sim, network)))
+    notes = () if harm else (*warnings_of(sim), *notes_on(sim))
+    return Finding(trial, harm, tried, notes=notes)
 
 
 def search(
@@ -458,8 +448,13 @@ def search(
     - `seeds`: the number of seeds to try, or the seeds themselves.
     - `workers`: a number of processes, or any `concurrent.futures.Executor`. The default is one
       process per core. The result does not depend on this argument.
-    - `network`: "one rack", "one region", "two regions" or a `Link`. The default is the slow
-      network that the `Theatre` widget uses.
+    - `network`: "one rack", "one region", "two regions" or a `Link`. The default is the same as
+      for `Simulator`.
+
+    Some faults last long enough for a failover and a rebalance. If the story is too short for that,
+    the search pauses the story's own code near its end, while the cluster, the programs and
+    `sim.arrivals` continue. A finding lists that as an act, such as "3.6 s: let 12000 ms pass".
+    Raises ValueError if the story fails merely because of that wait.
 
     Pass `workers=1` if you changed a variable inside an installed package, because worker processes
     may not see the change. If you pass your own executor, its workers also miss environment
@@ -473,8 +468,6 @@ def search(
     with closing_programs():
         trial, sim, harm = Trial.of(story, settings, rules, chosen[0], network).rehearse()
     found = _search(trial, sim, harm, chosen, workers)
-    has_kills = any(act.nodes and act.what in ("kill", "power") for act in found.trial.acts)
-    found = replace(found, notes=notes_on(sim, network, has_kills=has_kills or not found))
     if any(isinstance(each.program, AsyncioProgram) for each in sim.processes.values()):
         return replace(found, doubt=doubt(found.trial))
     return found
@@ -492,7 +485,15 @@ def _search(
     if isinstance(narrow, Harm):
         wide = replace(trial, acts=(THREE_PARTITIONS,))
         return Finding(wide, check_libraries(trial, sim, narrow, was_clear=harm is None))
-    plan = Plan(trial, *period(sim), last_arrivals_ms(sim), stoppable, can_widen=not narrow)
+    plan = Plan(
+        trial,
+        *period(sim),
+        hold_ms=hold_ms(sim),
+        awaits_work=bool(sim.trace and sim.trace.of("work_counted")),
+        last_arrivals_ms=last_arrivals_ms(sim),
+        stoppable=stoppable,
+        can_widen=not narrow,
+    )
     reports: list[Report] = []
     end = PATIENCE if best else len(chosen)
     with progress() as show:
@@ -529,7 +530,7 @@ def _try_seed(plan: Plan, seed: int) -> list[Report]:
 def _shrunk(trial: Trial, harm: Harm) -> Finding:
     def unrepaired(acts: Sequence[Act]) -> set[object]:
         needs_nodes = harm.kind in ("lost work", "unfinished work")
-        acts = [act for act in acts if act != THREE_PARTITIONS]
+        acts = [act for act in acts if act != THREE_PARTITIONS and not act.wait_ms]
         last = {act.program or act.nodes: act.what for act in acts if act.program or needs_nodes}
         return {name for name, what in last.items() if what != "mend"}
 
@@ -548,11 +549,17 @@ def _shrunk(trial: Trial, harm: Harm) -> Finding:
     before = [act for act in trial.acts if act.at_ms <= harm.at_ms]
     # Without its repairs, any story is stuck. And each run with a real wait takes many seconds.
     if harm.kind != "stuck" and "wait inside the operating system" not in harm.words:
-        on_programs = [act for act in before if act.program or act == THREE_PARTITIONS]
+        on_programs = [act for act in before if act.program or act.what in ("widen", "wait")]
         if any(act.step for act in before) and still_harms(on_programs):
             before = on_programs  # if there are two causes, the aimed kill names a line
         before = shrink(before, still_harms)
     trial = replace(trial, acts=tuple(before))
+    if [act.what for act in before] == ["wait"] and not trial.rules:
+        raise ValueError(
+            "the story is too short for a failover or a rebalance, and it fails without any fault "
+            f"if the search lets {before[0].wait_ms} ms pass near its end ({harm.words}). Make the "
+            "story at least that much longer, or let its checks tolerate the wait"
+        )
     if found := Finding(trial, harm_of.__wrapped__(trial.acts)):  # the harm must repeat
         return found
     raise ValueError(

@@ -36,9 +36,7 @@ GAPS = (
     "The search tried nothing else. It starts no second copy of a consumer, and lets no database "
     "fail; docs/test-your-service.md shows how your story can."
 )
-NOT_EVERYTHING = (
-    "Not everything was tried. For the full list, print this result's .tried and .notes."
-)
+NOT_EVERYTHING = "Not everything was tried. For the full list, print this result's .tried."
 MAX_WARNINGS = 3
 """A verdict shows this many. The full list has the others."""
 
@@ -76,7 +74,8 @@ def describe(
     """
     nodes, programs = _count(len(plan.trial.nodes), "node"), len(plan.trial.programs)
     where = f"{nodes} and {_count(programs, 'program')}" if programs else nodes
-    when = f"with faults from {plan.first_ms / 1_000:.1f} to {plan.last_ms / 1_000:.1f} s"
+    last_ms = max([plan.last_ms, *(act.at_ms for report in reports for act in report.acts)])
+    when = f"with faults from {plan.first_ms / 1_000:.1f} to {last_ms / 1_000:.1f} s"
     strikes = Counter(report.strike for report in reports)
     head = [f"Tried {_count(seeds, 'seed')} on {where}, in {_count(len(reports), 'run')} {when}."]
     lines = []
@@ -124,7 +123,7 @@ def _faults(reports: Sequence[Report]) -> str:
         WORDS[act.what][0].format(one="a program" if act.program else "a node", two="another")
         for report in reports
         for act in report.acts
-        if act.what not in ("mend", "widen", *FOR_MESSAGES) and not act.step
+        if act.what not in ("mend", "widen", "wait", *FOR_MESSAGES) and not act.step
     )
     listed = ", ".join(f"{words} ({count})" for words, count in counts.most_common())
     return f"Faults at a set time: {listed or 'none'}."

@@ -140,10 +140,6 @@ WITH_JOIN = (
     "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
     "times include the records that were sent until then."
 )
-REBALANCE_NOTE = (
-    "In a cooperative rebalance, or one with a busy member, Java's consumer can wait longer or "
-    "repeat more records than ours (FIDELITY.md)."
-)
 DEFINITIONS = WITHOUT_START, WITH_START, WITHOUT_JOIN, WITH_JOIN, THROUGHPUT_NOTE
 """These notes only say how our columns are counted, so they do not concern a story's own."""
 
@@ -291,7 +287,6 @@ class Meter:
         for group in groups:
             lags = group.lags(account.history)
             peaks.append(max(lags))
-            self._note(REBALANCE_NOTE, group.has_rebalance_unlike_java(account))
             if group.started is not None:
                 start = self._start_of(group.polled, group.started, first_fault)
                 if group.had_backlog:

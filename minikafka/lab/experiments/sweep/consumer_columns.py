@@ -11,7 +11,7 @@ paused, isolated or removed is no reader. A member that is busy, or whose broker
 one. A partition that all members have unsubscribed from does not count.
 
 The polls come from the account. The rest needs a look at the running consumers, because no event
-shows a subscription, a call of `assign`, or an empty poll.
+shows a subscription or a call of `assign`.
 
 The percentiles leave out the records that wait for a group's start, unless some were there before
 the consumer was created.
@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from itertools import accumulate
 from typing import Any
@@ -36,8 +36,6 @@ from minikafka.trace import NO_CAUSE, Event
 MEMBER_CHANGES = {"killed", "crashed", "stopped", "paused", "resumed", "member_state"}
 WORLD_CHANGES = {"cut", "healed", "topic_created", "partitions_created", "topic_deleted"}
 """After these events, a partition may have lost or gained its reader."""
-BUSY_US = 1_000_000
-"""A member counts as busy during a pause of this length between two polls."""
 
 
 class Group:
@@ -52,7 +50,6 @@ class Group:
         self.started: int | None = None  # when it got its first partition
         self.polled: dict[Send, int] = {}  # when a poll first returned each record
         self.had_backlog = False  # whether records were waiting before its first consumer existed
-        self.busy: list[tuple[str, int, int]] = []  # which member, and from when to when
         self._unread_since: dict[Key, int] = {}
         self._gaps: list[tuple[int, int]] = []  # from when to when
 
@@ -88,23 +85,6 @@ class Group:
             gaps += [(since, now) for since in self._unread_since.values()]
         return max([0, *(until - max(since, first_send) for since, until in gaps)])
 
-    def has_rebalance_unlike_java(self, account: Account) -> bool:
-        """Whether a rebalance after the group's start was cooperative, or had a busy member.
-
-        A member that exceeds max.poll.interval.ms leaves sooner than Java's only with KIP-848.
-        """
-        group = account.groups.by_name.get(self.hosts[0].node.config.group_id)
-        is_cooperative = any(getattr(it.node.group, "is_cooperative", 0) for it in self.hosts)
-        kip_848 = {it.name for it in self.hosts if it.node.config.group_protocol == "consumer"}
-        for changes in group.episodes()[1:] if group else ():
-            began, ended = (account.history.time_of(changes[at].moment) for at in (0, -1))
-            names = {change.who for change in changes if change.kind in ("revoke", "assign")}
-            busy = {name for name, since, until in self.busy if since < ended and began < until}
-            is_late = any(change.kind == "slow" and change.who in kip_848 for change in changes)
-            if is_late or (names if is_cooperative else names & busy):
-                return True
-        return False
-
     def lags(self, history: History) -> list[int]:
         """The sum of the lags of its partitions, after each change."""
         changes = Counter[int]()
@@ -127,13 +107,6 @@ class Group:
             position = max(0, positions.get(moment, position))
             lag = partition.log_at(moment).high_watermark.at(moment) - position
             yield moment, max(0, lag) if key in self.wanted.at(moment) else 0
-
-
-def _note_poll(group: Group, member: Any, on_poll: Callable[[int], object], now: int) -> object:
-    was_away = member.state is not State.UNJOINED and not member.in_poll
-    if was_away and now - member._polled_at >= BUSY_US:
-        group.busy.append((member.node.name, member._polled_at, now))
-    return on_poll(now)
 
 
 class Readers:
@@ -161,8 +134,6 @@ class Readers:
             self._look_soon(group)
 
         host.node.assign = assign_and_look
-        if (member := host.node.group) is not None:
-            member.on_poll = partial(_note_poll, group, member, member.on_poll)
 
     def read(self, account: Account) -> list[Group]:
         """The groups that had anything to read, with their polls."""

@@ -68,12 +68,8 @@ def sweep(
     - `rules`: replacements for functions in `minikafka.rules`.
     - `workers`: a number of processes, or any `concurrent.futures.Executor`. The results do not
       depend on this argument.
-    - `network`: "one rack", "one region", "two regions" or a `Link`. Always pass one if you measure
-      times. By default, a message takes 15 to 23 ms, which suits animations but can reverse the
-      result of a comparison.
-
-    To match Apache Kafka's slower failover, create the story's cluster with
-    `fast_failover_enable=False` (see docs/design.md#apache-kafkas-failover).
+    - `network`: "one rack", "one region", "two regions" or a `Link`. The default is the same as
+      for `Simulator`.
 
     Returns a list with one dict per run, which holds the run's settings, its `seed` and the columns
     below. If the story returns a dict, its items become additional columns. `rows.titles` maps the
@@ -198,7 +194,7 @@ def _measure(
         error.add_note(f"in the run with {settings} and seed {seed}")
         raise
     row = meters[0].read(trial.acts)
-    return row, own, [*meters[0].notes, *notes_on(sim, trial.network)]
+    return row, own, [*meters[0].notes, *notes_on(sim)]
 
 
 def _own_columns(result: object, settings: Row) -> Row:

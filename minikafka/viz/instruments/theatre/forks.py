@@ -32,7 +32,7 @@ from minikafka.simulator.replay.checkpoint import CannotCopy, Checkpoint
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.playback import Playback, ms_of
 from minikafka.simulator.replay.recording import Call
-from minikafka.simulator.replay.stories import LINK, Reached, Story, begin, stop
+from minikafka.simulator.replay.stories import Reached, Story, begin, stop
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.theatre.decisions import Decision, Witness
@@ -83,7 +83,7 @@ class Forks:
     ) -> None:
         """Raises CannotFork."""
         self._source, self._seed, self._witness = source, seed, Witness()
-        self._network = network or LINK
+        self._network = network
         given = source.rules if isinstance(source, Simulator) else RuleSet.of(rules)
         self._rules = RuleSet(given.replaced, self._witness.watch)
         self.decisions: dict[Acts, list[Decision]] = {}

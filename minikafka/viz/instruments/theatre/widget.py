@@ -61,8 +61,8 @@ class Theatre(Stage, files="theatre"):
       partition's logs, aligned by offset), "raft" (the controllers' logs), or "auto" to choose one
       that suits the run.
     - `rules`: replacements for functions in `minikafka.rules`, used in every run of the story.
-    - `network`: "one rack", "one region", "two regions" or a `Link`. By default, messages are slow
-      enough to watch.
+    - `network`: "one rack", "one region", "two regions" or a `Link`. The default is the same as
+      for `Simulator`.
 
     A token is a string that identifies a story, a seed, a time and the faults. On its own, it can
     open only a built-in story or one of your own. For any other story, use
