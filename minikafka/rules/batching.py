@@ -31,8 +31,8 @@ def ready_after_ms(linger_ms: int, is_full: bool, needs_memory: bool, is_flushin
     """How long after its first record a batch is ready to be sent.
 
     A batch waits `linger.ms` for more records. The producer asks when it opens a batch, and again
-    when the batch stops taking records: it is full, another record `needs_memory` because
-    `buffer.memory` is used up, or the program has called `flush` or `close`.
+    when the batch is full, when another record `needs_memory` because `buffer.memory` is used up,
+    and when the program calls `flush` or `close`.
 
     >>> ready_after_ms(linger_ms=5, is_full=False, needs_memory=False, is_flushing=False)
     5

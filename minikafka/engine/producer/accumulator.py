@@ -6,7 +6,7 @@
     full      it has batch.size bytes, or the next record would exceed that
     linger    it has been open for linger.ms
     request   another batch was leaving for the same broker, so this one joins the request
-    memory    buffer.memory is used up, and waiting for more records would not free any
+    memory    it is sent early, because a record is waiting for buffer.memory
     flush     flush() was called
     close     the producer is closing
     split     it is half of a batch that was too large for the broker
@@ -24,9 +24,6 @@ rejects the second as well.
 
 Differs: after a broken connection, the batches in flight are sent again in their order. Without
 idempotence, Java's producer can reverse them, so its records are reordered more often.
-
-Differs: when buffer.memory is used up, all open batches close and leave at once. In Java's producer
-they take more records until they are sent, so fewer sends block, and the latency does not fall.
 
 Differs: on sockets, a partition's first batch travels alone. Apache Kafka 4.3 can refuse it while
 it creates the partition, and then accept the second (KAFKA-15591). A minikafka broker refuses both,
@@ -63,7 +60,8 @@ compressed and releases the extra memory.
 buffer.memory when it opens, and releases it when it is done, like Kafka's `BufferPool`. There is
 only one copy of its records: the encoded bytes replace the buffer in which they were collected, and
 a retry sends the same bytes without building or compressing them again. Waiting threads get memory
-in arrival order, but a new caller that finds enough memory takes it immediately.
+in arrival order, but a new caller that finds enough memory takes it immediately. While one is
+waiting, no batch lingers, but an open batch still takes records until it can be sent.
 
 rules/batching.py decides when a batch is ready. This file knows nothing about brokers, connections
 or requests; see sender.py for those.
@@ -563,15 +561,25 @@ class Accumulator:
         """When a batch is ready. `reason` says why it closes, if it does."""
         is_flushing = reason in ("flush", "close")
         wait_ms = self._rules.ready_after_ms(
-            self._linger_ms, reason == "full", reason == "memory", is_flushing
+            self._linger_ms, reason == "full", bool(self.line), is_flushing
         )
         return opened_at + duration_us(wait_ms) if wait_ms else 0  # the clock may be set back
+
+    def update_ready(self) -> None:
+        """Decide again when the open batches are ready, because `line` has changed."""
+        for queue in self.busy.values():
+            if queue.open is not None:
+                queue.open.ready_at = self._ready_at(queue.open.opened_at)
 
     def close(self, queue: PartitionQueue, reason: str) -> None:
         """Close a partition's open batch, so that it takes no more records and can be sent."""
         batch = queue.open
         assert batch is not None
-        if reason not in ("linger", "request"):  # with these reasons, it is being sent already
+        if reason not in (
+            "linger",
+            "request",
+            "memory",
+        ):  # otherwise it is being sent already
             batch.ready_at = self._ready_at(batch.opened_at, reason)
         queue.open = None
         batch.is_closed = True
@@ -587,12 +595,11 @@ class Accumulator:
                 "batch_closed", batch, records=batch.count, size_bytes=size_bytes, reason=reason
             )
 
-    def close_all(self, reason: str) -> bool:
-        """Close every open batch. Returns whether there were any."""
-        queues = [queue for queue in self.busy.values() if queue.open is not None]
-        for queue in queues:
-            self.close(queue, reason)
-        return bool(queues)
+    def close_all(self, reason: str) -> None:
+        """Close every open batch."""
+        for queue in self.busy.values():
+            if queue.open is not None:
+                self.close(queue, reason)
 
     def head(
         self, queue: PartitionQueue, now: int, producer: ProducerId | None
@@ -616,7 +623,9 @@ class Accumulator:
     ) -> None:
         """Mark the queue's `head` as sent, and number it if there is a producer id."""
         if batch is queue.open:
-            self.close(queue, "linger" if batch.ready_at <= now else "request")
+            is_early = now < batch.opened_at + self._linger_ms * MS
+            due = "memory" if self.line and is_early else "linger"
+            self.close(queue, due if batch.ready_at <= now else "request")
         if queue.waiting and batch is queue.waiting[0]:
             queue.waiting.popleft()
             if producer is not None:

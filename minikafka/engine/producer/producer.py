@@ -185,6 +185,7 @@ class Producer(Facade):
 
         An invalid topic or an oversized record raises `KafkaError` immediately, whereas Kafka's
         Java client returns a failed future. Invalid arguments raise `TypeError` or `ValueError`.
+        After a `KafkaError`, an open transaction can only be aborted.
         """
         node = self._node
         if type(topic) is not str or topic not in self._topics:
@@ -219,7 +220,7 @@ class Producer(Facade):
             # Under a debugger, a signal handler can run between any two bytecodes.
             placed = None if gettrace() else node.append(now, topic, partition, record, False)
         except KafkaError as error:
-            self._record_unsent("send_failed", topic, record, error=error.code.name)
+            self._refuse(topic, record, error)
             raise
         finally:
             self._unlock()
@@ -232,7 +233,7 @@ class Producer(Facade):
                     try:
                         placed = node.append(now, topic, partition, record)
                     except KafkaError as error:
-                        self._record_unsent("send_failed", topic, record, error=error.code.name)
+                        self._refuse(topic, record, error)
                         raise
                 if placed is not None and node.turn_wanted:
                     self._host.turn()
@@ -283,9 +284,16 @@ class Producer(Facade):
         if pending.future is not None:
             return pending.future
         error = pending.error or self._timeout_error(topic, pending.partition, record)
-        name = error.code.name if isinstance(error, KafkaError) else type(error).__name__
-        self._record_unsent("send_failed", topic, record, error=name, **pending.call)
+        with suppress(WorldStopped), self._host.entered(turn=False):
+            self._refuse(topic, record, error, **pending.call)
         raise error
+
+    def _refuse(self, topic: str, record: Record, error: Exception, **call: Any) -> None:
+        name = type(error).__name__
+        if isinstance(error, KafkaError):
+            name = error.code.name
+            self._node.on_refused(error)
+        self._record_unsent("send_failed", topic, record, error=name, **call)
 
     def _record_unsent(self, kind: str, topic: str, record: Record, **why: Any) -> None:
         if (trace := self._node.trace) is not None:
@@ -307,7 +315,7 @@ class Producer(Facade):
                 if waiting in line:
                     break
             if node.turn_wanted and not pending.is_over:
-                self._host.turn()  # send the batches that were closed to free memory
+                self._host.turn()  # send batches to free memory
         return pending.is_over
 
     def _place(self, now: int, waiting: _Waiting) -> None:
@@ -333,10 +341,13 @@ class Producer(Facade):
         if needs_memory and waiting not in accumulator.line:
             waiting.since = now
             accumulator.line.append(waiting)
+            accumulator.update_ready()
+            self._node.turn_wanted = True
             topic, record = waiting.topic, waiting.record
             self._record_unsent("send_blocked", topic, record, reason="memory", **waiting.call)
         elif not needs_memory and waiting in accumulator.line:
             accumulator.line.remove(waiting)
+            accumulator.update_ready()
             accumulator.meters.total.at(now).waited_us += now - waiting.since
 
     def _timeout_error(
@@ -455,11 +466,9 @@ class Producer(Facade):
     async def commit_transaction(self) -> None:
         """Flush the remaining records and commit the transaction.
 
-        Raises `TransactionError` if the delivery of any record in the transaction failed.
-
-        A record for which `send` raised an exception is not part of the transaction, so the other
-        records can still be committed. In Kafka's Java client, an oversized record or a `send` that
-        times out makes the commit fail.
+        Raises `TransactionError` if the delivery of any record in the transaction failed, or if
+        `send` refused one with a `KafkaError`. A commit that comes after the coordinator has
+        aborted the transaction (`transaction.timeout.ms`) is fatal for the producer.
         """
         await self._transact(lambda node, now: node.commit())
 

@@ -206,11 +206,13 @@ class SenderNode(ClientNode):
         self._queues[topic, partition].is_known = True
         if batch is None:
             self._require_fits(record, "buffer.memory", self.config.buffer_memory)
-            self.turn_wanted |= self.accumulator.close_all("memory")
         elif batch.count == 0:
             self.turn_wanted = True  # linger.ms starts, and the previous batch can be sent
             self._used_at[topic] = now
         return batch
+
+    def on_refused(self, error: KafkaError) -> None:
+        """Called when `send` raises this error for a record. Only a transaction is affected."""
 
     def _require_fits(self, record: Record, config: str, limit_bytes: int) -> None:
         size_bytes = HEADER_BYTES + size_upper_bound(*record[1:])

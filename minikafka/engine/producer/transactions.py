@@ -14,12 +14,6 @@ over and late batches are refused. See Kafka's TransactionManager.
 
 Differs: with the protocol from before KIP-890, our producer asks for a new epoch after every abort.
 Java's does so only after some errors.
-
-Differs: if a commit comes after transaction.timeout.ms, our producer can abort and continue. For
-Java's, INVALID_TXN_STATE from EndTxn is fatal, so the program needs a new producer.
-
-Differs: if `send` raises an exception, the transaction can still be committed without that record.
-Java's producer must abort it after an oversized record or a `send` that exceeds max.block.ms.
 """
 
 from __future__ import annotations
@@ -172,6 +166,14 @@ class TransactionalSender(SenderNode):
             self._begin_call("abort_transaction")
             self._fail_all(now, _aborted())
         return self._pending
+
+    def on_refused(self, error: KafkaError) -> None:
+        """The transaction would be incomplete without the record, so it can only be aborted."""
+        if self.is_open and not self._is_ending and self.abortable is None:
+            why = f"a record of the transaction was refused: {error.message}"
+            self.abortable = TransactionError(error.code, why, "abort")
+            for queue in self._queues.values():
+                queue.is_known = False  # the next record is checked, even if it fits an open batch
 
     def on_result(self, pending: Pending[None]) -> None:
         """Note that the program has learned how its call has ended."""
@@ -355,6 +357,9 @@ class TransactionalSender(SenderNode):
             step.coordinator.on_error(error.code)
             self._not_before = now + self.backoff.delay_us(self._attempts, self.random)
             self._attempts += 1
+        elif error.code is ErrorCode.INVALID_TXN_STATE and isinstance(step.body, EndTxnRequest):
+            why = "the transaction has ended already, probably after transaction.timeout.ms"
+            self._fail_fatally(now, TransactionError(error.code, why, "give up"))
         else:
             self._on_error(now, self._named(error, step.body))
 

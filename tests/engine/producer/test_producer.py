@@ -14,6 +14,7 @@ from minikafka.node import MS, Request, Response
 from minikafka.record.batch import read_header
 from minikafka.record.builder import size_upper_bound
 from minikafka.record.records import decode
+from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersionsRequest
 from minikafka.wire.messages.common import LeaderIdAndEpoch, NodeEndpoint
@@ -177,16 +178,37 @@ def test_a_batch_for_another_broker_does_not_ride_along() -> None:
     assert request.channel.server == "broker-2:9092"
 
 
-def test_memory_waiting_for_more_records_would_free_none() -> None:
-    b = ProducerBench(linger_ms=1_000, buffer_memory=BATCH_BYTES)
-    batch = b.append(partition=0)
-    record = (0, None, RECORD, ())
-    assert b.node.append(b.now, "t", 1, record) is None
-    (request,) = b.requests()
-    assert b.reasons() == ["memory"]
-    b.answer(request, produced(request))
-    assert batch.done
-    assert b.node.append(b.now, "t", 1, record) is not None
+def test_no_batch_lingers_while_a_record_waits_for_memory() -> None:
+    sim = Simulator(1)
+    sim.broker(num_partitions=2)
+    producer = sim.producer(linger_ms=1_000, batch_size=1_000, buffer_memory=1_000)
+    first, began = producer.send("t", b"a", partition=0), sim.now
+    second = producer.send("t", b"b", partition=1)
+    assert first.done() and sim.now - began < 100 * MS
+    second.result()
+    assert sim.now - began > 1_000 * MS
+    assert [event.what["reason"] for event in sim.trace.of("batch_closed")] == ["memory", "linger"]
+
+
+def test_an_open_batch_takes_records_although_the_memory_is_used_up() -> None:
+    sim = Simulator(1)
+    broker = sim.broker(num_partitions=2)
+    producer = sim.producer(
+        batch_size=1_000,
+        buffer_memory=2_000,
+        max_block_ms=500,
+        max_in_flight_requests_per_connection=1,
+    )
+    producer.send("t", b"first", partition=0).result()
+    broker.pause()
+    producer.send("t", b"in flight", partition=0)
+    sim.run(10)
+    producer.send("t", b"open", partition=0)
+    with pytest.raises(KafkaError, match=r"buffer\.memory"):
+        producer.send("t", b"no room", partition=1)
+    last = producer.send("t", b"fits", partition=0)
+    broker.resume()
+    assert last.result().offset == 3
 
 
 def test_memory_is_given_back_and_counted_per_batch() -> None:

@@ -44,7 +44,11 @@ class Story:
     def send(self, records: str = "1", bytes: str = "100", partition: str = "0") -> None:
         for _ in range(int(records)):
             record = (0, None, b"x" * int(bytes), ())
-            if self.bench.node.append(self.bench.now, "t", int(partition), record) is None:
+            accumulator = self.bench.node.accumulator
+            placed = self.bench.node.append(self.bench.now, "t", int(partition), record)
+            accumulator.line = [] if placed else [record]  # as `Producer.send` does
+            accumulator.update_ready()
+            if placed is None:
                 self.bench.trace.add("", "no_room", {"partition": partition})
 
     def wait(self, ms: str) -> None:

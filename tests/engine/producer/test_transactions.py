@@ -229,7 +229,7 @@ def test_a_refused_commit_is_not_reported_as_done(version: int) -> None:
     b.write("a")
     b.commit()
     b.end(ErrorCode.INVALID_TXN_STATE)
-    assert (b.outcome(), b.asked) == ("abort", [])
+    assert (b.outcome(), b.asked) == ("give up", [])
 
 
 @pytest.mark.parametrize(
@@ -341,7 +341,9 @@ def test_closing_aborts_unless_a_commit_has_begun(is_committing: bool) -> None:
     assert b.node.is_idle()
 
 
-@pytest.mark.parametrize(("error", "asked"), [(0, []), (ErrorCode.INVALID_TXN_STATE, ["EndTxn"])])
+@pytest.mark.parametrize(
+    ("error", "asked"), [(0, []), (ErrorCode.TRANSACTION_ABORTABLE, ["EndTxn"])]
+)
 def test_closing_after_an_unnoticed_result_aborts_only_a_failed_commit(
     error: int, asked: list[str]
 ) -> None:

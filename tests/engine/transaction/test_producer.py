@@ -123,15 +123,45 @@ def test_a_zombie_is_fenced(shop, writes_again):
     assert shop.read() == [b"new", b"new"]
 
 
-def test_a_producer_continues_after_its_transaction_has_timed_out():
+def test_a_commit_after_the_transactions_timeout_ends_the_producer():
+    shop = Shop()
+    producer = shop.producer(transaction_timeout_ms=1_000)
+    with pytest.raises(mk.TransactionError, match="close it"), producer.transaction():
+        write(producer, b"slow")
+        shop.sim.run(12_000)
+    assert action(producer.begin_transaction) == "give up"
+    assert shop.read() == []
+
+
+def test_a_producer_that_sends_after_the_transactions_timeout_can_abort_and_continue():
     shop = Shop()
     producer = shop.producer(transaction_timeout_ms=1_000)
     with pytest.raises(mk.TransactionError, match="abort_tr"), producer.transaction():
         write(producer, b"slow")
         shop.sim.run(12_000)
+        producer.send("t", b"late")
     with producer.transaction():
         write(producer, b"quick")
     assert shop.read() == [b"quick", b"quick"]
+
+
+@pytest.mark.parametrize(
+    ("topic", "value", "partition"),
+    [("t", b"x" * 2_000_000, 0), ("t", b"x", 9), ("no spaces", b"x", 0)],
+    ids=["too large", "max.block.ms", "invalid topic"],
+)
+def test_a_transaction_cannot_commit_without_a_refused_record(shop, topic, value, partition):
+    producer = shop.producer(max_block_ms=1_000, linger_ms=5_000)
+    producer.begin_transaction()
+    producer.send("t", b"debit", partition=0)
+    with pytest.raises(mk.KafkaError):
+        producer.send(topic, value, partition=partition)
+    assert action(lambda: producer.send("t", b"more", partition=0)) == "abort"
+    assert action(producer.commit_transaction) == "abort"
+    producer.abort_transaction()
+    with producer.transaction():
+        producer.send("t", b"next")
+    assert shop.read() == [b"next"]
 
 
 def test_a_commit_that_times_out_must_be_repeated(shop):

@@ -32,6 +32,7 @@ class Writer:
 
     def find(self):
         request = m.find_coordinator.FindCoordinatorRequest(key=self.name, key_type=1)
+        self.ask(request, 3)  # the first request only creates the topic
         return name_of(self.ask(request, 3).error_code)
 
     def init(self, timeout_ms=60_000, version=5):
