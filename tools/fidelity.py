@@ -77,7 +77,7 @@ Apache Kafka 4.3.
 The largest differences:
 
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
-  delegation tokens. confluent-kafka's `ShareConsumer` gets no record, and reports no error.
+  delegation tokens. confluent-kafka's `ShareConsumer` raises UNSUPPORTED_VERSION.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
 - [Failover is faster](../ARCHITECTURE.md#8-failover-rulesfailoverpy) by default.
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.

@@ -198,6 +198,8 @@ APIS = {
             needs=[cluster("DESCRIBE_CONFIGS")], gets=lambda b: (b.image, b.config)),
     75: Api("DescribeTopicPartitions", (0, 0), "k75_describe_topic_partitions",
             needs=[inside("DESCRIBE", TOPIC)], gets=lambda b: (b.image, b.access)),
+    76: Api("ShareGroupHeartbeat", (1, 1), "k76_share_group_heartbeat", needs=ANYBODY,
+            gets=lambda b: ()),
     80: Api("AddRaftVoter", (0, 1), RAFT, RAFT, FORWARDED, needs=ADMINS),
     81: Api("RemoveRaftVoter", (0, 0), RAFT, RAFT, FORWARDED, needs=ADMINS),
     82: Api("UpdateRaftVoter", (0, 0), None, RAFT, needs=NODES),

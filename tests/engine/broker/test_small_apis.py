@@ -21,6 +21,7 @@ from minikafka.wire.messages.describe_configs import DescribeConfigsRequest, Des
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic
+from minikafka.wire.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 
 from .talk import Client, Conversation
 
@@ -123,6 +124,8 @@ def test_a_client_must_name_itself_properly(broker: Conversation, name: str) -> 
 
 @pytest.mark.parametrize("version", range(4))
 def test_this_broker_coordinates_every_group(broker: Conversation, version: int) -> None:
+    first = broker.ask(FindCoordinatorRequest(key="g"), version)
+    assert first.error_code == ErrorCode.COORDINATOR_NOT_AVAILABLE
     answer = broker.ask(FindCoordinatorRequest(key="g"), version)
     assert (answer.error_code, answer.error_message or "") == (ErrorCode.NONE, "")
     assert (answer.node_id, answer.host, answer.port) == (1, "broker-1", 9092)
@@ -130,6 +133,7 @@ def test_this_broker_coordinates_every_group(broker: Conversation, version: int)
 
 @pytest.mark.parametrize("version", range(4, 7))
 def test_each_group_has_its_coordinator(broker: Conversation, version: int) -> None:
+    broker.ask(FindCoordinatorRequest(coordinator_keys=["a"]), version)  # creates the topic
     answer = broker.ask(FindCoordinatorRequest(coordinator_keys=["a", "b"]), version)
     assert [(each.key, each.error_code, each.node_id) for each in answer.coordinators] == [
         ("a", ErrorCode.NONE, 1),
@@ -140,10 +144,17 @@ def test_each_group_has_its_coordinator(broker: Conversation, version: int) -> N
 @pytest.mark.parametrize("version", range(1, 7))
 def test_the_first_transaction_creates_its_topic(broker: Conversation, version: int) -> None:
     keys = {"key": "a"} if version < 4 else {"coordinator_keys": ["a"]}
-    answer = broker.ask(FindCoordinatorRequest(key_type=1, **keys), version)
-    (found,) = answer.coordinators or [answer]
-    assert (found.error_code, found.node_id) == (ErrorCode.NONE, 1)
+    for expected in (ErrorCode.COORDINATOR_NOT_AVAILABLE, -1), (ErrorCode.NONE, 1):
+        answer = broker.ask(FindCoordinatorRequest(key_type=1, **keys), version)
+        (found,) = answer.coordinators or [answer]
+        assert (found.error_code, found.node_id) == expected
     assert list(broker.broker.image.topics) == ["__transaction_state"]
+
+
+def test_a_share_consumer_is_told_that_there_are_no_share_groups(broker: Conversation) -> None:
+    answer = broker.ask(ShareGroupHeartbeatRequest("queue", "member"), 1)
+    assert answer.error_code == ErrorCode.UNSUPPORTED_VERSION
+    assert "share groups" in answer.error_message
 
 
 def test_share_groups_are_an_invalid_request(broker: Conversation) -> None:
