@@ -25,8 +25,8 @@ elapsed. The destination depends on the request:
     list groups, transactions  each broker separately
 
 A call that names several resources tries them all; if some fail, it raises the first error. A retry
-can be visible: if the response to CreateTopics is lost, the call raises TOPIC_ALREADY_EXISTS, as in
-Kafka's own client.
+can be visible: if the response to CreateTopics is lost, or the controller fails meanwhile, the call
+can raise TOPIC_ALREADY_EXISTS, as in Kafka's own client.
 
 Not done: `Admin` cannot move a replica between log directories, describe Connect, share or streams
 groups, or append to and subtract from a list config.

@@ -17,6 +17,8 @@ Differs: a change of min.insync.replicas keeps the eligible replicas of a partit
 still too small. Kafka clears them, and may then need an unclean election for that partition.
 Differs: a partition's only replica leads even if no last leader is known. In Kafka, that partition
 stays without a leader.
+Differs: if a partition has several replicas and none is known to be complete, a last leader that
+returns with a new disk is not elected at once. Kafka can elect it, and so empty the other logs.
 """
 
 from __future__ import annotations

@@ -20,10 +20,16 @@ queue. See Kafka's AbstractFetcherThread and ReplicaFetcherThread.
 
 Throttled partitions are skipped while this broker exceeds its replication rate limit (throttle.py).
 
+A new leader commits nothing until its followers fetch from it. A follower that learns of the change
+first gets an error, and pauses for replica.fetch.backoff.ms. One that already fetches other
+partitions from that broker first waits for its response, for up to replica.fetch.wait.max.ms. Even
+a planned change of leader can therefore delay writes by a second or more.
+
 Not done: multiple fetchers per leader (num.replica.fetchers).
 
-Differs: writes do not wait when a partition returns to its preferred leader. On Apache Kafka, they
-waited for 1.6 s in one experiment. The cause is not known.
+Differs: a simulated broker needs no time to become a leader, so writes often do not wait when a
+partition returns to its preferred leader. They waited for 0 to 1 s here, and for 0.5 to 2.2 s on
+Apache Kafka on a busy machine.
 """
 
 from __future__ import annotations

@@ -70,16 +70,15 @@ def test_a_topic_is_there_for_others_when_it_is_committed(broker: Conversation, 
     assert topics(broker) == [*before, "new"]
 
 
-def test_two_who_ask_for_an_unknown_topic_wait_for_the_same_one(
+def test_an_unknown_topic_is_created_once_and_is_unknown_until_it_is_committed(
     broker: Conversation, late: Late
 ) -> None:
-    first, second = Client("first"), Client("second")
-    for client in (first, second):
-        broker.send(MetadataRequest(topics=[MetadataRequestTopic(name="new")]), 12, client)
-    assert (first.answers, second.answers) == ([], [])
+    request = MetadataRequest(topics=[MetadataRequestTopic(name="new")])
+    for _ in range(2):
+        assert broker.ask(request, 12).topics[0].error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     late.commit()
-    (one,), (other,) = first.answers[0].topics, second.answers[0].topics
-    assert one.error_code == ErrorCode.NONE and one.topic_id == other.topic_id
+    assert broker.ask(request, 12).topics[0].error_code == ErrorCode.NONE
+    assert len(broker.happened("topic_created")) == 1
     assert broker.happened("topic_not_created") == []
 
 

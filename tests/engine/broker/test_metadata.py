@@ -55,6 +55,8 @@ def test_an_unknown_topic_is_created_with_the_brokers_defaults(
     start: Callable[..., Conversation],
 ) -> None:
     broker = start(num_partitions=3)
+    (first,) = broker.ask(MetadataRequest(topics=named("new")), 9).topics
+    assert (first.error_code, first.partitions) == (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, [])
     (topic,) = broker.ask(MetadataRequest(topics=named("new")), 9).topics
     assert (topic.error_code, len(topic.partitions)) == (0, 3)
     assert broker.happened("topic_created")[0]["topic"] == "new"
@@ -170,6 +172,7 @@ INTERNAL = {
 
 @pytest.mark.parametrize("name", INTERNAL)
 def test_an_internal_topic_is_created_with_its_own_configs(broker: Conversation, name: str) -> None:
+    broker.ask(MetadataRequest(topics=named(name)), 9)
     (topic,) = broker.ask(MetadataRequest(topics=named(name)), 9).topics
     assert (topic.error_code, topic.is_internal, len(topic.partitions)) == (0, True, 50)
     assert broker.broker.image.topic_configs(name) == INTERNAL[name]
@@ -177,6 +180,7 @@ def test_an_internal_topic_is_created_with_its_own_configs(broker: Conversation,
 
 def test_the_configs_of_internal_topics_are_the_brokers(start: Callable[..., Conversation]) -> None:
     broker = start(offsets_topic_num_partitions=3, transaction_state_log_min_isr=1)
+    broker.ask(MetadataRequest(topics=named(*INTERNAL)), 9)
     answer = broker.ask(MetadataRequest(topics=named(*INTERNAL)), 9)
     assert [len(topic.partitions) for topic in answer.topics] == [3, 50, 50]
     assert broker.broker.image.topic_configs("__transaction_state")["min.insync.replicas"] == "1"

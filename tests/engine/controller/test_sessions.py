@@ -163,11 +163,13 @@ def test_a_stand_alone_broker_repeats_neither_its_epoch_nor_producer_ids() -> No
         assert image.next_producer_id == run * 1000
 
 
-def test_a_silent_leader_is_fenced_on_time_although_others_are_heard() -> None:
+def test_a_silent_leader_is_fenced_at_the_next_check_although_others_are_heard() -> None:
     world = OnePartition()
     world.wait(2001)  # its last heartbeat is at 2 s
     world.brokers[1].is_alive = False
-    world.wait(9000)
+    world.wait(9248)  # the session has ended, but the tenth check is at 10 * 9000 / 8 ms
+    assert world.partition.leader == 1
+    world.wait(2)
     assert world.partition.leader == 2
 
 
