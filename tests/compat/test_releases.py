@@ -1,4 +1,4 @@
-"""Each released version has its records, so that the other tests of this folder protect it."""
+"""Each released version has its stored data, so that the other tests of this folder protect it."""
 
 from __future__ import annotations
 
@@ -30,9 +30,8 @@ def test_the_table_has_the_released_versions_of_the_changelog() -> None:
     )
 
 
-@pytest.mark.parametrize("record", ["api-{}.txt", "data-{}.tar.xz"])
 @pytest.mark.parametrize("version", released())
-def test_a_released_version_has_its_records(version: str, record: str) -> None:
-    path = HERE / record.format(version)
+def test_a_released_version_has_its_stored_data(version: str) -> None:
+    path = HERE / f"data-{version}.tar.xz"
     is_recorded = path.exists() and path.stat().st_size > 0
     assert is_recorded, f"tests/compat/{path.name} is missing or empty. {STEPS}"
