@@ -140,6 +140,12 @@ class Server:
         known = {name: value for name, value in self.properties.items() if name in table}
         return {"bootstrap.servers": self.address, **known, **dict(overrides)}
 
+    def tool_configs(self, kind: type[Config] | None = None) -> dict[str, Any]:
+        """Like `configs`, but with short timeouts, for a client that inspects the cluster."""
+        from minikafka.engine.client.config import TOOL_TIMEOUTS
+
+        return TOOL_TIMEOUTS | self.configs(kind)
+
 
 def _check_names(names: Collection[str], required: Collection[str]) -> None:
     """A file may have keys for Java, but a mistyped one or a security one gets a warning."""

@@ -42,6 +42,8 @@ if TYPE_CHECKING:
 
 NOTICE_AFTER_S = 1.0
 GIVE_UP_AFTER_S = 30.0
+CHANGE_TIMEOUT_MS = 30_000
+"""A change, such as creating many partitions, may take longer than `TOOL_TIMEOUTS` allow."""
 OFFSETS = "__consumer_offsets"
 
 _CORRELATION_ID = struct.pack(">i", 0x6D6B)
@@ -117,7 +119,8 @@ def administer(
     from minikafka.engine.admin.machine import AdminConfig
 
     reach(server)
-    with Admin(server.configs(AdminConfig)) as admin:
+    with Admin(server.tool_configs(AdminConfig)) as admin:
+        admin._node.broker_timeout_ms = max(admin._node.broker_timeout_ms, CHANGE_TIMEOUT_MS)
         try:
             require_coordinators(admin, groups)
             yield admin

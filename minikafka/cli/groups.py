@@ -79,7 +79,7 @@ def describe_groups(names: tuple[str, ...], server: Server, json_: bool) -> None
     """
     import minikafka as mk
 
-    with administer(server, groups=names) as admin, mk.Consumer(server.configs()) as consumer:
+    with administer(server, groups=names) as admin, mk.Consumer(server.tool_configs()) as consumer:
         wanted = names or sorted(admin.list_consumer_groups())
         described = admin.describe_consumer_groups(wanted)
         for group in described.values():
@@ -208,7 +208,10 @@ def reset_group(
     """
     import minikafka as mk
 
-    with administer(server, topics, [group]) as admin, mk.Consumer(server.configs()) as consumer:
+    with (
+        administer(server, topics, [group]) as admin,
+        mk.Consumer(server.tool_configs()) as consumer,
+    ):
         committed = admin.list_consumer_group_offsets(group)
         before = {tp: found.offset for tp, found in committed.items()}
         chosen = partitions_to_reset(admin, topics, numbers, sorted(before))

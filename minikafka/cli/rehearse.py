@@ -39,6 +39,7 @@ def rehearse(
     is only read. The exit code is 1 if a weakness is found.
     """
     from minikafka.engine.admin import Admin
+    from minikafka.engine.client.config import TOOL_TIMEOUTS
     from minikafka.lab.experiments import rehearsal
     from minikafka.simulator.snapshot import Snapshot
 
@@ -48,7 +49,7 @@ def rehearse(
     if snapshot is None:
         server.override(configs)
         reach(server)
-        with Admin(server.configs(overrides=configs)) as admin:
+        with Admin(TOOL_TIMEOUTS | server.configs(overrides=configs)) as admin:
             layout = Snapshot.of(admin, names)
     elif ctx.get_parameter_source("address") is click.core.ParameterSource.COMMANDLINE:
         raise click.UsageError("give a snapshot or -b, not both")

@@ -151,7 +151,7 @@ def offsets(names: tuple[str, ...], server: Server, json_: bool) -> None:
     """
     import minikafka as mk
 
-    with administer(server, names) as admin, mk.Consumer(server.configs()) as consumer:
+    with administer(server, names) as admin, mk.Consumer(server.tool_configs()) as consumer:
         described = admin.describe_topics(list(names) or sorted(admin.list_topics()))
         leaders = {
             mk.TopicPartition(name, partition.partition): partition.leader

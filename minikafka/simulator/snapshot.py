@@ -20,6 +20,8 @@ from typing import Any
 
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.admin.answers import ConfigEntry, ConfigSource, TopicDescription
+from minikafka.engine.client.config import TOOL_TIMEOUTS
+from minikafka.engine.client.facade import given_configs
 from minikafka.engine.config import BLANKS, most_similar
 from minikafka.engine.log.config import LogConfig
 from minikafka.simulator.clusters import NodeLayout
@@ -27,14 +29,12 @@ from minikafka.support.numeric import plain
 from minikafka.wire.errors import KafkaError
 from minikafka.wire.topics import check_topic_name
 
-__all__ = ["FAILURE_CONFIGS", "FAST_FAILOVER", "NodeLayout", "Snapshot", "TopicLayout"]
+__all__ = ["FAILURE_CONFIGS", "NodeLayout", "Snapshot", "TopicLayout"]
 
 MAX_NODES, MAX_PARTITIONS, MAX_FILE_BYTES = 50, 2_000, 10 << 20
 
-FAST_FAILOVER = "fast.failover.enable"
-"""Only minikafka has this config. Without it, the copy fails over as Apache Kafka does."""
 BROKER_CONFIGS = (
-    *("broker.session.timeout.ms", "broker.heartbeat.interval.ms", FAST_FAILOVER),
+    *("broker.session.timeout.ms", "broker.heartbeat.interval.ms", "fast.failover.enable"),
     *("replica.lag.time.max.ms", "replica.fetch.wait.max.ms", "replica.fetch.backoff.ms"),
     *("controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"),
     *("min.insync.replicas", "unclean.leader.election.enable", "auto.create.topics.enable"),
@@ -109,10 +109,6 @@ class Snapshot:
     def controllers(self) -> list[int]:
         return [node.id for node in self.nodes if node.is_controller]
 
-    @property
-    def has_kafkas_timing(self) -> bool:
-        return str(self.configs.get(FAST_FAILOVER)).strip().lower() != "true"
-
     def setting(self, topic: str, name: str, default: str) -> str:
         value = self.topics[topic].configs.get(name, self.configs.get(name, default))
         return str(value).strip().lower()
@@ -131,7 +127,7 @@ class Snapshot:
             return replace(source, topics={name: source.topics[name] for name in chosen})
         if isinstance(source, Admin):
             return _take(source, topics)
-        with Admin(source) as admin:
+        with Admin(TOOL_TIMEOUTS | given_configs(source, {})) as admin:
             return _take(admin, topics)
 
     def with_topic(

@@ -21,8 +21,7 @@ class Calls(Facade):
 
     @property
     def _broker_timeout_ms(self) -> int:
-        """How long a broker may work on a request. It should stop when the call fails."""
-        return min(self.config.request_timeout_ms, self.config.default_api_timeout_ms)
+        return self._node.broker_timeout_ms
 
     def _deadline(self, now: int) -> int:
         return now + self.config.default_api_timeout_ms * MS

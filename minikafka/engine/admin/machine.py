@@ -122,6 +122,9 @@ class AdminNode(ClientNode):
     def __init__(self, config: AdminConfig) -> None:
         super().__init__(config)
         self.allow_auto_topic_creation = False
+        self._request_timeout_ms = config.request_timeout_ms
+        self.broker_timeout_ms = min(config.request_timeout_ms, config.default_api_timeout_ms)
+        """How long a broker may work on a request. It should stop when the call fails."""
         self._tasks: list[_Task[Any, Any]] = []
         self._new_until: dict[str, int] = {}  # topics that this client has just created
         self.connections.on_refused = self._on_refused
@@ -177,7 +180,10 @@ class AdminNode(ClientNode):
         if connection is not None:
             task.is_in_flight = True
             body = _for_old_brokers(task.body, connection)
-            self.send(now, connection, body, partial(self._on_task_response, task), task.at_most)
+            work_ms = min(getattr(body, "timeout_ms", 0), self.broker_timeout_ms)
+            longer_ms = max(0, work_ms - self._request_timeout_ms)
+            then = partial(self._on_task_response, task)
+            self.send(now, connection, body, then, task.at_most, longer_ms)
 
     def _connection_for(self, now: int, task: _Task[R, T]) -> Connection | None:
         """The connection for a task, or None if it is not ready or the task has failed."""

@@ -10,6 +10,13 @@ from minikafka.engine.security.config import SecurityConfig
 
 REBOOTSTRAP = "rebootstrap"
 
+TOOL_TIMEOUTS = {
+    "request.timeout.ms": 5_000,
+    "socket.connection.setup.timeout.ms": 3_000,
+    "socket.connection.setup.timeout.max.ms": 5_000,
+}
+"""The defaults of minikafka's own tools, which must not stall on the broker that they diagnose."""
+
 
 class ClientConfig(SecurityConfig, kind="client"):
     """The configs common to all clients."""

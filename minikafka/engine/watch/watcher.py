@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
-from minikafka.engine.client.config import ClientConfig
+from minikafka.engine.client.config import TOOL_TIMEOUTS, ClientConfig
 from minikafka.engine.client.facade import Facade, given_configs, warn
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.watch.moments import History, Moment, moment_of, view_of
@@ -23,13 +23,7 @@ if TYPE_CHECKING:
 
 ROWS = 8
 MAX_ROWS = 512
-CONFIGS = {
-    "client.id": "minikafka-watch",
-    # Short timeouts let it reconnect soon after a broker was cut off.
-    "request.timeout.ms": 5_000,
-    "socket.connection.setup.timeout.ms": 3_000,
-    "socket.connection.setup.timeout.max.ms": 5_000,
-}
+CONFIGS = {"client.id": "minikafka-watch", **TOOL_TIMEOUTS}
 
 
 class Watcher(Facade):

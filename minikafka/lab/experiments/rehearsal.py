@@ -7,9 +7,7 @@ Each partition with a replica on the failed nodes gets these probes, with `acks=
 with the same replicas and configs behave alike, so one of them stands for all.
 
 Not done: two failures at once, and replicas that lag when the failure comes. Unclean elections lose
-records only then, so they are reported from the config. A machine without power is silent, but here
-its connections close, as when a process is killed. Clients and minikafka's controller can therefore
-notice the failure sooner than in reality.
+records only then, so they are reported from the config.
 """
 
 from __future__ import annotations
@@ -139,10 +137,9 @@ class Rehearsal:
         return next(case for case in self.cases if case.name == name)
 
     def __repr__(self) -> str:
-        whose = "Apache Kafka's" if self.snapshot.has_kafkas_timing else "minikafka's"
         lines = [*map(repr, self.cases)]
         lines += ["after a second fault"] * bool(self.risks) + _lines(self.risks)
-        lines += ["", f"The times follow {whose} rules. So do the elections."]
+        lines += ["", "The times are those of Java clients with the default request.timeout.ms."]
         lines += [f"Not copied: {note}." for note in self.snapshot.not_copied]
         weak = ", ".join(self.weak_topics) or "none"
         lines.append(f"Weak topics: {weak}." if self.findings else "No weakness was found.")
@@ -191,12 +188,11 @@ def rehearse(
     - A broker that is down is running in the copy. Apache Kafka reports the rack of such a broker
       only in version 4.0 and later.
     - The copy always uses eligible leader replicas (KIP-966).
-    - The times assume a fast network, and that the failed machine's connections are closed.
-    - The copy may elect a different active controller. An outage lasts about 4 s longer if the
-      failed node is the active controller.
-
-    A copy of an Apache Kafka cluster runs with `fast.failover.enable=false`, so that it fails over
-    as Apache Kafka does (see docs/design.md#apache-kafkas-failover).
+    - The times assume a fast network, and clients with Java's defaults. A machine without power is
+      silent, so a client that is waiting for it turns to the new leader only after
+      `request.timeout.ms` (30 s).
+    - The copy may elect a different active controller. A new leader is elected about 4 s later if
+      the failed node is the active controller.
     """
     snapshot, cases = Snapshot.of(source, topics), []
     played: dict[tuple[int, ...], Case] = {}  # a rack may have only one node
@@ -302,6 +298,7 @@ def _drill(
     patience_ms = 2 * node.static.broker_session_timeout_ms
     patience_ms += 3 * quorum.controller_quorum_fetch_timeout_ms
     patience_ms += 6 * quorum.controller_quorum_election_timeout_ms  # votes can split
+    patience_ms += 2 * reader.config.request_timeout_ms  # it may try another silent node next
     failed = [host for host in hosts if host.node.static.node_id in nodes]
     for host in failed:
         host.crash()
