@@ -79,7 +79,7 @@ The largest differences:
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
   delegation tokens. confluent-kafka's `ShareConsumer` raises UNSUPPORTED_VERSION.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
-- [Failover is faster](../ARCHITECTURE.md#8-failover-rulesfailoverpy) by default.
+- On real disks, a killed replica's log [is trusted](design.md#trusting-a-killed-brokers-log).
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.
 
 Below, *Not done* marks what minikafka lacks or does in a simpler way, and *Differs* marks other

@@ -19,7 +19,6 @@ MAIN_CONFIGS = (
     "default_replication_factor",
     "min_insync_replicas",
     "auto_create_topics_enable",
-    "fast_failover_enable",
     "broker_session_timeout_ms",
     "broker_heartbeat_interval_ms",
     "replica_lag_time_max_ms",
@@ -27,6 +26,7 @@ MAIN_CONFIGS = (
     "controller_quorum_fetch_timeout_ms",
     "log_flush_interval_messages",
     "group_initial_rebalance_delay_ms",
+    "fast_failover_enable",
 )
 """The configs that the help of `Simulator.cluster` lists."""
 

@@ -171,7 +171,7 @@ Offsets(sim, title="One key, one partition")
 from minikafka.viz import Failover
 
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, fast_failover_enable=False)  # use Apache Kafka's timing
+sim.cluster(brokers=3)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 producer = sim.producer(client_id="shop")
 producer.send("orders", b"tea").result()

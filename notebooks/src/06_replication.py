@@ -54,8 +54,7 @@ import minikafka as mk
 
 def open_shop(acks="all", **settings):
     sim = mk.Simulator(seed=6, network=mk.Link(latency_us=10_000))  # a message takes 10 ms
-    # fast_failover_enable=False: wait for a dead broker as long as Apache Kafka does
-    brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **settings)
+    brokers = sim.cluster(brokers=3, controllers=1, **settings)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[2, 1, 3]])])
     shop = sim.producer(client_id="shop", acks=acks, linger_ms=0)
     shop.send("orders", b"tea").result()
@@ -338,7 +337,7 @@ check("06.2", settings)
 # %%
 def hasty_shop():
     sim = mk.Simulator(seed=6)
-    brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+    brokers = sim.cluster(brokers=3, controllers=1)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
     shop = sim.producer(client_id="shop", acks=1)
     shop.send("orders", b"tea").result()
@@ -414,8 +413,7 @@ with real_brokers(3) as address:
 # | `acks` | all | all | all | **1** |
 #
 # Clients also differ in how soon they give up on a leader that is cut off. Java's producer waits
-# for 30 s (`request.timeout.ms`), and so does ours in this chapter's simulations. On real sockets,
-# or without `fast_failover_enable=False`, ours looks for a new leader when an answer is 4 s late.
+# for 30 s (`request.timeout.ms`), and so does ours.
 #
 # ## Summary
 #

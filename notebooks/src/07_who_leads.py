@@ -56,7 +56,7 @@ import minikafka as mk
 
 def quorum(brokers=3, seed=3, **settings):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
-    nodes = sim.cluster(brokers, fast_failover_enable=False, **settings)
+    nodes = sim.cluster(brokers, **settings)
     leader = sim.active_controller()
     nodes.remove(leader)
     sim.run(2_000)
@@ -293,7 +293,7 @@ show_rule("grants_vote", folded=True)
 # %%
 def election(seed):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
-    sim.cluster(brokers=3, fast_failover_enable=False)
+    sim.cluster(brokers=3)
     sim.run(2_000)
     sim.active_controller().kill()
     sim.run(8_000)
@@ -329,7 +329,7 @@ check("07.2", voting)
 # %%
 def small_shop():
     sim = mk.Simulator(seed=7)
-    brokers = sim.cluster(brokers=3, fast_failover_enable=False)
+    brokers = sim.cluster(brokers=3)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
     shop = sim.producer(client_id="shop")
     shop.send("orders", b"tea").result()

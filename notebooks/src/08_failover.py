@@ -44,7 +44,7 @@ import minikafka as mk
 
 def open_shop(acks="all", idempotence=True, **settings):
     sim = mk.Simulator(seed=8, network=mk.Link(latency_us=10_000))
-    brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **settings)
+    brokers = sim.cluster(brokers=3, controllers=1, **settings)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
     idempotence = idempotence and acks == "all"  # it works only with acks=all
     shop = sim.producer(client_id="shop", acks=acks, enable_idempotence=idempotence, linger_ms=0)
@@ -209,8 +209,8 @@ LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 #
 # Why does a killed follower not count? Kafka cannot tell a killed broker from one that has lost
 # power, and with it some records. So after any stop that was not clean, a broker is no longer
-# eligible. (minikafka trusts it if its machine has stayed up, unless you set
-# `fast_failover_enable=False`, as we do.)
+# eligible. (The simulator does the same. A minikafka broker on a real disk trusts its log if its
+# machine has stayed up.)
 # </details>
 #
 # ## What if a whole region fails?
@@ -224,7 +224,7 @@ LiveChart(last_one, unclean_leader_election_enable=Checkbox(False))
 
 # %%
 sim = mk.Simulator(seed=8)
-brokers = sim.cluster(brokers=4, racks=["a", "a", "b", "b"], fast_failover_enable=False)
+brokers = sim.cluster(brokers=4, racks=["a", "a", "b", "b"])
 sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3, 4]])])
 sim.producer(client_id="shop").send("orders", b"tea").result()
 for broker in brokers[:2]:  # region a
@@ -340,7 +340,7 @@ check("08.1", leaders)
 # %%
 def risky_shop():
     sim = mk.Simulator(seed=8)
-    brokers = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+    brokers = sim.cluster(brokers=3, controllers=1)
     configs = {"unclean.leader.election.enable": True}
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]], configs=configs)])
     shop = sim.producer(client_id="shop", acks="all", request_timeout_ms=60_000)
@@ -410,7 +410,7 @@ def sell_cake(acks):
     from confluent_kafka import Producer
 
     sim = mk.Simulator()
-    leader, *_ = sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **QUICK)
+    leader, *_ = sim.cluster(brokers=3, controllers=1, **QUICK)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
     sim.cut("broker-1", "broker-2")
     sim.cut("broker-1", "broker-3")
@@ -442,8 +442,7 @@ if has_package("confluent-kafka"):
 # `acks=1` by default. They and confluent-kafka also leave idempotence off.
 #
 # `log_level` hides lines such as `Connection refused`, which only mean that the client is trying
-# again. And `fast_failover_enable=False` gives us Apache Kafka's timing, because minikafka would
-# notice the kill at once.
+# again.
 #
 # ### A rolling restart
 #

@@ -24,7 +24,7 @@ from minikafka.viz import Cluster
 def after(*steps):
     """Take these steps in a new cluster. Returns the run, and when its last step began."""
     sim = mk.Simulator(seed=22)
-    sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+    sim.cluster(brokers=3, controllers=1)
     admin, shop = sim.admin(), sim.producer(client_id="shop")
     admin.create_topics([mk.NewTopic("orders", replicas=[[1, 2], [2, 3], [3, 1], [1, 2]])])
     billing = sim.consumer(client_id="billing", group_id="billing", auto_offset_reset="earliest")

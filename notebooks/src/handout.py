@@ -46,7 +46,7 @@ Offsets(sim, title="Two partitions, and one reader for each")
 # %% jupyter={"source_hidden": true}
 # The leader is cut off, gets the cake, and is killed
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.cluster(brokers=3, controllers=1)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 shop = sim.producer(client_id="shop", acks=1)
 shop.send("orders", b"tea").result()
@@ -90,7 +90,7 @@ Failover(sim, title="With acks=1, an acknowledged order can be lost")
 #
 # ```sh
 # pip install "./FILE.whl[lab]"
-# minikafka cluster --data my-cluster --set fast.failover.enable=false
+# minikafka cluster --data my-cluster
 # ```
 #
 # In a second terminal, create the topic. Then save the program below as `orders.py`, and run it.

@@ -194,7 +194,7 @@ from minikafka.viz import Cluster
 seed = random.randrange(10**9)  # new ids tell a running client that this is another cluster
 sim = mk.Simulator(seed, network="one region")
 topics = {"num_partitions": 3, "default_replication_factor": 3, "min_insync_replicas": 2}
-brokers = sim.cluster(brokers=3, fast_failover_enable=False, **topics)  # as Apache Kafka
+brokers = sim.cluster(brokers=3, **topics)
 sim.admin().create_topics([mk.NewTopic("orders", partitions=3, replication_factor=3)])
 kafka = listen(sim, port=19094)
 with_buttons(Cluster(sim, title="Your cluster"))

@@ -530,7 +530,7 @@ def bill(sim):
 # %% jupyter={"source_hidden": true}
 # One order is written to a topic with three copies
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.cluster(brokers=3, controllers=1)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 sim.producer(client_id="shop").send("orders", b"tea").result()
 Replication(sim, title="Three copies")
@@ -558,7 +558,7 @@ Replication(sim, title="Three copies")
 
 # %%
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.cluster(brokers=3, controllers=1)
 topic = mk.NewTopic("orders", replication_factor=1)
 sim.admin().create_topics([topic])
 shop = sim.producer(client_id="shop")
@@ -596,7 +596,7 @@ check("workshop.kill", (sim, billed))
 # %% [markdown]
 # <details class="notes"><summary>Notes: 9 minutes</summary>
 #
-# `fast_failover_enable=False` gives the simulator Apache Kafka's timing. Give them 8 minutes.
+# Give them 8 minutes.
 #
 # At first, the program prints "billing got: []", and the check says "The only copy was on the dead
 # broker". One copy is Kafka's default, even in a cluster of three brokers. The picture leaves out
@@ -619,7 +619,7 @@ check("workshop.kill", (sim, billed))
 # %% jupyter={"source_hidden": true}
 # The leader is cut off, gets the cake, and is killed
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.cluster(brokers=3, controllers=1)
 sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
 shop = sim.producer(client_id="shop", acks=1)
 shop.send("orders", b"tea").result()
@@ -665,7 +665,7 @@ ask("workshop.billed", Failover(sim))
 
 # %%
 sim = mk.Simulator(seed=7)
-sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+sim.cluster(brokers=3, controllers=1)
 configs = {"min.insync.replicas": 1}  # TODO
 topic = mk.NewTopic("orders", replication_factor=3, configs=configs)
 sim.admin().create_topics([topic])

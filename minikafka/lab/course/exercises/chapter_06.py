@@ -74,7 +74,7 @@ def settings(answer: Mapping[str, Any]) -> Verdict:
 def _try_order(acks: str, copies: int, least: int, dead: int) -> tuple[bool, Simulator]:
     """Whether an order is acknowledged while `dead` other brokers are down, and the run."""
     sim = Simulator(seed=26)
-    hosts = sim.cluster(brokers=BROKERS, controllers=1, fast_failover_enable=False)
+    hosts = sim.cluster(brokers=BROKERS, controllers=1)
     configs = {"min.insync.replicas": str(least)}
     admin = sim.admin()
     admin.create_topics([NewTopic("orders", 1, copies, configs=configs)])

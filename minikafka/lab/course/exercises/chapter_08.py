@@ -37,7 +37,7 @@ def who_leads(answer: Any) -> Verdict:
 def _draw_events(count: int) -> object:
     """The run of 08.1, up to the event that the learner has got wrong."""
     sim = Simulator(seed=8)
-    _, two, three, _ = sim.cluster(3, 1, fast_failover_enable=False, replica_lag_time_max_ms=2_000)
+    _, two, three, _ = sim.cluster(3, 1, replica_lag_time_max_ms=2_000)
     sim.admin().create_topics([NewTopic("orders", replicas=[[2, 1, 3]])])
     for other in two, three:
         sim.cut("broker-1", other.name)
