@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
     from minikafka.engine.config import ConfigError
     from minikafka.engine.consumer.consumer import Consumer, Wakeup
-    from minikafka.engine.consumer.member import CommitFailed
+    from minikafka.engine.consumer.member import CommitFailed, RebalanceInProgress
     from minikafka.engine.consumer.membership import SubscriptionPattern
     from minikafka.engine.disk.files import RealFiles
     from minikafka.engine.launch.running import run, run_async
@@ -62,6 +62,7 @@ _MODULES = {
     "Capture": "engine.runtime.capture",
     "Channel": "node",
     "CommitFailed": "engine.consumer.member",
+    "RebalanceInProgress": "engine.consumer.member",
     "ConfigError": "engine.config",
     "Consumer": "engine.consumer.consumer",
     "ErrorCode": "wire.errors",
@@ -109,6 +110,7 @@ __all__ = [
     "OffsetAndMetadata",
     "Producer",
     "RealFiles",
+    "RebalanceInProgress",
     "RuleError",
     "Simulator",
     "Sockets",

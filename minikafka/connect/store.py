@@ -87,11 +87,9 @@ class Store:
         self._own_admin = app.admin() if self.admin_login else self.admin  # for these topics
         self._denial: KafkaError | None = None  # why `follow` has ended
         self.producer = app.producer(linger_ms=0, max_block_ms=TIMEOUT_MS)
-        self._consumer = app.consumer(
-            auto_offset_reset="earliest",
-            allow_auto_create_topics=False,
-            default_api_timeout_ms=TIMEOUT_MS,
-        )
+        reading = {"allow_auto_create_topics": False, "default_api_timeout_ms": TIMEOUT_MS}
+        self._consumer = app.consumer(auto_offset_reset="earliest", **reading)
+        self._ends = app.consumer(**reading)  # the other one's lookups would wait behind its fetch
 
     async def open(self) -> None:
         """Create the missing topics, and prepare to read them."""
@@ -168,9 +166,8 @@ class Store:
 
     async def catch_up(self) -> None:
         """Wait until this copy has everything that was acknowledged before the call."""
-        for partition, end in (
-            await self._consumer.end_offsets(self._consumer.assignment())
-        ).items():
+        ends = await self._ends.end_offsets(self._consumer.assignment())
+        for partition, end in ends.items():
             position, deadline = 0, 0.0
             while end and (reached := await self._consumer.position(partition)) < end:
                 if self._denial is not None:

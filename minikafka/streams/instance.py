@@ -25,6 +25,7 @@ from typing import Any
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.facade import warn
+from minikafka.engine.consumer.consumer import CLOSE_TIMEOUT_MS
 from minikafka.engine.producer.future import DeliveryFuture
 from minikafka.engine.program import App, AsyncProducer
 from minikafka.streams.config import StreamsConfig
@@ -196,7 +197,7 @@ class Instance:
             while True:
                 try:
                     if self._is_closing:
-                        await self._commit()
+                        await self._commit_last()
                         return self.statistics()
                     await self._step()
                 except KafkaError as error:
@@ -212,12 +213,18 @@ class Instance:
         except BaseException:  # Ctrl-C has cancelled the program
             if self._is_polling:
                 with suppress(KafkaError):
-                    await self._commit()
+                    await self._commit_last()
             raise
         finally:
             self._has_sent = False
             while self._tasks:
                 self._tasks.popitem()[1].close()
+
+    async def _commit_last(self) -> None:
+        """A rebalance refuses commits, so go on until it ends, or the next owner repeats work."""
+        deadline_ms = self._app.now_ms + CLOSE_TIMEOUT_MS
+        while not await self._commit() and self._app.now_ms < deadline_ms:
+            await self._step()
 
     async def _step(self) -> None:
         consumer, now_ms = self._consumer, self._app.now_ms
@@ -387,20 +394,21 @@ class Instance:
                     offsets[tp] = OffsetAndMetadata(offset, times)
         return offsets
 
-    async def _commit(self) -> None:
+    async def _commit(self) -> bool:
+        """Returns False if the group has refused the offsets. A later commit then includes them."""
         self._commit_at_ms = self._app.now_ms + self._config.commit_interval_ms
         offsets = self._offsets()
         stores = [(task, store) for task in self._running() for store in task.stores.values()]
         has_changes = any(store.has_changes for _, store in stores)
         if not (self._has_sent or has_changes or offsets.items() - self._committed.items()):
-            return
+            return True
         await self._topics.require_same(self._app)  # or a new topic would get the old offsets
         producer = self._begin()
         if not self._config.is_exactly_once:
             await producer.flush()
             # An instance that was expelled must not overwrite the changelog of its successor.
             if has_changes and not await self._commit_offsets(self._committed):
-                return
+                return False
         for task, store in stores:
             topic = self._config.changelog(store.spec.name)
             if last := await self._send(
@@ -413,7 +421,7 @@ class Instance:
         else:
             await producer.flush()
             if not await self._commit_offsets(offsets):
-                return
+                return False
         self._has_sent = False
         self._committed |= offsets
         for _, store in stores:
@@ -423,6 +431,7 @@ class Instance:
                 checkpoint = checkpoint._replace(offset=offset, saved_ms=self._app.now_ms)
             store.on_commit(checkpoint)
         self._changelog_ends.clear()
+        return True
 
     async def _commit_offsets(self, offsets: dict[Any, OffsetAndMetadata]) -> bool:
         """Without a transaction, a commit that a rebalance has prevented can be repeated later."""

@@ -12,13 +12,26 @@
 
 **Eager and cooperative.** An eager member gives up all its partitions before it rejoins, so
 consumption stops during a rebalance. With `cooperative-sticky` alone, a member keeps reading. The
-new assignment tells it which partitions to give up. It does so and rejoins, and they are then
-assigned to other members (KIP-429; assignors.py).
+new assignment tells it which partitions to give up. It does so without a commit (commits.py) and
+rejoins, and they are then assigned to other members (KIP-429; assignors.py).
 
-Differs: a classic member sends JoinGroup and SyncGroup between two polls too. Java's consumer sends
-JoinGroup, and handles its response, only in poll, so busy members make its rebalances longer. When
-a busy group grew, records waited for 19 s there and 14 s here, or for 35 s and 16 s with
-cooperative-sticky. A cooperative group's rolling restart made them wait for 11.9 s and 7.9 s.
+**A busy member slows the whole group.** As in Java, only poll sends JoinGroup, and only poll
+handles its response. A cooperative member's poll returns records instead of waiting, so each of
+these steps costs the group one batch of that member's work:
+
+      poll 1   the automatic commit, if it is enabled
+      poll 2   JoinGroup
+      poll 3   its response; SyncGroup follows in the background
+      poll 4   on_revoke and on_assign; this is also poll 1 of the second round
+
+A joining member sends no heartbeats. If the next poll comes later than session.timeout.ms after the
+JoinGroup response, the group has removed the member.
+
+Differs: JoinGroup and SyncGroup have their own connection. In the Java consumer, `committed` and
+the LeaveGroup of `close` wait behind them.
+
+Differs: `group_metadata` returns the new generation one poll before the Java consumer does, so a
+cooperative group refuses the offsets of fewer transactions.
 
 Sources: `AbstractCoordinator`, `ConsumerCoordinator`, KIP-345, KIP-394, KIP-429.
 """
@@ -42,7 +55,7 @@ from minikafka.engine.consumer.assignors import (
 from minikafka.engine.consumer.commits import NOT_A_MEMBER
 from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.engine.consumer.leader import Leader
-from minikafka.engine.consumer.member import CommitFailed, State
+from minikafka.engine.consumer.member import COORDINATOR_LANE, CommitFailed, State
 from minikafka.engine.consumer.membership import MEMBERS, ListenerCall, Membership, Transitions
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -99,6 +112,7 @@ class ClassicMembership(Membership):
         self._assignor = self.assignors[0]  # chosen by the group
         self._last: tuple[int, list[TopicPartition]] = (NO_GENERATION, [])  # its last assignment
         self._request_in_flight: object | None = None  # the in-flight JoinGroup or SyncGroup
+        self._joined: JoinGroupResponse | None = None  # a success, for the next poll to handle
         self._check_at = NEVER  # when to check why a JoinGroup has no response yet
         self._is_explained = False
         self._retry_at = 0
@@ -121,22 +135,29 @@ class ClassicMembership(Membership):
         if self.state is State.STABLE and self.rejoin_reason and self._added is None:
             self._on("rebalance")
             self.commits.prepare_rebalance(now)
-        keeps_all = self.state is State.REVOKING and not self.is_revoking()
+        keeps_all = self.state is State.REVOKING and not self.revoking()
         if keeps_all and not self.commits.delays_rebalance(revoked=()):
             self._on("revoked")
 
-    def _partitions_to_revoke(self) -> list[TopicPartition]:
+    def _listener_call(self) -> ListenerCall | None:
+        """A cooperative member first gives up the partitions that its new assignment lacks."""
+        if self._added is not None and (released := self.node.partitions.keys() - self._last[1]):
+            return ListenerCall("on_revoke", sorted(released))
+        return super()._listener_call()
+
+    def _partitions_to_revoke(self) -> set[TopicPartition]:
         """The partitions that this member has to give up before it rejoins."""
-        kept = set(self._last[1]) if self.is_cooperative else set()
-        return sorted(
-            tp for tp in self.node.partitions if tp not in kept or tp.topic not in self.topics
-        )
+        kept_topics = self.topics if self.is_cooperative else ()
+        return {tp for tp in self.node.partitions if tp.topic not in kept_topics}
 
     def _send_requests(self, now: int) -> None:
-        if self._request_in_flight is None and self.is_joining():
+        if self._joined is not None and self.node.is_polling():
+            self._become_syncing(now, self._joined)
+        may_join = self.state is State.JOINING and self.node.is_polling()
+        if self._request_in_flight is None and (may_join or self.state is State.SYNCING):
             if self._retry_at > now:
                 self.node.wake_at(self._retry_at)
-            elif (connection := self.coordinator.ready(now, REBALANCE_LANE)) is not None:
+            elif (connection := self._rebalance_connection(now)) is not None:
                 if self.state is State.JOINING:
                     self._join(now, connection)
                 else:
@@ -146,9 +167,15 @@ class ClassicMembership(Membership):
         if self.state in MEMBERS:
             self._maybe_send_heartbeat(now)
 
+    def _rebalance_connection(self, now: int) -> Connection | None:
+        """Also opens the other lane, so that a program that exits can leave without waiting."""
+        self.coordinator.ready(now, COORDINATOR_LANE)
+        return self.coordinator.ready(now, REBALANCE_LANE)
+
     def _on(self, event: str) -> None:
         if (self.state, event) in TRANSITIONS:
             self._request_in_flight = None  # its response will be ignored
+            self._joined = None
         super()._on(event)
 
     # --- joining: JoinGroup and SyncGroup --------------------------------------------------
@@ -206,16 +233,19 @@ class ClassicMembership(Membership):
             why = f"the group uses the assignor {response.protocol_name!r}"
             self._join_failed(now, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, why)
         else:
-            self._attempts = 0
-            self._heartbeat_at = now + self.config.heartbeat_interval_ms * MS
-            self.member_id, self.generation = response.member_id, response.generation_id
-            self._assignor = self._known[response.protocol_name]
-            self._leader = None
-            if response.leader == response.member_id:
-                metadata = self.node.metadata
-                self._leader = Leader(metadata, self.needs_all_topics(), self._assignor, response)
-            self.node.want_topics()
-            self._on("joined")
+            self._joined = response
+
+    def _become_syncing(self, now: int, response: JoinGroupResponse) -> None:
+        self._attempts = 0
+        self._heartbeat_at = now + self.config.heartbeat_interval_ms * MS
+        self.member_id, self.generation = response.member_id, response.generation_id
+        self._assignor = self._known[response.protocol_name or ""]
+        self._leader = None
+        if response.leader == response.member_id:
+            metadata = self.node.metadata
+            self._leader = Leader(metadata, self.needs_all_topics(), self._assignor, response)
+        self.node.want_topics()
+        self._on("joined")
 
     def _check_wait(self, now: int) -> None:
         """The coordinator is either waiting for the other members or has stopped. Only fresh
@@ -225,7 +255,7 @@ class ClassicMembership(Membership):
             return
         self._check_at = now + LONG_JOIN_MS * MS
         self.node.metadata.request_update()
-        if self.in_poll and not self._is_explained:
+        if self.node.in_poll and not self._is_explained:
             self._is_explained = True
             self.node.trouble.report(
                 f"still waiting to join group {self.group_id}: its other members have to call poll "
@@ -340,7 +370,7 @@ class ClassicMembership(Membership):
         if self._heartbeat_at > now:
             self.node.wake_at(self._heartbeat_at)
             return
-        connection = self.coordinator.ready(now)
+        connection = self.coordinator.ready(now, COORDINATOR_LANE)
         if connection is None:
             return
         interval_us = self.config.heartbeat_interval_ms * MS

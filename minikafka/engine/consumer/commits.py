@@ -19,10 +19,10 @@ interval begins again with each assignment.
 A commit identifies topics by id if the consumer knows the ids and the broker supports it. This way,
 a position in a deleted topic is not stored for a new topic of the same name.
 
-Differs: a cooperative member can commit while it waits for the others to join again. Java's
-consumer raises RebalanceInProgressException, and its automatic commits fail. It then gives up
-partitions without a commit, so their next owner repeats what it has read meanwhile. In a rebalance
-with a slow member, that was 57 records, or 18 refused commits, against none here.
+A classic member cannot commit between its JoinGroup and its new assignment. An eager member has no
+partitions then, but a cooperative one keeps reading: `commit` raises `RebalanceInProgress`, and
+automatic commits pause. If it then has to give up a partition, the next owner reads those records
+again, unless `on_revoke` commits them.
 
 Sources: `ConsumerCoordinator`, `CommitRequestManager`, KIP-447, KIP-709.
 """
@@ -36,7 +36,7 @@ from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
 from minikafka.engine.consumer.assignors import NO_GENERATION
 from minikafka.engine.consumer.fetcher import FetcherNode
-from minikafka.engine.consumer.member import GroupMember
+from minikafka.engine.consumer.member import COORDINATOR_LANE, GroupMember
 from minikafka.engine.peers import Answered
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
@@ -151,7 +151,7 @@ class _Tasks(Generic[M, Result]):
             self.node.wake_at(self._retry_at)
             return
         coordinator = self.member.coordinator
-        connection = coordinator.ready(now)
+        connection = coordinator.ready(now, COORDINATOR_LANE)
         if connection is None:
             if (error := coordinator.take_error()) is not None:
                 failed, self._waiting = self._waiting, []
@@ -356,16 +356,24 @@ class Commits(_Tasks[OffsetCommitResponse, OffsetCommitResponsePartition]):
         """A partition that this member keeps can also be committed in the next generation."""
         if code is ErrorCode.STALE_MEMBER_EPOCH:  # the next heartbeat returns the new epoch
             return tp in self.node.partitions
+        if self._is_refused(code):
+            return False  # only poll ends the rebalance, so retries could wait forever
         if code in NOT_A_MEMBER:
             return self._has_rejoined() and tp in self.node.partitions
         return super().is_temporary(tp, code)
 
+    def _is_refused(self, code: ErrorCode) -> bool:
+        """Whether the commit has failed because this member is between two generations."""
+        is_about_generation = code in (ErrorCode.REBALANCE_IN_PROGRESS, *NOT_A_MEMBER)
+        return is_about_generation and self.member.is_joining()
+
     def _has_rejoined(self) -> bool:
-        """Whether the group may have a new generation since the request was sent."""
-        member = self.member
-        return member.is_joining() or self._sender != (member.member_id, member.generation)
+        """Whether this member has a new generation since the request was sent."""
+        return self._sender != (self.member.member_id, self.member.generation)
 
     def failure(self, now: int, tp: TopicPartition, code: ErrorCode) -> KafkaError:
+        if self._is_refused(code):
+            return self.member.rebalance_error()
         if code in NOT_A_MEMBER and not self._has_rejoined():
             return self._on_removed(code)
         is_denied = code is ErrorCode.GROUP_AUTHORIZATION_FAILED

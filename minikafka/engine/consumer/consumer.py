@@ -51,7 +51,6 @@ from minikafka.engine.client.waiting import finish, waits
 from minikafka.engine.config_help import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.lookups import Lookups, Partitions
-from minikafka.engine.consumer.member import State
 from minikafka.engine.consumer.membership import ListenerCall, Membership, SubscriptionPattern
 from minikafka.engine.consumer.node import ConsumerNode
 from minikafka.engine.consumer.partition import NO_EPOCH
@@ -181,8 +180,8 @@ class Consumer(Lookups):
         - `on_assign`: called when partitions are assigned to this consumer. Call `seek` here to
           choose where to start reading.
         - `on_revoke`: called before this consumer gives up partitions. Commit finished work here.
-        - `on_lost`: called when this consumer has been removed from the group. Other members may
-          already own its partitions, so a commit would fail. Defaults to `on_revoke`.
+        - `on_lost`: called instead of `on_revoke` when a commit would fail, because the group has
+          removed this consumer, or because it closes during a rebalance. Defaults to `on_revoke`.
 
         Each callback receives a list of partitions. Callbacks run inside `poll`, and `on_revoke` or
         `on_lost` also runs when `close` or `unsubscribe` leaves the group.
@@ -294,7 +293,7 @@ class Consumer(Lookups):
         return left_ms
 
     async def _give_up_partitions(self, group: Membership) -> None:
-        name = "on_lost" if group.state is State.LOST else "on_revoke"
+        name = "on_lost" if group.loses_partitions() else "on_revoke"
         listener, partitions = self._listeners.get(name), self.assignment()
         try:
             if listener is not None and partitions and not self._listener:
@@ -314,8 +313,9 @@ class Consumer(Lookups):
         `commit({("my-topic", 0): 42})`. To store a metadata string with the offset, pass an
         `OffsetAndMetadata` instead of the number.
 
-        Raises `CommitFailed` if the consumer is no longer a member of the group, and `KafkaError`
-        for other failures.
+        A poll loop has to expect two errors, and can go on after both. `RebalanceInProgress` means
+        that the consumer is rejoining its group, as a cooperative member does while it reads.
+        `CommitFailed` means that it is no longer a member. Other failures raise `KafkaError`.
         """
         done: Pending[None] = Pending()
         self._commit(
@@ -571,8 +571,8 @@ class Consumer(Lookups):
                         records = node.take(self.config.max_poll_records)
                         self._return_unread(records)
                     will_wait = call is None and not records and not is_over
-                    if group is not None:
-                        group.in_poll = will_wait
+                    node.in_poll = will_wait
+                    node.is_poll_turn = True
                 if group is not None and call is not None:
                     await self._call_listener(group, call)
                 elif will_wait:
@@ -588,8 +588,7 @@ class Consumer(Lookups):
                 group.was_interrupted = hasattr(sys, "ps1")  # a notebook keeps running
             raise
         finally:
-            if group is not None:
-                group.in_poll = False
+            node.in_poll = False
 
     def _has_news(self) -> bool:
         return self._is_woken or bool(self._callbacks) or self._node.has_news()

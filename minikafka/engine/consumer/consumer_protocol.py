@@ -8,24 +8,23 @@
 
       any state ──the group has removed this member──► LOST ──on_lost called──► UNJOINED
 
-The member sends only heartbeats. A response can carry a new assignment, which the next poll
-applies. The member then reports its partitions immediately, because another member may be waiting
-for the revoked ones. A heartbeat includes only the fields that have changed. After an error it
-includes all of them.
+The member sends only heartbeats. A heartbeat includes only the fields that have changed. After an
+error it includes all of them.
+
+**An assignment takes several polls.** Java's consumer passes each step between two threads, and a
+poll that has records returns them instead of waiting for the next step. Ours takes the same steps,
+so a busy member needs three polls to release a partition, and an idle one needs one:
+
+      poll 1   stop reading the partition; the automatic commit, if it is enabled
+      poll 2   on_revoke
+      poll 3   on_assign; a heartbeat then reports the partition as released
+
+**A slow program** leaves up to 5 s after max.poll.interval.ms. As in Java, the member has no timer
+for it, and checks it only when it has other work, such as a heartbeat.
 
 The member matches an ordinary pattern itself, and sends the names. It sends a `SubscriptionPattern`
 to the coordinator, and learns the matching topics from its assignment. An assignment has only topic
 ids, so the member lists the cluster's topics when it sees a new id.
-
-Differs: a busy member of a KIP-848 group releases a partition one poll earlier than Java's
-consumer. When a busy group grew, records waited for 23 s there, and for 13 s here.
-
-Differs: a KIP-848 member leaves as soon as it exceeds max.poll.interval.ms. Java's background
-thread checks that timer up to 5 s late. In one experiment, records waited for 15.1 s there, and for
-7.5 s here.
-
-Differs: a new topic that matches a `SubscriptionPattern` is read sooner, after 2.6 s against 9.4 s
-in one experiment. Apache Kafka resolves the pattern in the background, which costs a heartbeat.
 
 Sources: `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`, KIP-848, KIP-1082.
 """
@@ -40,8 +39,13 @@ from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
 from minikafka.engine.consumer.commits import NOT_A_MEMBER
 from minikafka.engine.consumer.fetcher import FetcherNode
-from minikafka.engine.consumer.member import CommitFailed, State
-from minikafka.engine.consumer.membership import Membership, SubscriptionPattern, Transitions
+from minikafka.engine.consumer.member import COORDINATOR_LANE, CommitFailed, State
+from minikafka.engine.consumer.membership import (
+    ListenerCall,
+    Membership,
+    SubscriptionPattern,
+    Transitions,
+)
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.consumer_group_heartbeat import (
@@ -56,6 +60,9 @@ if TYPE_CHECKING:
 
 JOIN, LEAVE, STATIC_LEAVE = 0, -1, -2
 """Special member epochs. After STATIC_LEAVE, the group reserves the partitions for one session."""
+
+LONGEST_SLEEP_MS = 5_000
+"""Java's network thread wakes at least this often."""
 
 ACTIVE = (State.JOINING, State.STABLE, State.REVOKING)
 """The states in which the member sends heartbeats."""
@@ -84,7 +91,8 @@ class ConsumerMembership(Membership):
         self._own_id = ""  # the member id for all joins; `member_id` is empty outside the group
         self._assignment: set[Partition] | None = None  # the latest from the coordinator
         self._owned: dict[Partition, TopicPartition] = {}  # as seen by the program
-        self._revoking: list[TopicPartition] = []
+        self._revoking: set[TopicPartition] = set()
+        self._unreported: set[Partition] = set()  # revoked, but still listed in heartbeats
         self._must_compare = False  # whether `_owned` may differ from the assignment
         self._is_new_assignment = False  # on_assign is due, even without new partitions
         self._sent: dict[str, Any] = {}  # the fields that the coordinator already has
@@ -101,10 +109,11 @@ class ConsumerMembership(Membership):
         if self.state is not State.STABLE or not self._must_compare or self._added is not None:
             return
         wanted = self._wanted()
-        self._revoking = sorted(tp for each, tp in self._owned.items() if each not in wanted)
+        self._revoking = {tp for each, tp in self._owned.items() if each not in wanted}
         if self._revoking:
             self._on("rebalance")
             self.commits.prepare_rebalance(now)
+            self._returns_records_first = True
             return
         added = sorted(tp for each, tp in wanted.items() if each not in self._owned)
         is_complete = len(wanted) == len(self._assignment or ())
@@ -112,7 +121,20 @@ class ConsumerMembership(Membership):
             self.node.metadata.request_update()  # to learn a new topic's name
         if added or (self._is_new_assignment and is_complete):
             self._owned, self._added, self._is_new_assignment = wanted, added, False
+            self._returns_records_first = bool(self._unreported) or self.config.enable_auto_commit
+        elif self._unreported:
+            self._acknowledge()
         self._must_compare = False
+
+    def listener_done(self, call: ListenerCall) -> None:
+        super().listener_done(call)
+        if call.listener == "on_assign":
+            self._acknowledge()
+
+    def _acknowledge(self) -> None:
+        """Send a heartbeat at once, because another member may be waiting for a partition."""
+        self._unreported = set()
+        self._heartbeat_at = 0
 
     def _wanted(self) -> dict[Partition, TopicPartition]:
         """The assigned partitions whose topics are known and still subscribed to."""
@@ -132,16 +154,17 @@ class ConsumerMembership(Membership):
     def topic_ids(self) -> dict[str, bytes]:
         return {tp.topic: topic_id for (topic_id, _), tp in self._owned.items()}
 
-    def _partitions_to_revoke(self) -> list[TopicPartition]:
+    def _partitions_to_revoke(self) -> set[TopicPartition]:
         return self._revoking
 
     def _is_rebalancing(self) -> bool:
-        return self._owned.keys() != (self._assignment or set())
+        return self._owned.keys() | self._unreported != (self._assignment or set())
 
     def _give_up(self, event: str, partitions: Iterable[TopicPartition]) -> None:
         super()._give_up(event, partitions)
-        self._owned = {each: tp for each, tp in self._owned.items() if tp in self.node.partitions}
-        self._heartbeat_at = 0
+        owned = {each: tp for each, tp in self._owned.items() if tp in self.node.partitions}
+        self._unreported |= self._owned.keys() - owned.keys()
+        self._owned = owned
 
     def _on_topics_changed(self, reason: str) -> None:
         self._must_compare = True
@@ -184,7 +207,7 @@ class ConsumerMembership(Membership):
             return
         if self.state is State.JOINING and self.needs_all_topics() and not self._knows_matches:
             return  # the next Metadata response lists the topics
-        connection = self.coordinator.ready(now)
+        connection = self.coordinator.ready(now, COORDINATOR_LANE)
         if connection is None:
             return
         self._own_id = self._own_id or uuid_text(self.node.random.randbytes(16))
@@ -207,7 +230,7 @@ class ConsumerMembership(Membership):
         could give one to another member while this member starts to read it.
         """
         topics: dict[bytes, list[int]] = {}
-        for topic_id, index in sorted({*self._owned, *(self._assignment or ())}):
+        for topic_id, index in sorted({*self._owned, *self._unreported, *(self._assignment or ())}):
             topics.setdefault(topic_id, []).append(index)
         return {
             "rack_id": self.config.client_rack or None,
@@ -275,6 +298,10 @@ class ConsumerMembership(Membership):
         super()._forget_member()
         self._assignment = self._request_in_flight = None
         self._owned, self._sent = {}, {}
+        self._unreported = set()
+
+    def _next_poll_check(self, now: int, late_at: int) -> int:
+        return now + LONGEST_SLEEP_MS * MS
 
     def _session_config(self) -> str:
         return "the group's consumer.session.timeout.ms"

@@ -4,11 +4,14 @@
                     ▲      (auto.offset.reset)            │
                     └───────── OFFSET_OUT_OF_RANGE ◄──────┘
 
-**When to fetch.** A partition is fetched when it has a position and no fetched records are left.
-That is all the flow control a consumer needs: if the program rarely calls poll, one response
-per partition is buffered, and nothing more is fetched. Each broker has at most one fetch in flight,
-covering all its partitions. The fetch has its own connection, since the broker may delay the
-response for fetch.max.wait.ms, and requests behind it would have to wait too (client/node.py).
+**When to fetch.** Only poll sends fetches: while it waits, and once more before it returns, so that
+the next records arrive while the program works. A partition is fetched when it has a position and
+no fetched records are left. That is all the flow control a consumer needs: if the program rarely
+calls poll, one response per partition is buffered, and nothing more is fetched.
+
+Each broker has at most one fetch in flight, covering all its partitions. The broker may delay the
+response for fetch.max.wait.ms, and it answers a connection's requests in order. Offset lookups and
+Metadata requests therefore wait behind a fetch. Only the group has its own connections (member.py).
 
 **Busy and quiet partitions.** While a busy partition's records are buffered, a fetch for the quiet
 partitions could block for fetch.max.wait.ms and delay the busy partition's next fetch. A broker
@@ -16,7 +19,8 @@ with unread records therefore gets a fetch only if another of its partitions is 
 data, in which case it responds immediately.
 
 **After a seek.** A response is dropped if the position has changed since the fetch was sent. A
-paused partition's records are kept.
+paused partition's records are kept. After a change of leader they are fetched again, because the
+new leader may not have them.
 
 **A topic that is deleted and recreated** has a new id, and the old positions do not apply to it.
 The consumer stops fetching it. In the next poll its partitions start like newly assigned ones. With
@@ -33,20 +37,18 @@ second.
 
 Sources: `AbstractFetch`, `FetchCollector`, `SubscriptionState`, KIP-227, KIP-320, KIP-392.
 
-Differs: the Java consumer starts fetches only during poll. Ours also does so between polls.
 Differs: the Java consumer sends no fetch to a broker while it has unread records from that broker.
-Ours fetches if another partition on that broker is known to have more data.
-Differs: when the leader changes, the Java consumer drops the records that it has fetched, and
-fetches them again. Ours returns them, and then checks its position with the new leader.
+Ours fetches if another partition on that broker is known to have more data. The same records then
+arrive one round trip sooner.
 Differs: after repeated empty responses, our consumer leaves up to 10 ms between two fetches. The
 Java consumer does not pause.
-Differs: fetches have their own connection. In the Java consumer, other requests to that broker can
-wait behind a fetch.
+Differs: `close` does not wait for a fetch that is in flight. The Java consumer waits for up to
+fetch.max.wait.ms, after it has left its group.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, NoReturn
 
@@ -80,7 +82,7 @@ from minikafka.wire.types import ZERO_UUID, Buffer
 if TYPE_CHECKING:
     from minikafka.wire.messages.metadata import MetadataResponse
 
-FETCH_LANE = "fetch"
+CLOSING_LANE = "closing"
 LAST_VERSION_WITH_NAMES = 12  # since Fetch 13, topics are identified by id (KIP-516)
 
 READ_COMMITTED = 1
@@ -111,6 +113,10 @@ class FetcherNode(ClientNode):
         """The topics whose id has changed since their positions were set."""
         self._deleted_ids: set[bytes] = set()  # a broker with stale metadata may still report them
         self.has_polled = False
+        self.in_poll = False
+        """Whether the program is waiting in poll. Set by the facade."""
+        self.is_poll_turn = False
+        """Whether poll has caused this turn, even if it does not wait. Set by the facade."""
         self._closing = False
 
     def start(self, now: int) -> None:
@@ -212,10 +218,18 @@ class FetcherNode(ClientNode):
             return None
         return lag + state.position - position
 
+    def withheld(self) -> Collection[TopicPartition]:
+        """The partitions that are treated as paused, because their positions must not move."""
+        return ()
+
     def has_news(self) -> bool:
         """Whether poll can return records or raise an error."""
         ready = list(self._ready.values())  # a copy, because a signal handler may run a turn
-        return any(not state.paused or state.error is not None for state in ready)
+        withheld = self.withheld()
+        return any(
+            state.tp not in withheld and (not state.paused or state.error is not None)
+            for state in ready
+        )
 
     def take(self, count: int) -> list[ConsumerRecord]:
         """Return up to `count` records, partition by partition in fetch order.
@@ -226,13 +240,16 @@ class FetcherNode(ClientNode):
         records: list[ConsumerRecord] = []
         if self.recreated:
             self._restart_recreated()
+        withheld = self.withheld()
         if self.unread:
-            self._rewind_paused()
+            self._rewind_paused(withheld)
         while self.unread and len(records) < count:
             records.append(self.unread.pop())
         if records:
             return records
         for tp, state in list(self._ready.items()):
+            if tp in withheld:
+                continue
             if state.error is None and not state.paused:
                 records += self._take_from(state, count - len(records))
             if state.error is None and state.fetched is None:
@@ -244,9 +261,11 @@ class FetcherNode(ClientNode):
         self.counters.records += len(records)
         return records
 
-    def _rewind_paused(self) -> None:
+    def _rewind_paused(self, withheld: Collection[TopicPartition]) -> None:
         """Drop the unread records of paused partitions. They are fetched again after `resume`."""
-        for state in [state for state in self.partitions.values() if state.paused]:
+        for state in [
+            each for tp, each in self.partitions.items() if each.paused or tp in withheld
+        ]:
             position = self.position_of(state)
             if position is not None and position != state.position:
                 self.seek(state.tp, position)
@@ -313,9 +332,15 @@ class FetcherNode(ClientNode):
             if state.position is None and state.lookup is None and state.error is None:
                 self.positions.reset(now, state)
         self.positions.offsets.work(now)
-        if may_fetch:
-            self._fetch(now)
-        self.positions.epoch_ends.work(now)
+        wanted = self._wanted(now) if may_fetch and self.is_polling() else {}
+        self.positions.epoch_ends.work(now)  # first, or it would wait behind the fetch
+        if wanted:
+            self._fetch(now, wanted)
+        self.is_poll_turn = False
+
+    def is_polling(self) -> bool:
+        """Whether this turn may do what Java's consumer does only in poll."""
+        return self.in_poll or self.is_poll_turn
 
     def _learn_metadata(self, now: int, response: MetadataResponse | KafkaError) -> None:
         super()._learn_metadata(now, response)
@@ -326,6 +351,8 @@ class FetcherNode(ClientNode):
                 self.fail(state, info.error)
             elif self.metadata.missing(*tp) is not None:
                 self.metadata.want_partition(*tp)
+            elif info is not None and state.has_stale_records(info.partitions[tp.partition]):
+                state.fetched = None
 
     # --- recreated topics --------------------------------------------------------------------
     def topic_ids(self) -> dict[str, bytes]:
@@ -361,11 +388,12 @@ class FetcherNode(ClientNode):
         self._find_recreated()
 
     # --- records: Fetch ----------------------------------------
-    def _fetch(self, now: int) -> None:
+    def _wanted(self, now: int) -> dict[int, dict[TopicPartition, Wanted]]:
+        """What to fetch from each idle broker. A new leader first has to check the position."""
         wanted: dict[int, dict[TopicPartition, Wanted]] = {}
-        unread = self._unread(now)
+        withheld = self.withheld()
         for tp, state in self.partitions.items():
-            if not state.is_fetchable():
+            if not state.is_fetchable() or tp in withheld:
                 continue
             if state.retry_at > now:
                 self.wake_at(state.retry_at)
@@ -389,6 +417,10 @@ class FetcherNode(ClientNode):
                     leader.leader_epoch,
                     self.config.max_partition_fetch_bytes,
                 )
+        return wanted
+
+    def _fetch(self, now: int, wanted: dict[int, dict[TopicPartition, Wanted]]) -> None:
+        unread = self._unread(now)
         for broker, partitions in wanted.items():
             if broker in unread and all(self._lag(self.partitions[tp]) <= 0 for tp in partitions):
                 continue
@@ -396,16 +428,18 @@ class FetcherNode(ClientNode):
             if not_before > now:
                 self.wake_at(not_before)
                 continue
-            connection = self.ready(now, broker, FETCH_LANE)
+            connection = self.ready(now, broker)
             if connection is not None:
                 self._send_fetch(now, connection, broker, partitions)
 
     def _unread(self, now: int) -> set[int]:
         """The brokers with fetched records that poll has not returned yet."""
+        withheld = self.withheld()
         return {
             self._source(now, state, state.leader)
-            for state in self._ready.values()
-            if state.fetched is not None and state.leader is not None and not state.paused
+            for tp, state in self._ready.items()
+            if state.fetched is not None and state.leader is not None
+            if not state.paused and tp not in withheld
         }
 
     def _source(self, now: int, state: PartitionState, leader: PartitionInfo) -> int:
@@ -592,14 +626,14 @@ class FetcherNode(ClientNode):
     def _end_sessions(self, now: int) -> None:
         """End the fetch session with each reachable broker.
 
-        If a fetch is in flight, use the general connection, so that this request does not wait
-        behind the fetch.
+        If a fetch is in flight, use another connection, so that this request does not wait behind
+        the fetch.
         """
         for broker, session in list(self._sessions.items()):
             if session.session_id == NO_SESSION:
                 del self._sessions[broker]
             elif not session.is_closing:
-                lane = "" if broker in self._fetching else FETCH_LANE
+                lane = CLOSING_LANE if broker in self._fetching else ""
                 connection = self.ready(now, broker, lane)
                 if connection is not None:
                     body = self._fetch_request(session.last_request())

@@ -9,6 +9,9 @@ from minikafka.engine.consumer.assignors import NO_GENERATION
 from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.wire.errors import ErrorCode, KafkaError
 
+COORDINATOR_LANE = "coordinator"
+"""Heartbeats and commits have their own connection, so that they never wait behind a fetch."""
+
 
 class State(Enum):
     """The states of a member, and their meanings."""
@@ -26,6 +29,15 @@ class CommitFailed(KafkaError):
 
     Usually the group has removed the consumer and reassigned its partitions. This corresponds to
     `CommitFailedException` in the Java client.
+    """
+
+
+class RebalanceInProgress(KafkaError):
+    """Raised when a commit is refused because the consumer is still joining its group.
+
+    Unlike after `CommitFailed`, the consumer keeps its partitions and positions for now. Call
+    `poll` to continue the rebalance, and commit again later. This corresponds to
+    `RebalanceInProgressException` in the Java client.
     """
 
 
@@ -50,11 +62,17 @@ class GroupMember:
 
     def commit_error(self) -> KafkaError | None:
         """Why this consumer cannot commit now. None if it can."""
-        if not self.is_subscribed or self.generation != NO_GENERATION:
+        if not self.is_subscribed:
             return None
+        if self.generation != NO_GENERATION:
+            return self.rebalance_error() if self.is_joining() else None
         why = f"this consumer has not joined group {self.group_id} yet; call poll first"
         why += str(self.node.trouble)
-        return self._commit_error or KafkaError(ErrorCode.REBALANCE_IN_PROGRESS, why)
+        return self._commit_error or RebalanceInProgress(ErrorCode.REBALANCE_IN_PROGRESS, why)
+
+    def rebalance_error(self) -> RebalanceInProgress:
+        why = f"group {self.group_id} is rebalancing; call poll, and then commit again"
+        return RebalanceInProgress(ErrorCode.REBALANCE_IN_PROGRESS, why)
 
     def removal_error(self) -> CommitFailed:
         why = f"group {self.group_id} removed this consumer before the commit reached it"

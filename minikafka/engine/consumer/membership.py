@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Set
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -29,7 +29,7 @@ from minikafka.engine.client.connections import Connection
 from minikafka.engine.consumer.assignors import NO_GENERATION
 from minikafka.engine.consumer.commits import Commits, Committed
 from minikafka.engine.consumer.fetcher import FetcherNode
-from minikafka.engine.consumer.member import CommitFailed, GroupMember, State
+from minikafka.engine.consumer.member import COORDINATOR_LANE, CommitFailed, GroupMember, State
 from minikafka.node import MS, NEVER
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -101,13 +101,12 @@ class Membership(GroupMember, ABC):
         self._knows_matches = False  # whether `topics` is up to date with `pattern`
 
         self._added: list[TopicPartition] | None = None  # assigned; on_assign not yet called
+        self._returns_records_first = False  # whether poll does so before it calls a listener
 
         self.revocations = 0
         """How often this consumer has given up or lost partitions."""
         self._former = NO_GENERATION, ""  # its generation and id when the group removed it
 
-        self.in_poll = False
-        """Whether the program is waiting in poll. Set by the facade."""
         self.in_listener = False
         """Whether the program is running one of its listeners."""
         self.was_interrupted = False
@@ -148,12 +147,15 @@ class Membership(GroupMember, ABC):
         """
         self._polled_at = now
         self.was_interrupted = False
-        if not self.is_revoking():  # its positions have not moved since the rebalance's commit
+        if self.state is not State.REVOKING and self._added is None:  # else a rebalance decides
             self.commits.maybe_auto_commit(now)
         if not self.is_subscribed:
             return None
         self._maybe_raise()
         self._maybe_rebalance(now)
+        if self._returns_records_first:
+            self._returns_records_first = False
+            return None
         call = self._listener_call()
         if call is not None:
             self.in_listener = True
@@ -191,14 +193,18 @@ class Membership(GroupMember, ABC):
             or self._listener_call() is not None
         )
 
-    def is_revoking(self) -> bool:
-        """Whether this member is about to give up partitions."""
-        return self.state is State.REVOKING and bool(self._partitions_to_revoke())
+    def revoking(self) -> Set[TopicPartition]:
+        """The partitions that this member is about to give up."""
+        return self._partitions_to_revoke() if self.state is State.REVOKING else frozenset()
+
+    def loses_partitions(self) -> bool:
+        """Whether leaving now calls on_lost instead of on_revoke, because a commit would fail."""
+        return self.state is State.LOST or self.is_joining()
 
     def leave(self, now: int) -> None:
         """Leave the group, give up its partitions, and end the subscription."""
         if self.is_subscribed and self.node.partitions:
-            lost = self.state is State.LOST
+            lost = self.loses_partitions()
             self._give_up("partitions_lost" if lost else "partitions_revoked", self.node.partitions)
         self._send_leave(now, "the consumer unsubscribed")
         self._forget_member()
@@ -226,15 +232,13 @@ class Membership(GroupMember, ABC):
             return ListenerCall("on_lost", sorted(self.node.partitions))
         if self.state is State.STABLE and self._added is not None:
             return ListenerCall("on_assign", self._added)
-        if self.is_revoking():
-            revoked = self._partitions_to_revoke()
-            if not self.commits.delays_rebalance(revoked):
-                return ListenerCall("on_revoke", revoked)
+        if (revoked := self.revoking()) and not self.commits.delays_rebalance(revoked):
+            return ListenerCall("on_revoke", sorted(revoked))
         return None
 
     # --- the machine's turn ----------------------------------------------------------------
     def work(self, now: int) -> None:
-        if self.in_poll:
+        if self.node.in_poll:
             self._polled_at = now
             self.commits.maybe_auto_commit(now)
             self.node.wake_at(self.commits.due)
@@ -243,11 +247,11 @@ class Membership(GroupMember, ABC):
         self.commits.work(now)
         self.committed.work(now)
         self.maybe_send_leave(now)
+        if self.state in MEMBERS:
+            self._maybe_leave_slow_program(now)
         self._send_requests(now)
         if self.was_interrupted and self._is_rebalancing():
             self._maybe_leave_interrupted(now)
-        if self.state in MEMBERS:
-            self._maybe_leave_slow_program(now)
 
     def _on(self, event: str) -> None:
         state = self.transitions.get((self.state, event))
@@ -303,12 +307,13 @@ class Membership(GroupMember, ABC):
     def _forget_member(self) -> None:
         self.member_id, self.generation = "", NO_GENERATION
         self._added = None
+        self._returns_records_first = False
 
     def _maybe_leave_slow_program(self, now: int) -> None:
         """Leave the group if the program has not called poll for max.poll.interval.ms (KIP-62)."""
         late_at = self._polled_at + self._max_poll_interval_us
         if late_at > now:
-            self.node.wake_at(late_at)
+            self.node.wake_at(self._next_poll_check(now, late_at))
             return
         why = (
             "poll was not called within max.poll.interval.ms "
@@ -318,6 +323,10 @@ class Membership(GroupMember, ABC):
         )
         self._leave_idle(now, "poll was not called within max.poll.interval.ms", why)
         self.node.trouble.report(why)
+
+    def _next_poll_check(self, now: int, late_at: int) -> int:
+        """When to check max.poll.interval.ms again, unless something else causes a turn first."""
+        return late_at
 
     def _maybe_leave_interrupted(self, now: int) -> None:
         """Leave a rebalancing group if the program has not resumed polling after Ctrl-C.
@@ -373,7 +382,7 @@ class Membership(GroupMember, ABC):
         is_cut_off = node.connections.cannot_reach(now, list(node.metadata.brokers.values()))
         if now >= leave.deadline or self.coordinator.error is not None:
             self._leave = None
-        elif (connection := self.coordinator.ready(now)) is not None:
+        elif (connection := self.coordinator.ready(now, COORDINATOR_LANE)) is not None:
             self._leave_at = NEVER
             then = partial(self._on_leave_response, leave)
             self.coordinator.send(now, connection, leave.request(connection), then)
@@ -450,7 +459,7 @@ class Membership(GroupMember, ABC):
         """Whether other members may be waiting for this member's next poll."""
 
     @abstractmethod
-    def _partitions_to_revoke(self) -> list[TopicPartition]:
+    def _partitions_to_revoke(self) -> Set[TopicPartition]:
         """The partitions that this member gives up in the REVOKING state."""
 
     @abstractmethod

@@ -10,7 +10,7 @@ Without a group.id, the consumer is a plain fetcher.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -23,7 +23,6 @@ from minikafka.engine.consumer.fetcher import FetcherNode
 from minikafka.engine.consumer.membership import Membership
 from minikafka.engine.consumer.offsets import Lookup
 from minikafka.engine.consumer.partition import PartitionState
-from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.node import NEVER
 from minikafka.ruleset import Rules
 from minikafka.wire.errors import KafkaError
@@ -58,14 +57,11 @@ class ConsumerNode(FetcherNode):
 
     def has_news(self) -> bool:
         """Whether poll can return records, raise an error, or call a listener."""
-        if self.group is None:
-            return super().has_news()
-        return self.group.needs_program() or (not self.group.is_revoking() and super().has_news())
+        return (self.group is not None and self.group.needs_program()) or super().has_news()
 
-    def take(self, count: int) -> list[ConsumerRecord]:
-        if self.group is not None and self.group.is_revoking():
-            return []  # otherwise the positions would move during the commit
-        return super().take(count)
+    def withheld(self) -> Collection[TopicPartition]:
+        """The partitions that are being revoked, so that their last commit covers all records."""
+        return () if self.group is None else self.group.revoking()
 
     def is_over(self) -> bool:
         return super().is_over() and (self.group is None or not self.group.is_leaving)
@@ -78,7 +74,7 @@ class ConsumerNode(FetcherNode):
                 group.maybe_send_leave(now)
             super().work(now)
             return
-        if self.recreated and group.in_poll:
+        if self.recreated and self.in_poll:
             self._restart_recreated()
         self._look_up_committed(group)
         group.work(now)

@@ -110,6 +110,12 @@ class PartitionState:
         self.replica = NO_REPLICA
         return self.epoch >= 0 and leader.leader_epoch >= 0
 
+    def has_stale_records(self, leader: PartitionInfo) -> bool:
+        """Whether the fetched records date from before this leader's epoch."""
+        if self.fetched is None or self.leader is None or leader.leader < 0:
+            return False
+        return self.leader[:2] != leader[:2]
+
     def records_lag(self, read_committed: bool) -> int:
         """The distance from the position to the end of the readable records, or -1 if unknown."""
         end = self.last_stable_offset if read_committed else self.high_watermark

@@ -333,21 +333,25 @@ class ConsumerGroup:
     def advance(
         self, member: Member, reported: Set[Partition] | None, client: Client, now: int
     ) -> None:
-        """Update the group epoch, then the targets, then this member's assignment."""
-        if member.metadata.subscribed_topic_regex:
-            self._update_matches(member.metadata.subscribed_topic_regex, client, now)
+        """Update the group epoch, then the targets, then this member's assignment.
+
+        A pattern's matches come last. Kafka finds them in the background, so they are assigned only
+        at the next heartbeat.
+        """
         self.update_targets(now)
         current = self.next_step(member, reported)
         if current is not member.current:
             self._write_current(member, current, now)
+        if member.metadata.subscribed_topic_regex:
+            self._update_matches(member.metadata.subscribed_topic_regex, client, now)
 
     def _update_matches(self, regex: str, client: Client, now: int) -> None:
         """Start a search if the topics have changed, and store the result of a finished one."""
         subscriptions, image = self.subscriptions, self.shard.image
         search = subscriptions.searches.get(regex)
         found = None if search is None else search.found
-        if search is None or search.is_outdated(image):
-            search = subscriptions.searches[regex] = Search(regex, image, client.may_describe)
+        if search is None or search.is_outdated(image, now):
+            search = subscriptions.searches[regex] = Search(regex, image, client.may_describe, now)
             self.shard.context.run_in_slices(search.slices, now)
             found = found if search.found is None else search.found
         if found is not None and found != subscriptions.matches.get(regex):

@@ -19,10 +19,14 @@ from zlib import crc32
 
 from minikafka.engine.group.consumer_records import MemberValue
 from minikafka.engine.group.regex import compile_regex
+from minikafka.node import MS
 from minikafka.wire.errors import KafkaError
 
 if TYPE_CHECKING:
     from minikafka.engine.metadata.image import MetadataImage, TopicImage
+
+SEARCH_INTERVAL_MS = 10_000
+"""As in Kafka, a search is repeated no more often than this."""
 
 
 class Search:
@@ -32,8 +36,9 @@ class Search:
     """
 
     def __init__(
-        self, regex: str, image: MetadataImage, may_describe: Callable[[str], bool]
+        self, regex: str, image: MetadataImage, may_describe: Callable[[str], bool], now: int
     ) -> None:
+        self.began_at = now
         self.acl_changes = image.acl_changes
         self.names = list(image.topics)
         self.offset = image.offset  # the metadata offset at which the names were read
@@ -46,9 +51,11 @@ class Search:
         except KafkaError:
             return  # Kafka stored an expression that exceeds our limits; keep its last matches
 
-    def is_outdated(self, image: MetadataImage) -> bool:
+    def is_outdated(self, image: MetadataImage, now: int) -> bool:
         """Whether the search is done, and the topics or the ACLs have changed since it began."""
         if self.found is None or self.offset == image.offset:
+            return False
+        if now <= self.began_at + SEARCH_INTERVAL_MS * MS:
             return False
         self.offset = image.offset
         return self.names != list(image.topics) or self.acl_changes != image.acl_changes

@@ -247,4 +247,4 @@ def _ending_generation(consumer: Consumer) -> int | None:
     group = consumer._node.group
     assert group is not None
     is_ending = group.state is State.REVOKING and consumer.config.group_protocol == "classic"
-    return group.generation if is_ending and not group.is_revoking() else None
+    return group.generation if is_ending and not group.revoking() else None

@@ -48,6 +48,7 @@ class ConsumerBench(Bench):
     ) -> None:
         configs = {"bootstrap.servers": "broker-1:9092", "auto.offset.reset": "earliest", **given}
         super().__init__(ConsumerNode(ConsumerConfig.of(configs)), cluster or Cluster({"t": 2}))
+        self.node.in_poll = True
         self.node.assign(tps)
         self.connect()
 

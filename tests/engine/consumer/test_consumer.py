@@ -124,14 +124,13 @@ def test_a_fetch_says_what_the_configs_say() -> None:
     assert body.replica_state.replica_id == -1
 
 
-def test_fetches_have_a_connection_of_their_own() -> None:
+def test_a_lookup_shares_the_connection_of_the_fetches() -> None:
     b = ready(T0)
     fetch = b.take_one(FetchRequest)
     b.node.positions.look_up({T0: LATEST}, b.now + 1_000 * MS)
     b.connect()
     question = b.take_one(ListOffsetsRequest)
-    assert question.channel.server == fetch.channel.server
-    assert question.channel is not fetch.channel
+    assert question.channel is fetch.channel
 
 
 def test_nothing_is_fetched_while_something_is_unread() -> None:

@@ -148,7 +148,8 @@ def test_the_broker_matches_a_subscription_pattern(group: ConsumerGroup) -> None
     group.settle(6)
     group.deliver(4)
     assert consumer.subscription() == ["t", "t2"]
-    assert {name for name, _ in calls.seen} == {"on_assign"}
+    revoked = [partitions for name, partitions in calls.seen if name == "on_revoke"]
+    assert list(map(len, revoked)) == [4]  # the first assignment comes before the matches are known
     group.admin.delete_topics(["t2"])
     group.settle(4)
     group.poll(until=lambda: consumer.subscription() == ["t"])

@@ -435,7 +435,7 @@ def test_while_a_fetch_waits_the_session_goes_back_on_the_other_connection() -> 
     b.turn()
     waiting = b.take_one(FetchRequest)
     b.node.close()
-    b.turn()
+    b.connect()
     last = b.take_one(FetchRequest)
     assert last.body.session_epoch == -1
     assert last.channel is not waiting.channel and last.channel.server == waiting.channel.server

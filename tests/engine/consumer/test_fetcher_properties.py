@@ -95,6 +95,7 @@ class Story:
                 self.write(index, count, hole=index)
         self.caches = {broker: SessionCache(9, Random(broker)) for broker in BROKERS}
         self.begun: dict[int, SessionlessFetch] = {}  # by correlation id
+        self.deadlines: dict[int, int] = {}  # likewise
         self.asked: list[Request] = []
         self.position = [0] * PARTITIONS
         self.bench = ConsumerBench(*EVERY, cluster=self.cluster, request_timeout_ms=5_000)
@@ -202,7 +203,9 @@ class Story:
                 )
             except KafkaError as error:
                 return FetchResponse(error_code=error.code, responses=[])
-        told, size, is_ready = [], 0, False
+        now = self.bench.now
+        deadline = self.deadlines.setdefault(number, now + request.body.max_wait_ms * 1_000)
+        told, size, is_ready = [], 0, now >= deadline
         for wanted in self.begun[number].active():
             log = self.logs[wanted.index]
             code = self.refusal(broker, wanted.index, wanted.leader_epoch)

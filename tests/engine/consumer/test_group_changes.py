@@ -184,7 +184,7 @@ def test_a_rebalance_waits_for_a_later_commit_that_has_a_new_offset(kind):
     assert read(consumer) == [0, 1, 2]
     world.admin.create_topics([mk.NewTopic("other")])
     consumer.subscribe("other")
-    while not consumer._node.group.is_revoking():
+    while not consumer._node.group.revoking():
         world.sim.run(100)
         consumer.poll(0)
     world.sim.run(100)  # the rebalance's own commit ends

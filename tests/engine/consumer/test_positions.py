@@ -7,7 +7,7 @@ from minikafka.engine.consumer.offsets import NoOffsetForPartition
 from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 from minikafka.wire.messages.offset_for_leader_epoch import OffsetForLeaderEpochRequest
-from tests.engine.consumer.reading import T0, T1
+from tests.engine.consumer.reading import T0, T1, batch, fetched, ready
 from tests.engine.consumer.test_fetcher import asked_offset, epoch_end, led_by_another
 
 AFTER_TEA = mk.OffsetAndMetadata(1, leader_epoch=0)
@@ -124,3 +124,16 @@ def test_without_a_commit_or_a_policy_the_consumer_guesses_no_position():
 def test_a_lookup_by_time_tells_offset_0_from_no_record():
     found = with_tea().consumer().offsets_for_times({T0: 0, T1: 0})
     assert (found[T0].offset, found[T1]) == (0, None)
+
+
+def test_records_from_a_former_leader_are_fetched_again() -> None:
+    b = ready(T0, metadata_max_age_ms=1_000)
+    request = b.take_one(FetchRequest)
+    b.answer(request, fetched(request, {0: batch(0, 10, epoch=0)}))
+    assert len(b.values(4)) == 4
+    b.cluster.epochs["t", 0] = 1
+    b.wait(1_500)
+    b.connect()
+    assert b.values() == []
+    assert b.node.partitions[T0].position == 4
+    assert b.take_one(OffsetForLeaderEpochRequest)
