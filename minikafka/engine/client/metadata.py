@@ -248,22 +248,23 @@ class Metadata:
         pause_us = max(self._backoff.delay_us(self._attempts, random), LEAST_PAUSE_US)
         self._not_before = now + pause_us
 
-    def maybe_give_up(self, now: int) -> None:
-        """Rebootstrap if an update has been due for too long.
+    def is_overdue(self, now: int) -> bool:
+        """Note that an update is due, and tell whether it has been due for too long.
 
         All known brokers may have been replaced (KIP-1102).
         """
         self._due_since = min(self._due_since, now)
         after_us = self._rebootstrap_after_us
-        if after_us is not None and now - self._due_since > after_us:
-            self.maybe_rebootstrap()
+        return after_us is not None and now - self._due_since > after_us
 
-    def maybe_rebootstrap(self) -> None:
+    def maybe_rebootstrap(self) -> bool:
         """Go back to bootstrap.servers (KIP-899), unless metadata.recovery.strategy is none."""
-        if self._rebootstrap_after_us is not None:
-            self._needed = True
-            self._due_since = NEVER
-            self.brokers = dict(self._bootstrap)
+        if self._rebootstrap_after_us is None:
+            return False
+        self._needed = True
+        self._due_since = NEVER
+        self.brokers = dict(self._bootstrap)
+        return True
 
     def update(self, now: int, answer: MetadataResponse, random: Random) -> None:
         """Apply a MetadataResponse."""

@@ -28,8 +28,8 @@ Differs: a client asks the same idle broker for metadata until its retries do no
 others in turn. The Java client chooses among its idle connections at random. An empty fetch is
 no retry, so a consumer can stay with a replaced leader until that leader reaches the controller.
 
-Differs: a client that can reach no broker keeps its topics' metadata when it returns to
-bootstrap.servers. Java's forgets it, so its `send` blocks, unless metadata.recovery.strategy=none.
+Differs: a consumer or an admin client that can reach no broker keeps its topics' metadata when it
+returns to bootstrap.servers. Java's forgets it, as both producers do.
 
 Not done: the leader hints in Fetch responses (KIP-951). The client learns the new leader from the
 next Metadata response, one round trip later.
@@ -160,7 +160,7 @@ class ClientNode(Node):
         """A connection to the least busy broker, for requests that any broker can handle."""
         metadata, connections = self.metadata, self.connections
         if connections.cannot_reach(now, list(metadata.brokers.values())):
-            metadata.maybe_rebootstrap()
+            self._maybe_rebootstrap()
         rotation = metadata.rotation + max(0, retries - SAME_BROKER_RETRIES)
         return connections.any_ready(now, list(metadata.brokers.values()), rotation)
 
@@ -170,8 +170,12 @@ class ClientNode(Node):
         return self.connections.ready(now, addresses[self.metadata.rotation % len(addresses)])
 
     # --- metadata ------------------------------------------------------------------------
+    def _maybe_rebootstrap(self) -> None:
+        self.metadata.maybe_rebootstrap()
+
     def _maybe_ask_metadata(self, now: int) -> None:
-        self.metadata.maybe_give_up(now)
+        if self.metadata.is_overdue(now):
+            self._maybe_rebootstrap()
         connection = self.any_ready(now)
         if connection is None:
             return
@@ -191,7 +195,7 @@ class ClientNode(Node):
             self.metadata.failed(now, self.random)
         elif answer.error_code == ErrorCode.REBOOTSTRAP_REQUIRED:
             self.metadata.failed(now, self.random)
-            self.metadata.maybe_rebootstrap()
+            self._maybe_rebootstrap()
         else:
             self.metadata.update(now, answer, self.random)
             self.trouble.waits_for(now, self.metadata.absent())

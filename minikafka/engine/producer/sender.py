@@ -230,9 +230,19 @@ class SenderNode(ClientNode):
         return info
 
     def _learn_metadata(self, now: int, response: MetadataResponse | KafkaError) -> None:
+        self._doubt_queues()
+        super()._learn_metadata(now, response)
+
+    def _maybe_rebootstrap(self) -> None:
+        """Forget the topics too, as Java does. `send` then blocks until a broker responds."""
+        if self.metadata.maybe_rebootstrap():
+            self.metadata.topics.clear()
+            self._doubt_queues()
+
+    def _doubt_queues(self) -> None:
+        """Make `append` look at the metadata again, even if a record fits in an open batch."""
         for queue in self._queues.values():
             queue.is_known = False
-        super()._learn_metadata(now, response)
 
     def knows(self, topic: str, partition: int | None) -> bool:
         """Whether a record for this topic and partition can be placed; asks for metadata if not.
