@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 import minikafka as mk
 from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import invent_swarm
+from minikafka.lab.chaos.schedules import DEFAULT_SWARM_SEEDS, invent_swarm
 from minikafka.ruleset import NAMES, RuleError, RuleSet
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
@@ -134,8 +135,11 @@ def test_checkers_call_no_rule():
     assert not [each for each in callers if {"invariants", "history", "check_records"} & {*each}]
 
 
-def test_only_later_seeds_draw_kafkas_failover_timing():
-    def count(seeds):
-        return sum("cluster.fast.failover.enable" in invent_swarm(seed)[0] for seed in seeds)
+def test_the_swarm_tests_both_failovers_and_mostly_kafkas():
+    def drawn(setup):
+        names = "cluster.fast.failover.enable", "trusts.killed.logs"
+        return tuple(setup.get(name) == "true" for name in names)
 
-    assert count(range(1_960, 2_000)) == 0 < count(range(2_000, 2_040)) < 40
+    counts = Counter(drawn(invent_swarm(seed)[0]) for seed in DEFAULT_SWARM_SEEDS)
+    assert len(counts) == 4
+    assert max(counts, key=counts.get) == (False, False)

@@ -24,7 +24,7 @@ The search has these limits:
 - An operator can give up a partition's records: by allowing unclean elections, or by leaving it
   with one complete replica, which then loses data. It may need an unclean election, and its
   replicas must agree in the end. The same applies to `scratch`.
-- With `fast.failover.enable=false`, the last leader may lose the end of a partition (unclean.py).
+- Unless `trusts.killed.logs` is true, the last leader may lose a partition's end (unclean.py).
 - Retention by size must keep a minimum of the newest records of `orders`. Other retention may
   delete any prefix.
 - Commits are not checked once they may have expired, or if records of `__consumer_offsets` were
@@ -91,7 +91,7 @@ __all__ = ["FAULTS", "Chaos", "Fault", "Schedule", "Story", "invent", "invent_sw
 Story = Schedule  # its name in earlier releases
 
 LAST_MS = 11_000
-"""How long a schedule runs after its last fault starts. By then a silent broker is fenced (9 s)."""
+"""How long a schedule runs after its last fault starts. By then a dead broker is fenced."""
 RECOVERY_MS = 120_000
 """How long the cluster may take for each stage of its recovery."""
 LONGEST_MS = 900_000
@@ -99,7 +99,7 @@ LONGEST_MS = 900_000
 SETTINGS = (
     "seed", "brokers", "controllers", "kraft.version", "topics", "protocols", "subscription",
     "static", "careless", "burst", "tail.ms", "idle.ms", "clerks", "transaction.version",
-    "security",
+    "security", "trusts.killed.logs",
 )  # fmt: skip
 SECTIONS = (
     "cluster", "producer", "reader", "classic", "consumer", "clerk",
@@ -129,6 +129,7 @@ class Chaos(Workload):
         kind = SecuredSimulator if (setup or {}).get("security") == "true" else Simulator
         super().__init__(kind(seed, trace=False, rules=rules), setup or {})
         self.sim.warns_of_nesting = False  # the operator's steps may overlap
+        self.sim._trusts_killed_logs = self.setup.get("trusts.killed.logs") == "true"
         usual: dict[str, Any] = {
             "min_insync_replicas": MIN_ISR,
             "offsets_topic_num_partitions": 2,

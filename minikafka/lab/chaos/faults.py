@@ -8,8 +8,8 @@ A schedule can name these faults:
 
 - `kill NODE`, `stop NODE`, `pause NODE`: SIGKILL, a clean shutdown, SIGSTOP.
 - `kill-writing NODE N`: SIGKILL after N more file operations, also during a start.
-- `power NODE`: a power failure: a random part of the unflushed data is lost.
-- `blackout NODE`: the same, but no connection is reset until the machine is back.
+- `power NODE`, `blackout NODE`: a power failure. A random part of the unflushed data is lost, and
+  the machine is silent until it is back.
 - `slow-flush NODE MS`: each flush takes this long.
 - `fail-flush NODE`: the next flush fails, and the file's unflushed data is lost.
 - `lose-segment NODE PARTITION`, `lose-log NODE PARTITION`, `lose-disk NODE`: the node is killed,
@@ -137,8 +137,8 @@ class Machines:
         match what:
             case "pause" | "slow-flush" | "kill-writing" | "kill" | "stop":
                 return harm(self.sim, what, host, fault.other)
-            case "fail-flush" | "power" if host.alive and self._may_lose(host):
-                return harm(self.sim, what, host)
+            case "fail-flush" | "power" | "blackout" if host.alive and self._may_lose(host):
+                return harm(self.sim, "power" if what == "blackout" else what, host)
             case "lose-log" if files.exists(path) and self._may_lose(host):
                 return self._lose(host, [path])
             case "lose-segment" if files.exists(path) and self._may_lose(host):
@@ -152,8 +152,6 @@ class Machines:
                 self._compete(host, fault.for_ms)
             case "lose-disk" if self._may_lose_vote(host) and self._may_lose(host):
                 return self._lose(host, files.list())
-            case "blackout" if host.alive and self._may_lose(host):
-                return self._black_out(host)
             case "roll" if host.alive and not self._is_rolling:
                 self._roll(host, fault.for_ms)
             case "replace" if host.alive and self._is_replaceable(host) and self._may_lose(host):
@@ -283,19 +281,6 @@ class Machines:
             self.sim.call_later(CHECK_MS, check)
 
         check()
-
-    def _black_out(self, host: SimulatedBroker) -> End:
-        """Lose power, and tell nobody: connections are reset only when the machine is back."""
-        others = [name for name, count in self.sim.starts.items() if count and name != host.name]
-        ends = [self._disturb("cut", host.name, name) for name in others]
-        host.crash(torn=True)
-
-        def end() -> None:
-            restart(host)
-            for heal in filter(None, ends):
-                heal()
-
-        return end
 
     def _roll(self, first: SimulatedBroker, wait_ms: int) -> None:
         """Restart every node in turn, and wait up to `wait_ms` for each one to come back."""

@@ -163,9 +163,11 @@ SWARM_CHOICES = """
     static=true|false careless=true|false
 """
 """A seed uses about half of these lines, and picks one value for each setting in them."""
+FAILOVER_CHOICES = "cluster.fast.failover.enable=false|true trusts.killed.logs=false|true|true"
+"""Brokers on real disks trust a killed replica's log. By default, simulated ones do not."""
 KAFKA_TIMING_SEED = 2_000
-"""From this seed on, half of the seeds fail over as Apache Kafka does. Earlier seeds are known by
-number, so their schedules do not change."""
+"""From this seed on, half of the seeds skip FAILOVER_CHOICES, and so fail over as Apache Kafka
+does. Earlier seeds are known by number, so their steps do not change."""
 TRANSACTION_SEED = 3_000
 """From this seed on, a schedule also has transactional programs."""
 SECURITY_SEED = 5_000
@@ -341,8 +343,8 @@ def invent_swarm(seed: int) -> tuple[Setup, list[Fault]]:
             target, *other = random.sample((target, _argument(random, "node", setup)), 2)
         for_ms = int(10 ** random.uniform(1, 4.1)) if what in MACHINE_STEPS else 0
         faults.append(Fault(at_ms % FAULT_PERIOD_MS, what, target, "".join(other), for_ms))
-    if seed >= KAFKA_TIMING_SEED and random.random() < 0.5:
-        setup["cluster.fast.failover.enable"] = "false"
+    if seed < KAFKA_TIMING_SEED or random.random() >= 0.5:
+        setup |= _draw(Random(f"{seed}/failover"), FAILOVER_CHOICES)
     if seed >= TRANSACTION_SEED:
         setup |= _draw(random, CLERK_SETUP)
         setup.pop("cluster.offsets.retention.minutes", None)  # the clerks would start over
@@ -425,7 +427,6 @@ def _lost_removal(random: Random, setup: Setup) -> Iterator[Fault]:
 def _last_standing(random: Random, setup: Setup) -> Iterator[Fault]:
     """Two brokers fail in turn, and the third loses data. They return in any order (unclean.py)."""
     setup |= _draw(random, "brokers=3 controllers=1|3 tail.ms=11000")
-    setup["cluster.fast.failover.enable"] = "false"
     setup["cluster.broker.session.timeout.ms"] = "2000"
     setup["cluster.broker.heartbeat.interval.ms"] = "500"
     kinds = random.choices(("kill", "kill", "kill", "stop", "pause"), k=2)

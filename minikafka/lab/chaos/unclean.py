@@ -1,4 +1,4 @@
-"""What Kafka does after a stop that was not clean. This applies with `fast.failover.enable=false`.
+"""What Kafka does after a stop that was not clean. The simulator does the same.
 
       broker 2 is killed        ISR 1   eligible 2      both have the offsets 0 to 7
       broker 1 loses power              eligible 1 2    broker 1 keeps only 0 to 2
@@ -16,7 +16,8 @@ invariants also apply to the new records at those offsets. A last leader with a 
 record, and may not be elected at all. Its partition is then unprotected, so the operator holds an
 unclean election.
 
-There is one more invariant:
+Brokers on real disks trust a killed replica's log, and so must keep these records. The setting
+`trusts.killed.logs = true` tests that. Without it, there is one more invariant:
 
       UncleanIsNotEligible     a broker that registers after an unclean stop is neither in sync nor
                                eligible
@@ -64,7 +65,8 @@ class UncleanStops(Promises):
         boot = host.boot
 
         def watched_boot() -> None:
-            if not host.node.static.fast_failover_enable and not host.files.exists(CLEAN_SHUTDOWN):
+            is_trusted = cast(Member, host.node).trusts_killed_logs
+            if not is_trusted and not host.files.exists(CLEAN_SHUTDOWN):
                 self._unreported.add(host.name)
             boot()
 

@@ -132,7 +132,7 @@ def forgotten_leader(patch):
 
 
 def trusted_after_kill(patch):
-    """A killed broker stays eligible, although `fast.failover.enable` is false."""
+    """A killed broker stays eligible, although the simulator should distrust its log."""
 
     def register(self, now, original=Member._register):
         self.replicas.logs.had_clean_shutdown = True

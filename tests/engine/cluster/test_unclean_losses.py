@@ -1,4 +1,4 @@
-"""Without fast failover, the fault search allows the loss that Kafka allows, and no other."""
+"""The fault search allows the loss that Kafka allows, and no other."""
 
 import pytest
 
@@ -36,9 +36,16 @@ def test_only_the_offsets_that_the_last_leader_lacks_are_given_up():
 
 
 @pytest.mark.parametrize(
-    "change", [("kill", "stop"), ("kill", "pause"), ("power", "kill"), ("false", "true")], ids=str
+    "change",
+    [
+        ("kill broker", "stop broker"),
+        ("kill broker", "pause broker"),
+        ("power", "kill"),
+        ("seed = 1", "trusts.killed.logs = true"),
+    ],
+    ids=str,
 )
-def test_nothing_is_given_up_without_a_kill_a_lost_end_and_the_switch(change):
+def test_nothing_is_given_up_without_a_kill_a_lost_end_and_distrust(change):
     run = story(*change)
     assert run.outcome() is None
     assert not run.invariants.losses and not run.invariants.unprotected
