@@ -7,8 +7,10 @@ import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -18,12 +20,14 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The last two stories of experiments.ipynb, with Kafka's own clients and their defaults. */
+/** The last two stories of experiments.ipynb and a rolling deploy, with Kafka's own clients and their defaults. */
 public class Experiments {
     static final Map<String, Map<String, Object>> PROTOCOLS = Map.of(
         "eager", Map.of(),
         "cooperative", Map.of("partition.assignment.strategy", CooperativeStickyAssignor.class.getName()),
         "KIP-848", Map.of("group.protocol", "consumer"));
+
+    static final ExecutorService THREADS = Executors.newCachedThreadPool();
 
     /** For all clients. */
     static final Map<String, Object> CONFIGS = new HashMap<>();
@@ -71,16 +75,21 @@ public class Experiments {
         System.out.println("waited " + longestMs + " " + longestReadMs);
     }
 
-    /**
-     * Notes the longest wait of a first read under the member's name, and that of a repeated read
-     * under "again". It ends with the process.
-     */
-    static void member(String group, String protocol, String name, int workMs, Map<String, Long> waits, Set<String> seen) {
+    static KafkaConsumer<String, String> subscribed(String group, String protocol, String name) {
         var configs = new HashMap<>(PROTOCOLS.get(protocol));
         configs.putAll(CONFIGS);
         configs.putAll(Map.of("group.id", group, "client.id", name + "-" + group));
         var consumer = new KafkaConsumer<>(configs, new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(List.of(group));
+        return consumer;
+    }
+
+    /**
+     * Notes the longest wait of a first read under the member's name, and that of a repeated read
+     * under "again". It ends with the process.
+     */
+    static void member(String group, String protocol, String name, int workMs, Map<String, Long> waits, Set<String> seen) {
+        var consumer = subscribed(group, protocol, name);
         try {
             while (true) {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
@@ -116,7 +125,68 @@ public class Experiments {
         return null;
     }
 
-    /** Takes an address, and request.timeout.ms or else the slow member's ms and groups such as eager_0. */
+    /** Starts a member that works for 2 s on each batch. Returns a call that stops it after a batch. */
+    static Callable<Void> busyMember(String group, String protocol, String name, Set<String> seen, AtomicLong longestMs, AtomicLong repeats) {
+        var isStopping = new AtomicBoolean();
+        var member = THREADS.submit(() -> {
+            try (var consumer = subscribed(group, protocol, name)) {
+                while (!isStopping.get()) {
+                    var records = consumer.poll(Duration.ofSeconds(1));
+                    for (var record : records) {
+                        if (seen.add(record.partition() + "/" + record.offset())) {
+                            longestMs.accumulateAndGet(System.currentTimeMillis() - record.timestamp(), Math::max);
+                        } else {
+                            repeats.incrementAndGet();
+                        }
+                    }
+                    if (!records.isEmpty()) Thread.sleep(2_000);
+                }
+            }
+            return (Void) null;
+        });
+        return () -> {
+            isStopping.set(true);
+            return member.get();
+        };
+    }
+
+    /** Replaces three busy members, one at a time. The test has the same story for the simulator. */
+    static Void deploy(String group, String protocol) throws Exception {
+        var random = new Random();
+        var longestMs = new AtomicLong();
+        var repeats = new AtomicLong();
+        Set<String> seen = ConcurrentHashMap.newKeySet();
+        var stops = new ArrayList<Callable<Void>>();
+        for (int number = 0; number < 3; number++) {
+            stops.add(busyMember(group, protocol, "old-" + number, seen, longestMs, repeats));
+            Thread.sleep(random.nextInt(2_000, 7_000));
+        }
+        Thread.sleep(20_000);
+        var orders = THREADS.submit(() -> {
+            try (var shop = producer()) {
+                for (int number = 0; number < 1_500; number++) {
+                    shop.send(new ProducerRecord<>(group, number % 6, null, "tea"));
+                    Thread.sleep(100);
+                }
+            }
+            return null;
+        });
+        for (int number = 0; number < 3; number++) {
+            Thread.sleep(random.nextInt(25_000, 35_000));
+            stops.get(number).call();
+            Thread.sleep(5_000);
+            busyMember(group, protocol, "new-" + number, seen, longestMs, repeats);
+        }
+        orders.get();
+        Thread.sleep(10_000);
+        System.out.println("deployed " + group + " " + longestMs + " " + repeats + " " + seen.size());
+        return null;
+    }
+
+    /**
+     * Takes an address, and then either request.timeout.ms, or the slow member's ms and groups such
+     * as eager_0, or "deploy" and such groups.
+     */
     public static void main(String[] arguments) throws Exception {
         CONFIGS.put("bootstrap.servers", arguments[0]);
         try {
@@ -126,9 +196,12 @@ public class Experiments {
             } else {
                 var runs = new ArrayList<Callable<Void>>();
                 for (var group : List.of(arguments).subList(2, arguments.length)) {
-                    runs.add(() -> rebalance(group, group.split("_")[0], Integer.parseInt(arguments[1])));
+                    var protocol = group.split("_")[0];
+                    runs.add(() -> arguments[1].equals("deploy")
+                        ? deploy(group, protocol)
+                        : rebalance(group, protocol, Integer.parseInt(arguments[1])));
                 }
-                for (var run : Executors.newCachedThreadPool().invokeAll(runs)) run.get();
+                for (var run : THREADS.invokeAll(runs)) run.get();
             }
         } catch (Exception error) {
             error.printStackTrace();

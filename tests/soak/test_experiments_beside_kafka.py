@@ -1,7 +1,7 @@
 """The failover and the rebalance of experiments.ipynb, on Apache Kafka with its Java clients.
 
 Each test asserts the point of a chart. With `-s`, it prints the figures for the notebook's tables.
-The failover of a leader that hangs is also compared with the simulator's.
+The failover of a leader that hangs, and a rolling deploy, are also compared with the simulator's.
 """
 
 import random
@@ -22,7 +22,11 @@ from tests.simulator.test_patient_clients import longest_waits_s
 from tests.waiting import wait_until
 
 PROGRAM = str(Path(__file__).with_name("Experiments.java"))
-PROTOCOLS = "eager", "cooperative", "KIP-848"
+PROTOCOLS = {
+    "eager": {},
+    "cooperative": {"partition_assignment_strategy": "cooperative-sticky"},
+    "KIP-848": {"group_protocol": "consumer"},
+}
 RUNS = 11
 
 
@@ -85,15 +89,20 @@ def test_a_hung_leader_costs_one_request_timeout_as_in_the_simulator(timeout_ms,
         assert median(here) == pytest.approx(median(there), abs=2.5)
 
 
-def rebalances(folder, slow_ms):
-    """By protocol, the longest waits in the partition that stays, in the one that moves, and of
-    the records that were read again. Only first reads count in the first two."""
+def run_groups(folder, story, partitions):
+    """Run a story of the Java program in all groups at once, and return its output."""
     groups = [f"{protocol}_{number}" for protocol in PROTOCOLS for number in range(RUNS)]
     with apache_kafka(folder) as cluster:
         with mk.Admin(cluster.address) as admin:
-            admin.create_topics([mk.NewTopic(name, partitions=3) for name in groups])
-        command = java(PROGRAM, cluster.address, str(slow_ms), *groups, options=LIGHT)
-        output = subprocess.check_output(command, text=True, timeout=400)
+            admin.create_topics([mk.NewTopic(name, partitions) for name in groups])
+        command = java(PROGRAM, cluster.address, story, *groups, options=LIGHT)
+        return subprocess.check_output(command, text=True, timeout=400)
+
+
+def rebalances(folder, slow_ms):
+    """By protocol, the longest waits in the partition that stays, in the one that moves, and of
+    the records that were read again. Only first reads count in the first two."""
+    output = run_groups(folder, str(slow_ms), partitions=3)
     stays, moves, again = {}, {}, {}
     for protocol in PROTOCOLS:
         runs = re.findall(rf"waited {protocol}_\d+ (\d+) (\d+) (\d+)", output)
@@ -117,3 +126,61 @@ def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance(tmp_path)
 def test_with_quick_members_eager_pauses_least(tmp_path):
     _, moves, _ = rebalances(tmp_path, slow_ms=0)
     assert min(PROTOCOLS, key=lambda protocol: median(moves[protocol])) == "eager"
+
+
+def simulated_deploy(seed, protocol):
+    """`deploy` of the Java program. Returns the longest wait in ms, the repeats and the records."""
+    waits_ms, reads, stopping = {}, [], set()
+
+    async def member(app):
+        async with app.consumer(group_id="billing", **PROTOCOLS[protocol]) as consumer:
+            consumer.subscribe("orders")
+            while app.name not in stopping:
+                records = await consumer.poll(1_000)
+                for record in records:
+                    reads.append((record.partition, record.offset))
+                    waits_ms.setdefault(reads[-1], app.now_ms - record.timestamp_ms)
+                if records:
+                    await app.sleep(2_000)
+
+    async def shop(app):
+        async with app.producer() as producer:
+            for number in range(1_500):
+                await producer.send("orders", b"tea", partition=number % 6)
+                await app.sleep(100)
+
+    sim, dice, old = mk.Simulator(seed, trace=False), random.Random(seed), []
+    sim.cluster(brokers=1)
+    sim.admin().create_topics([mk.NewTopic("orders", 6)])
+    for number in range(3):
+        old.append(sim.process(member, f"old-{number}"))
+        sim.run(dice.uniform(2_000, 7_000))
+    sim.run(20_000)
+    orders = sim.process(shop)
+    for number, process in enumerate(old):
+        sim.run(dice.uniform(25_000, 35_000))
+        stopping.add(process.name)
+        sim.run_until(lambda process=process: not process.alive)
+        sim.run(5_000)
+        sim.process(member, f"new-{number}")
+    sim.run_until(lambda: not orders.alive)
+    sim.run(10_000)
+    return max(waits_ms.values()), len(reads) - len(waits_ms), len(waits_ms)
+
+
+def test_a_rolling_deploy_of_a_busy_group_costs_the_same_as_in_the_simulator(tmp_path):
+    output = run_groups(tmp_path, "deploy", partitions=6)
+    medians = []
+    for protocol in PROTOCOLS:
+        found = re.findall(rf"deployed {protocol}_\d+ (\d+) (\d+) (\d+)", output)
+        theirs = [tuple(map(int, run)) for run in found]
+        ours = [simulated_deploy(seed, protocol) for seed in range(RUNS)]
+        for name, runs in ("Apache Kafka", theirs), ("simulator", ours):
+            waits_ms, repeats, counts = zip(*runs, strict=True)
+            waits_s = [ms / 1_000 for ms in waits_ms]
+            print(f"\n{protocol}, {name}: waits {summary(waits_s)}, repeats {summary(repeats)}")
+            assert counts == (1_500,) * RUNS
+            medians.append((median(waits_s), median(repeats)))
+    for there, here in zip(medians[::2], medians[1::2], strict=True):
+        assert here[0] == pytest.approx(there[0], rel=0.25, abs=2)
+        assert here[1] == pytest.approx(there[1], rel=0.5, abs=10)
