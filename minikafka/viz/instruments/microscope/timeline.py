@@ -318,8 +318,9 @@ class _Program:
         self.polls: list[tuple[int, int, int]] = []  # time, first offset, end (exclusive)
 
     def on_event(self, _: int, event: Event) -> None:
-        """Hand fetched records to the program if it is waiting in poll."""
-        if event.kind == "delivered" and _records_in(event.what) and self._is_idle:
+        """A waiting poll hands fetched records to the program, or else sends the next fetch."""
+        is_fetched = isinstance(getattr(event.what, "body", None), FetchResponse)
+        if event.kind == "delivered" and is_fetched and self._is_idle:
             self._is_idle = False
             self._sim.call_later(0, self.poll)
 
@@ -387,16 +388,17 @@ def look(
     if kafka is None:
         consumer.assign([(TOPIC, 0)])
         base = consumer.position((TOPIC, 0))
+        consumer.poll()  # sends the first fetch
     else:
         consumer = TinyConsumer(kafka, sim, TOPIC, **fetching)
         sim.run_until(lambda: isinstance(consumer.own.positions.get(0), int), LONGEST_MS)
         base = 1  # after the record of the warm-up
     program = _Program(sim, consumer, chosen["handle_us"])
-    sim.run(3 * chosen["latency_ms"] + 1)
-
-    begun, first_event = sim.now, len(sim.trace or ())
     assert sim.trace is not None
     sim.trace.listeners.append(program.on_event)
+    sim.run(3 * chosen["latency_ms"] + 1)
+
+    begun, first_event = sim.now, len(sim.trace)
     times, flushes, taken = arrivals.times(seed), sorted(arrivals.flush_ms), []
     for i, at in enumerate(times):
         while flushes and flushes[0] * MS <= at:
