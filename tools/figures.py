@@ -141,8 +141,8 @@ def a_shop(sim: Simulator) -> None:
     shop = sim.producer(client_id="shop")
     billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
     billing.assign([("orders", 0)])
-    for tick in range(250):
-        if tick % 30 == 0:
+    for tick in range(1_600):
+        if tick % 30 == 0 and tick < 250:
             shop.send("orders", b"tea")
         billing.poll()
         sim.run(10)
@@ -162,22 +162,35 @@ def a_failover() -> list[Picture]:
     replaced = scene.leaderless[0][1]
     end = first(scene.acknowledged, replaced)
     captions = [
-        (killed - 130_000, "A record is committed when all in-sync replicas have it."),
+        (killed - 300_000, "A record is committed when all in-sync replicas have it."),
         (killed, f"Node {node} is killed. It led both the partition and the controllers."),
         (first(roles, killed), "The other two controllers hold an election."),
-        (elected, "The winner chooses a new leader for the partition."),
+        (elected, "The winner waits 9 s for the dead broker, and then chooses a new leader."),
         (replaced, "The clients find the new leader, and the producer sends its queued records."),
         (end, f"The cluster has recovered. Acknowledged records lost: {scene.price.lost}."),
     ]
     return filmed(scene, captions, "brokers")
 
 
+def frame_times(scene: Scene, since: int, until: int) -> list[int]:
+    """A message takes a fraction of a millisecond, so the frames are taken during its flight."""
+    times = sorted(
+        sent + (arrived - sent) * third // 3
+        for sent, arrived, *_, kind, _ in scene.messages
+        if since <= sent < arrived <= until and not kind.endswith("Heartbeat")
+        for third in (1, 2)
+    )
+    if not times:
+        return [since + (until - since) * step // SCENE_FRAMES for step in range(SCENE_FRAMES)]
+    return [times[len(times) * step // SCENE_FRAMES] for step in range(SCENE_FRAMES)]
+
+
 def filmed(scene: Scene, captions: list[tuple[int, str]], view: str) -> list[Picture]:
     """The same number of frames for each caption, from its time to that of the next."""
     frames = [
-        (since + (until - since) * step // SCENE_FRAMES, words)
+        (time, words)
         for (since, words), (until, _) in pairwise(captions)
-        for step in range(SCENE_FRAMES)
+        for time in frame_times(scene, since, until)
     ] + captions[-1:]
     width, times = WIDTH - 2 * MARGIN, [time for time, _ in frames]
     drawn = run("theatre", "film", story=scene.to_json(), times=times, width=width, view=view)

@@ -37,10 +37,12 @@ from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
 from minikafka.engine.admin import NewTopic
+from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import NETWORKS, Link
 from minikafka.simulator.replay.fault_phrases import *  # noqa: F403 (earlier releases had these names here)
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts, quoted
+from minikafka.simulator.replay.playback import ms_of
 from minikafka.simulator.replay.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.replay.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.simulator.simulator import Simulator
@@ -51,7 +53,7 @@ from minikafka.viz.token_imports import own_function
 
 
 class Ending(NamedTuple):
-    """A story that only lets `ms` pass after its `opening`."""
+    """A story that only lets time pass after its `opening`."""
 
     opening: Story
     ms: int
@@ -59,16 +61,28 @@ class Ending(NamedTuple):
 
 ENDINGS: WeakKeyDictionary[Story, Ending] = WeakKeyDictionary()
 """The stories that can fork from a checkpoint (forks.py)."""
+AFTERMATH_MS = 16_000
+"""Such a story continues this long after a fault, which is enough for an election and a failover."""
+LONGEST_MS = 90_000
+
+
+def end_of(sim: Simulator, planned_us: int) -> int:
+    """When a story in `ENDINGS` ends, in µs, given the faults so far."""
+    faults = sim.trace.of("killed", "crashed", "paused", "cut", "stopped") if sim.trace else []
+    needed_us = faults[-1].time + AFTERMATH_MS * MS if faults else 0
+    return max(planned_us, min(needed_us, LONGEST_MS * MS))
 
 
 def then_runs(ms: int) -> Callable[[Story], Story]:
-    """A decorator that ends a story with `sim.run(ms)`, and enters it in `ENDINGS`."""
+    """A decorator that lets `ms` or more pass after a story, and enters it in `ENDINGS`."""
 
     def decorate(opening: Story) -> Story:
         @wraps(opening)
         def story(sim: Simulator) -> None:
             opening(sim)
-            sim.run(ms)
+            planned_us = sim.now + ms * MS
+            while (left_us := end_of(sim, planned_us) - sim.now) > 0:
+                sim.run(ms_of(left_us))
 
         ENDINGS[story] = Ending(opening, ms)
         return story
@@ -97,8 +111,8 @@ def failover(sim: Simulator) -> None:
 
 @then_runs(20_000)
 def kafka_failover(sim: Simulator) -> None:
-    """The shop with one partition, for longer, and with Apache Kafka's rule for a dead broker."""
-    sim.cluster(brokers=3, fast_failover_enable=False)
+    """The shop with one partition, and with no timeout shortened."""
+    sim.cluster(brokers=3)
     sim.admin().create_topics([NewTopic("orders", replication_factor=3)])
     shop = sim.producer(client_id="shop")
     billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
@@ -109,8 +123,8 @@ def kafka_failover(sim: Simulator) -> None:
 
 @then_runs(25_000)
 def election(sim: Simulator) -> None:
-    """Three nodes without clients, which wait for a dead leader as long as Apache Kafka does."""
-    sim.cluster(brokers=3, fast_failover_enable=False)
+    """Three nodes without clients."""
+    sim.cluster(brokers=3)
 
 
 STORIES: dict[str, Story] = {each.__name__: each for each in (failover, kafka_failover, election)}

@@ -9,7 +9,8 @@
 
 A rule restores the old decision inside today's engine. It is not the code of that time.
 
-`kafka_shop` can lose records with our rules too, as Apache Kafka does (chaos/unclean.py).
+A search of these shops can lose records with our rules too, if one broker is killed and the other
+loses power, as on Apache Kafka (chaos/unclean.py).
 
 The last two exhibits have only their written schedule, so `search()` refuses them.
 """
@@ -42,7 +43,6 @@ from minikafka.wire.messages.end_txn import EndTxnRequest
 LINK = "the link between broker-1 and broker-2"
 PRODUCER: dict[str, Any] = {"request_timeout_ms": 1_000}
 ADMIN: dict[str, Any] = {"default_api_timeout_ms": 1_000, **PRODUCER}
-SESSIONS = {"broker_session_timeout_ms": 1_000, "broker_heartbeat_interval_ms": 250}
 
 
 # --- the rules ---
@@ -83,9 +83,9 @@ def trust_same_epoch(transaction_version: int, **others: Any) -> str | None:
 
 
 # --- the stories ---
-def _open_shop(sim: Simulator, *tills: str, **configs: Any) -> None:
+def _open_shop(sim: Simulator, *tills: str) -> None:
     """Brokers 1 and 2 keep the orders, and each till sends ten a second with acks=all."""
-    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2, **configs)
+    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
     sim.admin().create_topics([NewTopic("orders", replication_factor=2)])
     numbers = count(1)
 
@@ -102,11 +102,11 @@ def shop(sim: Simulator) -> None:
     sim.run(6_000)
 
 
-@shortens(PRODUCER | SESSIONS)
+@shortens(PRODUCER)
 def kafka_shop(sim: Simulator) -> None:
-    """The shop fails over as Apache Kafka does, but its brokers' sessions last 1 s, and not 9 s."""
-    _open_shop(sim, "till", fast_failover_enable=False, **SESSIONS)
-    sim.run(11_000)
+    """The same shop, open long enough for two failovers."""
+    _open_shop(sim, "till")
+    sim.run(28_000)
 
 
 @shortens(ADMIN)
@@ -231,10 +231,21 @@ class Exhibit:
         return VBox([HTML(about + banners.banner(*verdict)), view])
 
     def search(self, seeds: int = 500, **options: Any) -> Finding:
-        """Search for faults that trigger the bug. `options` are passed to `lab.search`."""
+        """Search for faults that trigger the bug. `options` are passed to `lab.search`.
+
+        Faults that also do harm with the correct rules are skipped, unless theirs is the last seed.
+        """
         if not self.acts:
             raise ValueError(f"{self.name} has a written schedule, so use play()")
-        return search(self.story, seeds=seeds, **{"rules": self.rules, **options})
+        options = {"rules": self.rules, **options}
+        first = 0
+        while True:
+            found = search(self.story, seeds=range(first, seeds), **options)
+            first = found.seed + 1
+            if not (found and options["rules"]) or first == seeds:
+                return found
+            if not replace(found.trial, rules={}).play()[1]:
+                return found
 
     def __repr__(self) -> str:
         return f"Exhibit({self.name}; {self.source})"
@@ -264,12 +275,14 @@ _EXHIBITS = [
         "lost. The election then looks like an unclean one, although the controller has chosen "
         "a replica that had every record.",
         {"offset_to_follow_from": trust_only_committed},
-        shop,
+        kafka_shop,
         [
-            "3 s: kill broker-2",
-            "3.1 s: restart broker-2",
-            f"3.1 s: cut {LINK}",
-            "4 s: kill broker-1",
+            f"2 s: slow down {LINK}",
+            "3.5 s: cut the link from broker-1 to broker-2",
+            "4.5 s: stop broker-2",
+            "5 s: kill broker-1",
+            "5.5 s: restart broker-2",
+            "16 s: restart broker-1",
         ],
     ),
     Exhibit(
@@ -293,9 +306,9 @@ _EXHIBITS = [
         kafka_shop,
         [
             "3 s: pause broker-2",
-            "4.5 s: power off broker-1",
-            "6 s: restart broker-1",
-            "7.5 s: resume broker-2",
+            "14 s: power off broker-1",
+            "15 s: restart broker-1",
+            "26 s: resume broker-2",
         ],
     ),
     Exhibit(

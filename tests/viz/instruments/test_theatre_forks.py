@@ -20,7 +20,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka.simulator.replay import recording
 from minikafka.simulator.replay.fault_phrases import ACTS, FOR_LINKS, FOR_MESSAGES, Act, parse_acts
-from minikafka.simulator.replay.stories import LINK, play
+from minikafka.simulator.replay.stories import play
 from minikafka.viz import Theatre
 from minikafka.viz.instruments.theatre import forks
 from minikafka.viz.instruments.theatre.forks import Forks
@@ -159,7 +159,7 @@ def program(sim: mk.Simulator) -> list[Any]:
 @pytest.mark.soak
 def test_a_simulation_forks_as_if_its_program_ran_again(monkeypatch: Any) -> None:
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 400)
-    sim = mk.Simulator(7, network=LINK)
+    sim = mk.Simulator(7)
     seen = program(sim)
     before = len(seen), len(sim.trace), sim.now
     acts = parse_acts([f"{sim.now // 1_000 - 1_500}k3"])

@@ -36,7 +36,7 @@ from minikafka.simulator.replay.stories import Reached, Story, begin, stop
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event, Trace
 from minikafka.viz.instruments.theatre.decisions import Decision, Witness
-from minikafka.viz.replay import ENDINGS
+from minikafka.viz.replay import ENDINGS, end_of
 
 CHECKPOINT_EVENTS = 1_000
 """The interval between checkpoints. In a long run, it grows to a tenth of the events so far."""
@@ -63,6 +63,7 @@ class _World(Simulator):
     is_finished = False
     _must_repeat = True
     runs_until: int | None = None
+    planned_end: int | None = None  # of a story in `ENDINGS`
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
         """Schedule a call before all other events at that time, as `replay.play` does at time 0."""
@@ -160,6 +161,8 @@ class Forks:
                     world.playback.repeat([call])
             elif world.now < self._end:
                 world.runs_until = self._end
+            elif world.planned_end and world.now < end_of(world, world.planned_end):
+                world.runs_until = end_of(world, world.planned_end)
             else:
                 return False
         return True
@@ -184,7 +187,7 @@ def _open(story: Story, world: _World) -> None:
     if isinstance(story, FunctionType) and story in ENDINGS:
         opening, ms = ENDINGS[story]
         opening(world)
-        world.runs_until = world.now + ms * MS
+        world.planned_end = world.now + ms * MS
     else:
         story(world)
 

@@ -54,9 +54,13 @@ import { stepsOf } from "./theatre.steps.js";
 
 // A message takes milliseconds and a timeout takes seconds, so no single speed shows both. The automatic
 // speed gives each message FLIGHT_MS on the screen, and plays the time between messages at IDLE_SPEED.
+// After a fault, the cluster waits for a timeout. Such a wait takes at most WAIT_MS, and only votes are shown slowly.
 export const AUTO = "auto";
 const FLIGHT_MS = 260;
 const IDLE_SPEED = 0.7;
+const WAIT_MS = 2500;
+const WAIT_SPEED = 4; // or more
+const OUTCOME = / leads \S+-\d|(out of|in) sync/;
 const PACES = [AUTO, 1, 0.5, 0.25, 0.1, 0.01, 0.001];
 const BRIEF_STAGE_PX = BRIEF_PICTURE_PX - 24; // a line below the sentence says what can be clicked
 const NEAR_PX = 12;
@@ -121,6 +125,17 @@ function programActs({ state, isAlive, isDead, hasCut, isCutOff }, name) {
     state === "running" && ["pause", "p", `z@${name}`],
     isAlive && !isCutOff && ["isolate", "i", `i@${name}`],
   ].filter(Boolean);
+}
+
+// The gaps between beats, from the first fault on: [since, until]. What follows an outcome is worth watching.
+function waitsIn(scenes) {
+  const beats = scenes.flatMap(scene => scene.beats).sort((a, b) => a[0] - b[0]),
+    [faultAt] = beats.find(([, idea]) => idea === "lost") ?? [Infinity],
+    outcomes = new Set(beats.filter(([, , text]) => OUTCOME.test(text)).map(([time]) => time));
+  return beats
+    .slice(1)
+    .map(([until], i) => [beats[i][0], until])
+    .filter(([since]) => since >= faultAt && !outcomes.has(since));
 }
 
 class TheatreView {
@@ -358,6 +373,7 @@ export class Stage extends Player {
         ),
       )
       .sort((a, b) => a[0] - b[0]);
+    this.waits = waitsIn(scenes);
     this.seek(this.place);
     this.layAgain();
   }
@@ -422,10 +438,15 @@ export class Stage extends Player {
       return super.advance(now);
     }
     const { time } = this,
-      [sent = Infinity] = this.flights.find(([, arrived]) => arrived > time) ?? [];
-    this.speed = sent > time ? IDLE_SPEED : usualLatency(this.views[0].scene) / 1000 / FLIGHT_MS;
+      usual = usualLatency(this.views[0].scene),
+      [since, until = Infinity] = this.waits.find(([, end]) => end > time) ?? [],
+      isWaiting = time > since + 2 * usual, // the messages that were in flight have arrived
+      isSlow = ([, arrived, , , , , , , kind]) => arrived > time && (!isWaiting || kind === "Vote"),
+      [sent = Infinity] = this.flights.find(isSlow) ?? [];
+    if (sent <= time) this.speed = usual / 1000 / FLIGHT_MS;
+    else this.speed = isWaiting ? Math.max(WAIT_SPEED, (until - since) / 1000 / WAIT_MS) : IDLE_SPEED;
     super.advance(now);
-    if (sent > time && this.playing) this.place = Math.min(this.place, sent / 1000);
+    if (sent > time && this.playing) this.place = Math.min(this.place, sent / 1000, until / 1000);
   }
 
   faster() {
@@ -440,7 +461,7 @@ export class Stage extends Player {
   showSpeed() {
     this.speedButton.textContent = `× ${this.pace}`;
     this.speedButton.setAttribute("aria-label", `Speed ${this.pace}`);
-    this.speedButton.title = "Speed. Auto slows down while a message is in flight; 1 is real time.";
+    this.speedButton.title = "Speed. Auto slows down for messages, and speeds up for timeouts; 1 is real time.";
   }
 
   savePosition() {

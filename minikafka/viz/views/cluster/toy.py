@@ -43,7 +43,7 @@ class Toy:
 
     def __init__(self) -> None:
         self.sim = Simulator(seed=7)
-        self.sim.cluster(3, fast_failover_enable=False, offsets_topic_num_partitions=1)
+        self.sim.cluster(3, offsets_topic_num_partitions=1)
         self.acts = 0
         self._admin = self.sim.admin()
         self._admin.create_topics([NewTopic("orders", replicas=REPLICAS)])

@@ -25,7 +25,7 @@ from minikafka.viz.shared.trace_index import (
     api_of,
     exchange_of,
 )
-from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, HARMS
+from minikafka.viz.views.replica_logs.partition import DEATHS, HARMS
 from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5
@@ -196,9 +196,6 @@ class Quorum:
             yield "Choose one with until_ms=."
         if self.observers:
             yield f"The cluster also has {counted(self.observers, 'broker')} without a vote."
-        deaths = self._events(*DEATHS)
-        if self.is_fast and any(span.since <= death.time <= span.until for death in deaths):
-            yield FAST_FAILOVER
 
     def last_election(self) -> Span:
         """The span of the run's last election, which may still be undecided.

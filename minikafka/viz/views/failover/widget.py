@@ -15,8 +15,10 @@ from minikafka.viz.views.run import Missing
 from minikafka.viz.views.view import Part
 
 ACKS = {"1": 1, "all": -1}
-DELAYS_MS = (100, 100)
-TIMES_MS = (4_000, 4_080, 4_600, 12_000)
+END_MS = 40_000
+NEAR = {"delays_ms": (), "times_ms": (4_159.33, 4_159.43, 4_600, END_MS)}
+FAR = {"delays_ms": (100, 100), "times_ms": (4_000, 4_080, 4_600, END_MS)}
+"""A reader's Kafka may take milliseconds for a write, so it needs distant followers for this race."""
 FAULT_MS = 4_160
 """When the partition's leader fails in the built-in story.
 
@@ -36,13 +38,14 @@ class Failover(ThreeLogs, files="failover"):
     duplicated a record, then one whose leader failed, and then one with a failed follower. Use
     `topic`, `partition`, `since_ms` and `until_ms` to choose for yourself.
 
-    Without a simulator, the view runs a built-in scenario in which the broker session timeout is
-    3 s. These arguments change the scenario:
+    Without a simulator, the view runs a built-in scenario with Apache Kafka's default timeouts.
+    These arguments change the scenario:
 
     - `acks`: 1 or "all". With `acks=1`, acknowledged records can be lost.
     - `fault`: what happens to the leader. Pass "cut off" for a network partition, "kill", or "" to
       show the moment before the fault.
-    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer.
+    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer. The followers are
+      then 100 ms away from the leader.
     """
 
     shown = ("runs", "acks", "fault", "fault_ms")
@@ -115,14 +118,14 @@ class Failover(ThreeLogs, files="failover"):
 
     @traitlets.observe("acks", "fault")
     def _on_choice(self, _: object = None) -> None:
-        self._stage(f"{self.acks}:{self.fault}", TIMES_MS[-1] if self.fault else FAULT_MS)
+        self._stage(f"{self.acks}:{self.fault}", END_MS if self.fault else FAULT_MS)
 
 
 def _plans(kafka: Any) -> dict[str, Plan]:
     """The built-in story's run for each choice of `acks` and `fault`, by keys like "all:kill"."""
     plans = {}
     for name, acks in ACKS.items():
-        story = partial(shop, kafka=kafka, acks=acks, delays_ms=DELAYS_MS, times_ms=TIMES_MS)
+        story = partial(shop, kafka=kafka, acks=acks, **(NEAR if kafka is None else FAR))
         plans[f"{name}:"] = Plan(story)
         for fault in FAULTS:
             act = f"{FAULT_MS} ms: {fault} the leader of orders-0"

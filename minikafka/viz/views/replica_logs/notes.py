@@ -11,7 +11,7 @@ from minikafka.simulator.account.sends import Write
 from minikafka.viz.shared.labels import NEW_TIMESTAMP, records_text
 from minikafka.viz.shared.reassignments import brokers_text
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
-from minikafka.viz.views.replica_logs.partition import DEATHS, FAST_FAILOVER, Replicas
+from minikafka.viz.views.replica_logs.partition import DEATHS, Replicas
 from minikafka.viz.views.replica_logs.scene import Scene
 from minikafka.viz.views.run import left_out, sentence_of, settings_text
 
@@ -43,6 +43,8 @@ class SmallPrint:
             value = self.of_topic(name) or usual
             if str(value).lower() != usual:
                 settings[name] = value
+        if self.is_fast:
+            settings["fast.failover.enable"] = True
         if self.scene["faults"]:
             for name in self._awaited_timeouts():
                 settings[name] = self._of_broker(name)
@@ -67,8 +69,6 @@ class SmallPrint:
         unsent = sum(write.count for write in self.replicas.unsent)
         if unsent:
             yield f"{records_text(unsent)} never left the producer."
-        if self.is_fast and len(self.partition.logs) > 1:
-            yield FAST_FAILOVER
 
     def _added_brokers(self) -> Iterator[str]:
         names = {host.name for host in self.replicas.hosts}

@@ -19,9 +19,6 @@ from minikafka.viz.views.run import Run, first_moment
 
 DEATHS = ("killed", "crashed")
 HARMS = (*DEATHS, "stopped", "paused", "cut")
-FAST_FAILOVER = (
-    "minikafka notices a dead process at once, unless it is cut off; Apache Kafka always waits."
-)
 
 
 class Replicas:

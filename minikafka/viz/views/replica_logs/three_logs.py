@@ -25,7 +25,6 @@ from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.stage import Fork
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.shared.labels import records_text
-from minikafka.viz.shared.shortened_timeouts import shortened
 from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas
 from minikafka.viz.views.replica_logs.scene import Excerpt
@@ -34,8 +33,6 @@ from minikafka.viz.views.view import StoryView
 from minikafka.viz.views.waiting import empty_text
 
 ORDERS = ("tea", "cake", "pie", "soup", "bun")
-TIMEOUT_MS = 3_000
-"""The request timeout of the built-in story's producer, and the session timeout of its brokers."""
 SEED = 3
 """The built-in story's seed. With it, broker 2 leads, so it is drawn between its followers."""
 TINY_SEED = 7
@@ -44,26 +41,20 @@ Choice = tuple[Replicas, Write]
 
 
 def shop(
-    sim: Simulator, kafka: Any, acks: int, delays_ms: Sequence[int], times_ms: Sequence[int]
+    sim: Simulator, kafka: Any, acks: int, delays_ms: Sequence[int], times_ms: Sequence[float]
 ) -> None:
     """Play the built-in story, in which a producer writes a few orders to three replicas.
 
     The first order finds the leader. The later orders leave at `times_ms`, whose last time ends the
-    run. `delays_ms` has the latency between the leader and each follower.
+    run. `delays_ms` has the latency between the leader and each follower, or is empty.
     """
-    configs: Any = {"default_replication_factor": 3, "broker_session_timeout_ms": TIMEOUT_MS}
-    producer_configs: Any = {
-        "client_id": "shop",
-        "acks": acks,
-        "linger_ms": 0,
-        "request_timeout_ms": TIMEOUT_MS,
-    }
+    producer_configs: Any = {"client_id": "shop", "acks": acks, "linger_ms": 0}
     if kafka is None:
-        sim.cluster(3, fast_failover_enable=False, broker_heartbeat_interval_ms=500, **configs)
+        sim.cluster(3, default_replication_factor=3)
         producer = sim.producer(**producer_configs)
         send = partial(producer.send, "orders")
     else:
-        kafka.cluster(sim, 3, **configs)
+        kafka.cluster(sim, 3, default_replication_factor=3)
         producer = kafka.Producer(sim, sim.address(), "orders", **producer_configs)
         send = producer.send
     send(ORDERS[0].encode())
@@ -72,7 +63,7 @@ def shop(
     assert sim.trace is not None
     leader = History(sim.trace).partitions["orders", 0].leader.last
     followers = [host.name for host in sim.broker_hosts() if host.name != leader]
-    for follower, delay_ms in zip(followers, delays_ms, strict=True):
+    for follower, delay_ms in zip(followers, delays_ms, strict=False):
         link = Link(latency_us=delay_ms * MS)
         sim.network.set_link(leader, follower, link)
         sim.network.set_link(follower, leader, link)
@@ -161,8 +152,6 @@ class ThreeLogs(StoryView, instrument=Theatre):
         """Play each plan of the built-in story, and put its scene into `runs`."""
         self._plans = plans
         self._seed = SEED if kafka is None else TINY_SEED
-        timeouts = {"broker_session_timeout_ms": TIMEOUT_MS, "request_timeout_ms": TIMEOUT_MS}
-        self.settings = shortened(timeouts)
         theatre = self._open_instrument()
         runs = {}
         for choice, plan in plans.items():

@@ -7,9 +7,8 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import sweep
-from minikafka.lab.experiments.sweep.columns import FAILURE, THROUGHPUT_NOTE
+from minikafka.lab.experiments.sweep.columns import FAILURE, NESTED_NOTE, THROUGHPUT_NOTE
 from minikafka.lab.experiments.sweep.rows import Rows
-from minikafka.simulator.replay.stories import FAST_FAILOVER_NOTE
 from minikafka.viz import Theatre
 from tests.lab.experiments.sweep.test_columns import RACK, measure, sell, start
 
@@ -41,7 +40,7 @@ def test_a_burst_gets_the_note_even_after_a_warm_up(acks, options):
 @pytest.mark.slow
 def test_an_early_outage_is_not_blamed_on_the_start():
     def story(sim):
-        sim.cluster(fast_failover_enable=False, default_replication_factor=3)
+        sim.cluster(default_replication_factor=3)
         producer = sim.producer(acks=1)
         for number in range(300):
             if number == 10:
@@ -95,16 +94,16 @@ def noted_rows(values=(1, "all")):
         for seed, lost in enumerate([0, 4, 0])
     )
     rows[0][FAILURE] = MARKUP
-    rows.notes = FAST_FAILOVER_NOTE, THROUGHPUT_NOTE
+    rows.notes = NESTED_NOTE, THROUGHPUT_NOTE
     return rows
 
 
 @pytest.mark.slow
 def test_a_chart_of_the_storys_own_column_keeps_only_the_notes_about_the_run():
     rows = Rows([{"acks": 1, "seed": 0, "warm_per_s": 5}])
-    rows.notes = FAST_FAILOVER_NOTE, THROUGHPUT_NOTE
+    rows.notes = NESTED_NOTE, THROUGHPUT_NOTE
     (notes,) = rows.figure("warm_per_s").layout.annotations
-    assert " ".join(unescape(notes.text).replace("<br>", "").split()) == f"• {FAST_FAILOVER_NOTE}"
+    assert " ".join(unescape(notes.text).replace("<br>", "").split()) == f"• {NESTED_NOTE}"
 
 
 @pytest.mark.slow
@@ -162,16 +161,3 @@ def test_a_quorum_fetch_timeout_of_500_ms_or_less_causes_needless_elections(time
     sim.run(5_000)
     epoch = max(host.node.quorum.epoch for host in sim.cluster_hosts())
     assert epoch > 5 if timeout_ms <= 500 else epoch == 1
-
-
-@pytest.mark.parametrize(("is_fast", "has_note"), [(True, True), (False, False)])
-def test_a_note_says_if_a_client_has_left_a_silent_broker_sooner_than_javas(is_fast, has_note):
-    def shop(sim, acks):
-        sim.cluster(3, 1, default_replication_factor=3, fast_failover_enable=is_fast)
-        producer = sim.producer(acks=acks)
-        sim.arrivals(0.002, lambda: producer.send("orders", b"tea"))
-        sim.run(15_000)
-
-    acts = ["2 s: pause the leader of orders-0"]
-    rows = sweep(shop, {"acks": [1]}, seeds=1, acts=acts, workers=1)
-    assert any("request.timeout.ms" in note for note in rows.notes) == has_note

@@ -10,7 +10,7 @@ from minikafka.lab.experiments.sweep.columns import THROUGHPUT_NOTE, WITH_START,
 from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.replay.fault_phrases import Act
-from minikafka.simulator.replay.stories import FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE, play
+from minikafka.simulator.replay.stories import play
 from minikafka.viz import Theatre
 from minikafka.viz.replay import Take, replay
 from minikafka.viz.twins import twins
@@ -20,7 +20,7 @@ REGION = {**ONCE, "network": "one region"}
 KILL = ["2 s: kill the leader of orders-0"]
 
 
-def shop(sim, acks="all", is_warm=False, is_fast=True, per_ms=0.02, replicas=(2, 3, 1)):
+def shop(sim, acks="all", is_warm=False, is_fast=False, per_ms=0.02, replicas=(2, 3, 1)):
     timing = {"broker_session_timeout_ms": 1_000, "broker_heartbeat_interval_ms": 200}
     sim.cluster(brokers=3, controllers=1, fast_failover_enable=is_fast, **timing)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[list(replicas)])])
@@ -169,25 +169,20 @@ def test_an_act_that_hits_no_leader_is_refused(act, message):
 
 
 @pytest.mark.slow
-def test_a_sweep_names_fast_failover_only_if_it_matters():
+def test_a_killed_leader_is_replaced_after_its_session_unless_failover_is_fast():
     fast, slow = (sweep(shop, {"is_fast": [it]}, acts=KILL, **REGION) for it in (True, False))
     assert fast[0]["unavailable_s"] < 0.1 < 0.8 < slow[0]["unavailable_s"]
-    assert "fast.failover.enable" in repr(fast) and "network=" not in repr(fast)
+    assert fast.notes == slow.notes
     paused = sweep(shop, {"acks": [0]}, acts=["2 s: pause broker-2"], **ONCE)
-    assert FAST_FAILOVER_NOTE not in (*slow.notes, *paused.notes)
-    assert {SLOW_NETWORK_NOTE, ACKS_0_NOTE} <= {*paused.notes}
+    assert ACKS_0_NOTE in paused.notes
 
 
 @pytest.mark.slow
-def test_the_other_tools_name_the_defaults_too():
-    both = FAST_FAILOVER_NOTE, SLOW_NETWORK_NOTE
-    found = search(shop, **ONCE)
-    assert found.notes == both and repr(found).endswith(FAST_FAILOVER_NOTE)
-    assert search(shop, {"is_fast": False}, **REGION).notes == ()
-    assert str(twins(shop, {}, {"acks": 1}, seeds=1, acts=KILL)).endswith("\n".join(both))
-    assert twins(shop, {}, {"acks": 1}, seeds=1, network="one rack").notes == ()
-    with pytest.raises(AssertionError, match=r"(?s)lost.*fast\.failover\.enable.*network="):
-        verify(shop, {"acks": 1}, acts=["2 s: isolate broker-2", "2.5 s: kill broker-2"])
+def test_the_other_tools_have_no_notes_by_default():
+    assert search(shop, **ONCE).notes == ()
+    assert twins(shop, {}, {"acks": 1}, seeds=1, acts=KILL).notes == ()
+    with pytest.raises(AssertionError, match=r"(?s)lost.*isolate broker-2$"):
+        verify(shop, {"acks": 1}, acts=["2 s: isolate broker-2"])
 
 
 @pytest.mark.slow
