@@ -62,7 +62,7 @@ class Ending(NamedTuple):
 ENDINGS: WeakKeyDictionary[Story, Ending] = WeakKeyDictionary()
 """The stories that can fork from a checkpoint (forks.py)."""
 AFTERMATH_MS = 16_000
-"""Such a story continues this long after a fault, which is enough for an election and a failover."""
+"""Such a story continues this long after a fault: enough for an election and a failover."""
 LONGEST_MS = 90_000
 
 

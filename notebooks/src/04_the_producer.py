@@ -186,15 +186,16 @@ LiveChart(curve, distance_ms=IntSlider(10, max=20, continuous_update=False))
 # The shop keeps selling, and `send` keeps accepting orders, because the producer holds each batch
 # until it is acknowledged, and tries again by itself. But that cannot go on for ever. All those
 # batches share `buffer.memory`, which is 32 MiB by default. We give them room for three batches,
-# and kill the broker for a moment. (The mark `//` means that the picture leaves out some time.)
+# and kill the broker that has the topic, in a cluster of two. (The mark `//` means that the picture leaves out some time.)
 
 
 # %%
 def outage(down_ms, orders):
     sim = mk.Simulator(seed=4)
-    broker = sim.broker()
+    sim.cluster(brokers=2, controllers=1)
     producer = sim.producer(batch_size=1_000, buffer_memory=3_000)
     producer.send("orders", b"tea").result()
+    broker = sim.leader_of("orders")
     broker.kill()
     sim.call_later(down_ms, broker.restart)
     for _ in range(orders):
@@ -209,7 +210,8 @@ Batching(outage(down_ms=300, orders=8), title="The broker is down for a moment")
 # %% [markdown]
 # When the memory is used up, `send` *blocks*: it does not return until there is room again. That
 # slows your program down to the broker's pace, and is called *back pressure*. If there is still no
-# room after `max.block.ms`, which is one minute, `send` raises `mk.KafkaError`.
+# room after `max.block.ms`, which is one minute, `send` raises `mk.KafkaError`. If the producer can
+# reach no broker at all, it forgets where the topic is, so `send` blocks even while there is room.
 #
 # Trying again has a risk: if only the acknowledgement was lost, the broker gets the same batch
 # twice. So the producer numbers its batches, and the broker ignores a repeat. Such an [idempotent
@@ -440,9 +442,8 @@ if has_package("confluent-kafka"):
 # | `max.request.size` | 1 MiB | `message.max.bytes`: 1 MB | 1 MiB | 1 MiB |
 #
 # A dash means that there is no such setting. confluent-kafka's `produce` never blocks. When 100,000
-# records are waiting, it raises `BufferError`, and you call `poll` and try again. If Java's
-# producer reaches no broker at all, it forgets where the topic is, so `send` blocks even while its
-# buffer has room. When it gives up, it returns a failed future instead of raising the error.
+# records are waiting, it raises `BufferError`, and you call `poll` and try again. When Java's
+# `send` gives up, it returns a failed future instead of raising the error.
 # </details>
 #
 # ## Summary

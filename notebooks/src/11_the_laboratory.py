@@ -82,16 +82,15 @@ print(*found.acts, found.harm.brief, sep="\n")
 # it lose if the leader is cut off from the other servers, but the shop can still reach it? (Such a
 # cut is called a *network partition*.)
 #
-# In the next story, `seconds` is the length of the outage. With `fast_failover_enable=False`, the
-# controller behaves like Apache Kafka's. Afterwards, `sim.records()` has a row for each record that
-# was sent, with a *fate* such as `stored` or `lost`.
+# In the next story, `seconds` is the length of the outage. Afterwards, `sim.records()` has a row
+# for each record that was sent, with a *fate* such as `stored` or `lost`.
 
 # %%
 from collections import Counter
 
 
 def outage(sim, seconds):
-    sim.cluster(brokers=3, controllers=1, fast_failover_enable=False)
+    sim.cluster(brokers=3, controllers=1)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
     producer, numbers = sim.producer(client_id="shop", acks=1), count()
     sim.arrivals(0.005, lambda: producer.send("orders", b"tea %d" % next(numbers)))

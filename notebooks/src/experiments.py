@@ -22,10 +22,9 @@
 # columns to the result. `print(rows)` shows all columns, and `help(sweep)` explains them. [Chapter
 # 11](11_the_laboratory.ipynb) teaches this tool.
 #
-# In the network `"one region"`, a message takes about 0.6 ms. `fast_failover_enable=False` makes
-# the brokers wait for a dead one as Apache Kafka does. We have measured the last two experiments on
-# Apache Kafka too. **The first four come only from a model** of networks and processors, because
-# brokers that share one machine cannot show what a network costs.
+# In the network `"one region"`, a message takes about 0.6 ms. We have measured the last two
+# experiments on Apache Kafka too. **The first four come only from a model** of networks and
+# processors, because brokers that share one machine cannot show what a network costs.
 
 # %% [markdown]
 # ## What do `linger.ms` and `batch.size` buy, and cost?
@@ -38,7 +37,7 @@ from minikafka.lab import sweep
 
 
 def shop(sim, linger_ms, batch_size):
-    sim.cluster(brokers=3, fast_failover_enable=False)
+    sim.cluster(brokers=3)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=3)])
     producer = sim.producer(linger_ms=linger_ms, batch_size=batch_size)
     sim.arrivals(1, lambda: producer.send("orders", bytes(1_000)))  # one order per ms
@@ -77,7 +76,7 @@ from minikafka.lab import sweep
 
 
 def burst(sim, orders, acks):
-    sim.cluster(brokers=3, default_replication_factor=3, fast_failover_enable=False)
+    sim.cluster(brokers=3, default_replication_factor=3)
     producer = sim.producer(acks=acks, batch_size=16_384)
     producer.send("orders", b"warm-up").result()
     sim.run(100)
@@ -124,7 +123,7 @@ from minikafka.lab import sweep
 
 
 def upload(sim, mbit_per_s, codec):
-    brokers = sim.cluster(brokers=3, fast_failover_enable=False)
+    brokers = sim.cluster(brokers=3)
     producer = sim.producer(compression_type=codec, batch_size=131_072)
     for broker in brokers:
         sim.network.set_link(producer, broker, mk.Link(latency_us=500, bytes_per_us=mbit_per_s / 8))
@@ -172,7 +171,7 @@ def bill(sim, consumers, hot_share, orders=600):
                 await app.sleep(20)  # the work for one order, in ms
                 done_us.append(sim.now)
 
-    sim.cluster(brokers=3, num_partitions=6, fast_failover_enable=False)
+    sim.cluster(brokers=3, num_partitions=6)
     shop, done_us = sim.producer(), []
     for _ in range(consumers):
         sim.process(member)
@@ -212,7 +211,7 @@ from minikafka.lab import sweep
 
 def failover(sim, session_s):
     configs = {"broker_session_timeout_ms": session_s * 1_000, "default_replication_factor": 3}
-    sim.cluster(brokers=3, controllers=1, fast_failover_enable=False, **configs)
+    sim.cluster(brokers=3, controllers=1, **configs)
     shop = sim.producer()
     sim.arrivals(0.01, lambda: shop.send("orders", b"tea"))
     sim.run(sim.random_for("kill").uniform(2_000, 6_000))  # each seed kills at another time
@@ -271,7 +270,7 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
             await consumer.poll(1_000)
             await app.sleep(slow_ms if app.name == "slow" else 0)
 
-    sim.cluster(brokers=1, num_partitions=3, fast_failover_enable=False)
+    sim.cluster(brokers=1, num_partitions=3)
     for name in "quick", "slow", "new":
         sim.run(sim.random_for(name).uniform(2, 3) * (slow_ms + 5_000))  # the group settles
         sim.process(member, name)

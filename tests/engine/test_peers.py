@@ -53,7 +53,7 @@ def test_a_node_answers() -> None:
 def test_a_node_that_is_down_is_reported_at_once() -> None:
     sim = Simulator(seed=1)
     broker = sim.broker()
-    broker.crash()
+    broker.kill()
     error, after_ms = asked(sim, {1: broker.address or ""}, 1)
     assert isinstance(error, KafkaError) and error.code is ErrorCode.BROKER_NOT_AVAILABLE
     assert "cannot reach node 1 at broker-1:9092" in str(error)

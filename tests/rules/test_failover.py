@@ -17,7 +17,7 @@ def failover_ms(shop):
 
 
 def test_max_silence_ms_without_a_limit_leaves_the_partition_offline():
-    assert failover_ms(Shop({})) < 100
+    assert failover_ms(Shop({}, fast_failover_enable=True)) < 100
     assert failover_ms(Shop({"max_silence_ms": lambda *given: float("inf")})) is None
 
 
@@ -25,7 +25,8 @@ def test_a_shorter_silence_for_a_dead_process_is_carried_out():
     def patient(timeout_ms, is_gone):
         return timeout_ms / 2 if is_gone else timeout_ms
 
-    assert 2_500 <= failover_ms(Shop({"max_silence_ms": patient})) <= 4_600
+    shop = Shop({"max_silence_ms": patient}, fast_failover_enable=True)
+    assert 2_500 <= failover_ms(shop) <= 4_600
 
 
 @pytest.mark.sample(where=lambda seed: seed < 2)
@@ -33,7 +34,7 @@ def test_a_shorter_silence_for_a_dead_process_is_carried_out():
 @pytest.mark.parametrize("seed", range(6))
 def test_kafkas_timing_replaces_a_killed_leader_after_7_to_13_seconds(seed, controllers):
     """Without a dedicated controller, the killed broker is the active one in some of the seeds."""
-    shop = Shop({}, controllers, seed=seed, fast_failover_enable=False)
+    shop = Shop({}, controllers, seed=seed)
     shop.sim.run(300 * seed)
     assert 7_000 <= failover_ms(shop) <= 13_000
 
@@ -48,7 +49,7 @@ def test_next_leader_from_outside_the_isr_loses_a_record():
         shop.cut("broker-2", "broker-1")
         shop.write(b"tea", wait_ms=5_000)
         shop.broker(1).kill()
-        shop.sim.run(3_000)
+        shop.sim.run(12_000)
         return shop.lost()
 
     def anyone(preferences, alive, isr, eligible, last_leader, allows_unclean):

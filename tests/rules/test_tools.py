@@ -85,7 +85,7 @@ def test_a_fork_of_a_recorded_program_does_not_hide_a_rule_error():
         return -1 if is_gone else timeout_ms
 
     sim = mk.Simulator(7, rules={"max_silence_ms": fails_when_gone})
-    sim.cluster(brokers=3)
+    sim.cluster(brokers=3, fast_failover_enable=True)
     sim.run_until(None, 2_000)
     with pytest.raises(RuleError, match="max_silence_ms"):
         Forks(sim, 7).play((Act(sim.now // 1_000 - 1_500, "kill", 1),))

@@ -30,8 +30,9 @@ def test_a_send_has_its_partition_and_the_time_of_its_call(sim):
 
 def test_a_send_blocks_and_fails(sim):
     producer = sim.producer(batch_size=200, buffer_memory=200, max_block_ms=50)
+    sim.admin().create_topics("t")
     producer.send("t", b"a" * 100, partition=0)
-    sim.broker_hosts()[0].kill()
+    sim.broker_hosts()[0].pause()
     began = sim.now
     for value in b"b" * 100, b"c" * 1_000:
         with pytest.raises(mk.KafkaError):

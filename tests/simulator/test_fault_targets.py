@@ -83,7 +83,7 @@ def test_a_decision_that_is_not_committed_does_not_count():
     for host in sim.cluster_hosts()[3:]:
         if host is not controller:
             host.pause()
-    leader.kill()
+    sim.call_later(0, leader.close)
     sim.run(500)
     planned = controller.node.controller.image.topics["orders"].partitions[0]
     assert planned.leader != leader.node_id and sim.leader_of("orders") is leader
@@ -152,7 +152,7 @@ def test_a_mistake_is_explained_and_changes_nothing():
     sim = shop()
     sim.admin().create_topics([mk.NewTopic("single", replicas=[[3]])])
     sim.leader_of("single").kill()
-    sim.run(5_000)
+    sim.run(15_000)
     custom = mk.Simulator()
     foreign = custom.server(lambda: mk.Node("mine"))
     mistakes = {
@@ -230,7 +230,7 @@ def test_a_tiny_client_can_be_isolated():
 @pytest.mark.slow
 def test_a_search_does_not_report_that_its_fault_has_left_no_controller():
     def story(sim):
-        sim.cluster(fast_failover_enable=False)
+        sim.cluster()
         for _ in range(20):
             sim.run(500)
             try:

@@ -1,4 +1,4 @@
-"""With fast.failover.enable=false, simulated clients wait for a silent broker as Java's do.
+"""Clients wait for a silent broker as Java's do.
 
 tests/soak/test_experiments_beside_kafka.py measures a hung leader on Apache Kafka.
 """
@@ -55,8 +55,8 @@ def test_writes_and_reads_wait_for_the_request_timeout(timeout_s, fault):
     assert waits_s == pytest.approx([timeout_s, timeout_s], abs=1.5)
 
 
-def test_without_the_flag_a_client_leaves_when_the_broker_is_fenced():
-    assert max(longest_waits_s(is_fast=True)) < 11
+def test_fast_failover_does_not_shorten_the_wait():
+    assert longest_waits_s(is_fast=True) == pytest.approx([30, 30], abs=1.5)
 
 
 @pytest.mark.parametrize(("fault", "expected_s"), [(hang, 10), (unplug, 15)])
@@ -90,7 +90,7 @@ def test_a_verdict_says_why_a_consumer_has_not_left_an_isolated_leader():
             while True:
                 billed.extend(record.value for record in await consumer.poll(500))
 
-        sim.cluster(3, 1, default_replication_factor=3, fast_failover_enable=False)
+        sim.cluster(3, 1, default_replication_factor=3)
         billed = []
         feed(sim, bill, "orders", [b"%d" % n for n in range(20)], done=billed, may_repeat=True)
 

@@ -174,7 +174,7 @@ def test_a_busy_node_handles_what_waited_in_one_turn() -> None:
 
 
 @pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
-def test_a_crash_resets_connections_and_forgets_the_disk() -> None:
+def test_a_crash_is_silent_until_the_restart_and_forgets_the_disk() -> None:
     sim = Simulator(hardware=FREE, network=PLAIN)
     disk = MemoryFiles(FREE)
     server = sim.host(Echo(), listen="echo:1", files=disk)
@@ -187,14 +187,15 @@ def test_a_crash_resets_connections_and_forgets_the_disk() -> None:
     disk.open("f").append(b"x")
     server.crash()
     sim.run(10)
-    assert [body for _, body in caller.heard] == ["a", "connection reset"]
     assert disk.read("f") == b""
     with host.entered():
-        caller.call(channel, "lost: that channel has ended")
-        caller.call(Channel("caller", "echo:1"), "b")
-    sim.run(10)
-    assert caller.heard[-1][1] == "connection refused"
+        caller.call(channel, "lost")
+        caller.call(Channel("caller", "echo:1"), "not even refused")
+    sim.run(1_000)
+    assert [body for _, body in caller.heard] == ["a"]
     server.restart()
+    sim.run(10)
+    assert [body for _, body in caller.heard] == ["a", "connection reset", "connection reset"]
     with host.entered():
         caller.call(Channel("caller", "echo:1"), "c")
     sim.run(10)
@@ -223,7 +224,7 @@ def test_a_dead_machine_does_not_answer() -> None:
     with host.entered():
         caller.call(Channel("caller", "echo:1"), "a")
     sim.run(5)  # the request arrived at 1 ms and takes 10 ms
-    server.crash()
+    server.kill()
     sim.run(100)
     assert [what for _, what in caller.heard] == ["connection reset"]
 
@@ -424,7 +425,7 @@ def test_what_a_program_does_is_caused_by_nothing_that_happened_before() -> None
     assert sim.trace is not None and sim.trace.events[-1].cause == -1
 
 
-def test_a_crash_is_the_cause_of_what_its_peers_hear() -> None:
+def test_a_kill_is_the_cause_of_what_its_peers_hear() -> None:
     sim = Simulator(hardware=FREE, network=PLAIN)
     server = sim.host(Echo(), listen="echo:1", files=MemoryFiles(FREE))
     caller = Caller()
@@ -432,11 +433,11 @@ def test_a_crash_is_the_cause_of_what_its_peers_hear() -> None:
     with host.entered():
         caller.call(Channel("caller", "echo:1"), "a")
     sim.run(10)
-    server.crash()
+    server.kill()
     sim.run(10)
     assert sim.trace is not None
     chain = [sim.trace.events[i].kind for i in sim.trace.causes(len(sim.trace) - 1)]
-    assert chain == ["crashed", "closed"]
+    assert chain == ["killed", "closed"]
 
 
 def test_listeners_hear_only_of_what_is_in_the_trace() -> None:

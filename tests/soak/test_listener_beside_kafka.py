@@ -280,7 +280,7 @@ def listener(tmp_path):
             pause=each.pause,
             go_on=each.resume,
         )
-        for each in sim.cluster(brokers=3, fast_failover_enable=False)
+        for each in sim.cluster(brokers=3)
     }
     with sim.listen() as kafka:
         yield SimpleNamespace(

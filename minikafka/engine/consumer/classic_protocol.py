@@ -113,8 +113,7 @@ class ClassicMembership(Membership):
         self._last: tuple[int, list[TopicPartition]] = (NO_GENERATION, [])  # its last assignment
         self._request_in_flight: object | None = None  # the in-flight JoinGroup or SyncGroup
         self._joined: JoinGroupResponse | None = None  # a success, for the next poll to handle
-        self._check_at = NEVER  # when to check why a JoinGroup has no response yet
-        self._is_explained = False
+        self._check_at = NEVER  # when to explain why a JoinGroup has no response yet
         self._retry_at = 0
         self._heartbeat_on: Connection | None = None  # while a heartbeat is in flight
         self._session_ends_at = NEVER  # unless that heartbeat is answered
@@ -221,7 +220,7 @@ class ClassicMembership(Membership):
             reason=self.rejoin_reason[:LONGEST_REASON],
         )
         self.rejoin_reason = ""  # later changes need another rebalance
-        self._check_at, self._is_explained = now + LONG_JOIN_MS * MS, False
+        self._check_at = now + LONG_JOIN_MS * MS
         self._send(now, connection, body, self._on_join_response)
 
     def _on_join_response(self, now: int, code: ErrorCode, response: JoinGroupResponse) -> None:
@@ -248,15 +247,11 @@ class ClassicMembership(Membership):
         self._on("joined")
 
     def _check_wait(self, now: int) -> None:
-        """The coordinator is either waiting for the other members or has stopped. Only fresh
-        metadata can show that it has stopped, because joining members send no heartbeats."""
+        """Explain a long wait once. If the coordinator hangs, only the request's timeout ends it."""
         if self._check_at > now:
             self.node.wake_at(self._check_at)
-            return
-        self._check_at = now + LONG_JOIN_MS * MS
-        self.node.metadata.request_update()
-        if self.node.in_poll and not self._is_explained:
-            self._is_explained = True
+        elif self.node.in_poll:
+            self._check_at = NEVER
             self.node.trouble.report(
                 f"still waiting to join group {self.group_id}: its other members have to call poll "
                 "first. Close consumers that are no longer in use. A crashed consumer is removed "

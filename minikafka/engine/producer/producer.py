@@ -220,7 +220,7 @@ class Producer(Facade):
             # Under a debugger, a signal handler can run between any two bytecodes.
             placed = None if gettrace() else node.append(now, topic, partition, record, False)
         except KafkaError as error:
-            self._refuse(topic, record, error)
+            self._on_refused(topic, record, error)
             raise
         finally:
             self._unlock()
@@ -233,7 +233,7 @@ class Producer(Facade):
                     try:
                         placed = node.append(now, topic, partition, record)
                     except KafkaError as error:
-                        self._refuse(topic, record, error)
+                        self._on_refused(topic, record, error)
                         raise
                 if placed is not None and node.turn_wanted:
                     self._host.turn()
@@ -285,10 +285,10 @@ class Producer(Facade):
             return pending.future
         error = pending.error or self._timeout_error(topic, pending.partition, record)
         with suppress(WorldStopped), self._host.entered(turn=False):
-            self._refuse(topic, record, error, **pending.call)
+            self._on_refused(topic, record, error, **pending.call)
         raise error
 
-    def _refuse(self, topic: str, record: Record, error: Exception, **call: Any) -> None:
+    def _on_refused(self, topic: str, record: Record, error: Exception, **call: Any) -> None:
         name = type(error).__name__
         if isinstance(error, KafkaError):
             name = error.code.name

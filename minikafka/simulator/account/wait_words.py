@@ -25,6 +25,10 @@ SLOW = Words(
     "had left group {group}, because it did not poll within max.poll.interval.ms",
 )
 JOINING = Words("is still joining group {group}", "was still joining group {group}")
+JOINING_IN_POLL = Words(
+    "is still joining group {group}, and makes progress only in poll()",
+    "was still joining group {group}, and made progress only in poll()",
+)
 NEW_GROUP = Words(
     "has not joined group {group} yet, "
     "because a new group waits for group.initial.rebalance.delay.ms",

@@ -406,7 +406,9 @@ class Case:
         yield from self._unreachable(client.coordinator)
         if any(error.client == client.name for error in self._waits.errors):
             return  # that error is the reason
-        if client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
+        if client.phase == "JOINING" and client.settings["group_protocol"] == "classic":
+            yield self._say("rebalance", words.JOINING_IN_POLL)
+        elif client.joins or client.phase in ("JOINING", "SYNCING", "REVOKING"):
             yield self._say("rebalance", words.JOINING)
         until_us = self._history.time_of(client.began) + JUST_US
         is_new = self._clients.time_us < until_us

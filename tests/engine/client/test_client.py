@@ -211,75 +211,32 @@ def test_when_no_known_broker_answers_it_starts_from_bootstrap_again() -> None:
     assert b.node.metadata.brokers == {5: "broker-5:9092"}
 
 
-def test_a_server_that_does_not_answer_is_not_the_only_one() -> None:
+@pytest.mark.parametrize(("is_accepted", "least_s", "most_s"), [(0, 8, 12), (1, 29.9, 30.2)])
+def test_a_silent_server_is_left_after_javas_timeout(is_accepted, least_s, most_s) -> None:
+    """The setup timeout ends with TCP's handshake, which a hung broker's machine completes."""
     b = bench()
     ask(b)
     (first,) = b.take(ApiVersionsRequest)
-    b.wait(3_999)
-    assert b.sent == []
-    b.wait(1)
+    first.channel.is_accepted = bool(is_accepted)
+    b.wait(least_s * 1_000)
+    assert b.sent == b.closed == []
+    b.wait((most_s - least_s) * 1_000)
     (second,) = b.take(ApiVersionsRequest)
     assert {first.channel.server, second.channel.server} == {"boot-1:9092", "boot-2:9092"}
-    assert b.closed == []  # it may still answer
+    assert [closed.channel for closed in b.closed] == [first.channel]
 
 
-def test_a_request_for_metadata_that_is_not_answered_is_sent_to_another_broker() -> None:
+def test_a_request_for_metadata_is_sent_to_another_broker_after_the_request_timeout() -> None:
     b = bench()
     b.node.metadata.request_update()
     b.turn()
     b.answer(b.take_one(ApiVersionsRequest), b.cluster.versions())
-    silent = b.take_one(MetadataRequest)
-    b.wait(4_500)
+    b.take_one(MetadataRequest)
+    b.wait(29_900)
+    assert b.sent == []
+    b.wait(600)
     b.connect()
     assert b.node.metadata.updates == 1
-    b.answer(silent, b.cluster.metadata(silent.body))  # late, and welcome
-    assert b.node.metadata.updates == 2
-
-
-def test_a_silent_broker_is_given_up_when_the_cluster_does_without_it() -> None:
-    b = bench(Cluster(brokers=(1, 2)), bootstrap_servers="broker-1:9092")
-    question = ask(b, broker=1)
-    b.connect()
-    silent = b.take_one(DescribeConfigsRequest)
-    for _ in range(5):
-        b.wait(1_000)
-        b.connect()
-    assert b.node.metadata.updates > 1
-    assert b.closed == []  # the cluster still counts on it
-    b.cluster.brokers = (2,)
-    b.wait(1_200)
-    b.connect()
-    b.turn()
-    assert [closed.channel for closed in b.closed] == [silent.channel]
-    for _ in range(5):
-        b.wait(200)
-        b.connect()
-    assert question.error is not None
-    assert "there is no broker 1" in question.error.message
-
-
-def test_metadata_is_asked_for_less_and_less_often_while_a_broker_is_silent() -> None:
-    b = bench(Cluster(brokers=(1, 2)), bootstrap_servers="broker-1:9092")
-    ask(b, broker=1)
-    b.connect()
-    for _ in range(200):
-        b.wait(100)
-        b.connect()
-    # 4 s without, then 100, 200, 400, 800 ms after each other, and about 1 s from then on
-    assert 15 <= b.node.metadata.updates <= 25
-
-
-def test_a_throttled_connection_is_not_silent() -> None:
-    b = bench(Cluster(brokers=(1, 2)), bootstrap_servers="broker-1:9092")
-    ask(b, broker=1)
-    ask(b, broker=1)
-    b.connect()
-    first, _ = b.take(DescribeConfigsRequest)
-    b.answer(first, DescribeConfigsResponse(throttle_time_ms=10_000, results=[]))
-    b.wait(13_900)
-    assert b.take(MetadataRequest) == b.take(ApiVersionsRequest) == []
-    b.wait(200)
-    assert b.take(MetadataRequest) or b.take(ApiVersionsRequest)
 
 
 @pytest.mark.parametrize("strategy", ["rebootstrap", "none"])

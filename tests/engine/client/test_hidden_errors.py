@@ -97,6 +97,7 @@ def test_an_exception_in_a_with_block_does_not_undo_a_rewind(
 
 def test_pausing_a_partition_with_a_bad_record_frees_the_others(sim: mk.Simulator) -> None:
     consumer = member(sim, b"{oops", b"1", value_deserializer=json.loads)
+    sim.admin().create_topics("u")
     consumer.subscribe(["t", "u"])
     with pytest.raises(json.JSONDecodeError):
         consumer.poll(10_000)

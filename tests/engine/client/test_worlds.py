@@ -557,7 +557,7 @@ def test_a_consumer_does_not_wait_for_a_broker_that_is_gone() -> None:
     consumer = sim.consumer(auto_offset_reset="earliest")
     consumer.assign([("t", 0)])
     assert len(consumer.poll(1_000)) == 1
-    broker.crash()
+    broker.kill()
     began = sim.now
     consumer.close()
     assert sim.now - began < 2_000_000

@@ -32,7 +32,7 @@ def test_a_segment_that_was_not_flushed_is_not_taken_for_a_compacted_one(monkeyp
     monkeypatch.undo()
     follower.restart()
     sim.run(12_000)
-    leader.kill()
+    leader.close()
     assert len(table(sim)) == 15
     assert not [name for name in follower.files.list("t-0") if name.endswith(".unflushed")]
 

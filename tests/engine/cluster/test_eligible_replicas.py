@@ -57,9 +57,10 @@ def test_a_complete_replica_leads_after_the_last_leader_has_lost_its_disk():
         assert [record.value for record in consumer.poll(2_000)] == [b"kept"]
 
 
-def without_a_leader(end, **configs):
+def without_a_leader(end, is_trusted=False, **configs):
     """Follower 2 ends after eight records, and then leader 1 loses power."""
     sim = mk.Simulator(7)
+    sim._trusts_killed_logs = is_trusted
     hosts = sim.cluster(2, 1, min_insync_replicas=2, **configs)
     sim.admin().create_topics([mk.NewTopic("t", replicas=[[1, 2]])])
     with sim.producer() as producer:
@@ -72,12 +73,13 @@ def without_a_leader(end, **configs):
     return sim, hosts
 
 
+@pytest.mark.parametrize("is_fast", [False, True])
 @pytest.mark.parametrize(
-    ("end", "is_fast", "is_eligible"),
+    ("end", "is_trusted", "is_eligible"),
     [("kill", True, True), ("kill", False, False), ("close", False, True)],
 )
-def test_without_fast_failover_only_a_clean_stop_keeps_eligibility(end, is_fast, is_eligible):
-    sim, hosts = without_a_leader(end, fast_failover_enable=is_fast)
+def test_a_killed_replica_stays_eligible_only_on_real_disks(end, is_trusted, is_eligible, is_fast):
+    sim, hosts = without_a_leader(end, is_trusted, fast_failover_enable=is_fast)
     hosts[1].restart()
     sim.run(3_000)
     assert state(hosts).leader == (2 if is_eligible else -1)
@@ -88,7 +90,7 @@ def test_without_fast_failover_only_a_clean_stop_keeps_eligibility(end, is_fast,
 
 
 def test_a_clean_stop_before_the_registration_does_not_undo_a_kill(monkeypatch):
-    sim, hosts = without_a_leader("kill", fast_failover_enable=False)
+    sim, hosts = without_a_leader("kill")
     with monkeypatch.context() as patch:
         patch.setattr(Registration, "advance", lambda self, now: None)
         hosts[1].restart()

@@ -9,6 +9,7 @@ from minikafka.viz import picture
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from tests.engine.cluster.trusting import trusting_cluster
 from tests.engine.log.helpers import batch
 
 T0 = ("t", 0)
@@ -17,7 +18,7 @@ FILE = "t-0/00000000000000000000.log"
 
 def cluster(**configs):
     sim = mk.Simulator(3, trace=False)
-    *brokers, controller = sim.cluster(brokers=3, controllers=1, min_insync_replicas=2, **configs)
+    *brokers, controller = trusting_cluster(sim, 3, 1, min_insync_replicas=2, **configs)
     sim.admin().create_topics([mk.NewTopic("t", 1, 3)])
     with sim.producer() as producer:
         for number in range(10):
@@ -101,7 +102,8 @@ def test_too_few_brokers_for_committed_offsets_are_logged_once(controllers):
     with pytest.raises(mk.KafkaError):
         sim.admin(default_api_timeout_ms=2_000).list_consumer_group_offsets("g")
     assert [each.what["reason"] for each in sim.trace if each.kind == "topic_not_created"] == [
-        "it needs 3 replicas; registered brokers: 1"
+        "__consumer_offsets cannot be created, because offsets.topic.replication.factor is 3 and "
+        "the number of registered brokers is 1"
     ]
 
 

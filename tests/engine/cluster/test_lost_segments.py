@@ -5,6 +5,7 @@ import pytest
 import minikafka as mk
 from minikafka.engine.log.timestamps import offset_for_timestamp
 from minikafka.record.batch import batches
+from tests.engine.cluster.trusting import trusting_cluster
 
 TP = ("t", 0)
 COUNT = 40
@@ -16,7 +17,7 @@ class Cluster:
     def __init__(self, brokers=3, min_isr=2, policy="delete", **configs):
         self.sim = sim = mk.Simulator(1)
         configs |= {"log_retention_check_interval_ms": 500, "log_cleaner_backoff_ms": 500}
-        self.hosts = sim.cluster(brokers, 1, min_insync_replicas=min_isr, **configs)[:brokers]
+        self.hosts = trusting_cluster(sim, brokers, 1, min_insync_replicas=min_isr, **configs)[:-1]
         self.admin = sim.admin()
         topic = {"internal.segment.bytes": 700, "cleanup.policy": policy}
         replicas = [list(range(1, brokers + 1))]

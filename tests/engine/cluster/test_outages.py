@@ -6,12 +6,13 @@ import minikafka as mk
 from minikafka.engine.broker.registration import read_previous_epoch
 from minikafka.engine.log.checkpoint import write_clean_shutdown
 from minikafka.wire.errors import ErrorCode, KafkaError
+from tests.engine.cluster.trusting import trusting_cluster
 
 
 def cluster(brokers=3, controllers=1, **configs):
     """A cluster with topic t, whose only partition is on brokers 1 (its leader), 2 and 3."""
     sim = mk.Simulator(1, trace=False)
-    hosts = sim.cluster(brokers, controllers, min_insync_replicas=2, **configs)
+    hosts = trusting_cluster(sim, brokers, controllers, min_insync_replicas=2, **configs)
     admin = sim.admin()
     admin.create_topics([mk.NewTopic("t", 1, 3)])
     admin.reassign_partitions({("t", 0): [1, 2, 3]})

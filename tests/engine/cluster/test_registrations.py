@@ -62,7 +62,7 @@ def test_clients_are_told_which_replicas_are_offline() -> None:
     admin = sim.admin()
     admin.create_topics([mk.NewTopic("t", 1, 3)])
     hosts[2].kill()
-    sim.run(1_000)
+    sim.run(11_000)
     (partition,) = admin.describe_topics(["t"])["t"].partitions
     assert partition.offline_replicas == (3,)
     hosts[2].restart()

@@ -7,6 +7,7 @@ from minikafka.engine.broker import member
 from minikafka.engine.log import log
 from minikafka.engine.log.checkpoint import HIGH_WATERMARKS, read_offsets
 from minikafka.engine.raft.follower import FETCHES
+from tests.engine.cluster.trusting import trusting_cluster
 
 T0 = ("t", 0)
 
@@ -16,7 +17,7 @@ class Cluster:
 
     def __init__(self, **topic_configs):
         self.sim = mk.Simulator(3, trace=False)
-        *self.brokers, self.controller = self.sim.cluster(3, 1, min_insync_replicas=2)
+        *self.brokers, self.controller = trusting_cluster(self.sim, 3, 1, min_insync_replicas=2)
         self.admin = self.sim.admin()
         self.admin.create_topics([mk.NewTopic("t", 1, 3, configs=topic_configs)])
         self.elect(1, 2, 3)

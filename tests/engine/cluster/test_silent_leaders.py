@@ -1,9 +1,8 @@
 """Clients find the new leader even if the old one silently hangs or is cut off.
 
-This takes as long as the cluster needs to elect another leader, which is 9 s
-(broker.session.timeout.ms), plus a moment. Here the leader is the active controller, too, so
-another controller must be elected first: 11 to 13 s. Java's producer waits for
-request.timeout.ms, 30 s.
+They wait for request.timeout.ms, 30 s, as Java's clients do. A killed leader resets its connections,
+so the wait lasts only until the cluster has elected another, after broker.session.timeout.ms (9 s).
+Here the leader is the active controller too, so another controller must be elected first.
 """
 
 from __future__ import annotations
@@ -16,6 +15,7 @@ import minikafka as mk
 from minikafka.simulator.machine import SimulatedBroker
 
 SECONDS = 1_000_000
+FAULTS = [("pause", 30), ("cut", 30), ("kill", 12)]
 
 
 class Quiet:
@@ -46,17 +46,17 @@ class Quiet:
             self.sim.cut(host.name, name)
 
 
-@pytest.mark.parametrize(("how", "seconds"), [("pause", 14), ("cut", 14), ("kill", 2)])
+@pytest.mark.parametrize(("how", "seconds"), FAULTS)
 def test_a_producer_goes_on_when_there_is_another_leader(how: str, seconds: int) -> None:
     quiet = Quiet()
     getattr(quiet, how)(quiet.leader())
     began = quiet.sim.now
     sent = [quiet.producer.send("t", b"%d" % number) for number in range(3)]
     assert [future.result().offset for future in sent] == [1, 2, 3]  # once, and in order
-    assert quiet.sim.now - began < seconds * SECONDS
+    assert (quiet.sim.now - began) / SECONDS == pytest.approx(seconds, abs=1.5)
 
 
-@pytest.mark.parametrize(("how", "seconds"), [("pause", 15), ("cut", 15), ("kill", 2)])
+@pytest.mark.parametrize(("how", "seconds"), FAULTS)
 def test_a_consumer_goes_on_when_there_is_another_leader(how: str, seconds: int) -> None:
     quiet = Quiet()
     consumer = quiet.sim.consumer(auto_offset_reset="earliest")
@@ -66,7 +66,7 @@ def test_a_consumer_goes_on_when_there_is_another_leader(how: str, seconds: int)
     began = quiet.sim.now
     quiet.producer.send("t", b"after")
     assert [record.value for record in consumer.poll(40_000)] == [b"after"]
-    assert quiet.sim.now - began < seconds * SECONDS
+    assert (quiet.sim.now - began) / SECONDS == pytest.approx(seconds, abs=1.5)
 
 
 def test_a_member_of_a_group_commits_with_the_next_coordinator() -> None:
@@ -79,9 +79,10 @@ def test_a_member_of_a_group_commits_with_the_next_coordinator() -> None:
     quiet.pause(quiet.leader("__consumer_offsets"))
     began = quiet.sim.now
     consumer.commit()
-    assert quiet.sim.now - began < 13 * SECONDS
+    assert (quiet.sim.now - began) / SECONDS == pytest.approx(30, abs=1.5)
 
 
+@pytest.mark.slow
 def test_a_consumer_joins_its_group_with_the_next_coordinator() -> None:
     """A JoinGroup response may take as long as max.poll.interval.ms, which is 5 minutes."""
     quiet = Quiet()
@@ -89,16 +90,19 @@ def test_a_consumer_joins_its_group_with_the_next_coordinator() -> None:
     consumer.subscribe("t")
     consumer.poll(1_000)  # a new group waits 3 s for more members
     quiet.pause(quiet.leader("__consumer_offsets"))
-    assert [record.value for record in consumer.poll(30_000)] == [b"before"]
+    assert not consumer.poll(300_000)
+    assert [record.value for record in consumer.poll(15_000)] == [b"before"]
 
 
 def test_an_administrator_is_answered_by_another_broker() -> None:
     quiet = Quiet()
     quiet.pause(quiet.hosts[0])
-    began = quiet.sim.now
-    for _ in range(3):  # some of these calls may go to a broker that answers
+    waits_s = []
+    for _ in range(3):  # some of these calls go to the paused broker first
+        began = quiet.sim.now
         assert "t" in quiet.sim.admin().list_topics()
-    assert quiet.sim.now - began < 15 * SECONDS
+        waits_s.append(round((quiet.sim.now - began) / SECONDS))
+    assert set(waits_s) == {0, 30}
 
 
 @pytest.mark.parametrize("acks", [1, "all"])

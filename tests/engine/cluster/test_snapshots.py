@@ -14,7 +14,7 @@ def test_a_broker_that_was_away_starts_from_a_snapshot() -> None:
     hosts = sim.cluster(brokers=3, metadata_log_max_record_bytes_between_snapshots=2_000)
     nodes: list[Any] = [host.node for host in hosts]
     admin = sim.admin()
-    hosts[2].kill()
+    hosts[2].close()
     for number in range(30):
         admin.create_topics([mk.NewTopic(f"t{number}", partitions=3, replication_factor=2)])
     sim.run(1_000)

@@ -12,9 +12,9 @@ from minikafka.simulator.machine import SimulatedBroker
 from minikafka.wire.messages.end_quorum_epoch import EndQuorumEpochRequest
 
 
-def cluster(seed: int = 4) -> tuple[mk.Simulator, list[SimulatedBroker]]:
+def cluster(seed: int = 4, **configs) -> tuple[mk.Simulator, list[SimulatedBroker]]:
     sim = mk.Simulator(seed)
-    hosts = sim.cluster(brokers=3, min_insync_replicas=2)
+    hosts = sim.cluster(brokers=3, min_insync_replicas=2, **configs)
     sim.admin().create_topics([mk.NewTopic("t", partitions=3, replication_factor=3)])
     return sim, hosts
 
@@ -38,7 +38,7 @@ def test_a_broker_hands_over_before_it_stops(which: int) -> None:
 @pytest.mark.parametrize("controllers", [0, 3])
 def test_a_controller_hands_over_before_it_stops(controllers):
     sim = mk.Simulator(4)
-    hosts = sim.cluster(3, controllers, fast_failover_enable=False)
+    hosts = sim.cluster(3, controllers)
     (leaver,) = (host for host in hosts if host.node.is_controller)
     began = sim.now
     leaver.close()
@@ -63,7 +63,7 @@ def test_a_controller_stops_although_no_voter_answers():
 def quorum(controllers=3):
     """A simulator with Apache Kafka's failover, its active controller, and the other voters."""
     sim = mk.Simulator(7)
-    voters = sim.cluster(1, controllers, fast_failover_enable=False)[1:]
+    voters = sim.cluster(1, controllers)[1:]
     sim.run(3_000)
     leader = sim.active_controller()
     return sim, leader, [host for host in voters if host is not leader]
@@ -137,7 +137,7 @@ def test_a_program_closes_each_controller_at_once():
 @pytest.mark.parametrize("caller", ["program", "callbacks"])
 def test_a_restart_may_follow_a_close_at_once(caller, controllers):
     sim = mk.Simulator(4)
-    hosts = sim.cluster(3, controllers, fast_failover_enable=False)
+    hosts = sim.cluster(3, controllers)
     sim.admin().create_topics([mk.NewTopic("t", partitions=3, replication_factor=3)])
 
     async def bounce(app, host):
@@ -178,7 +178,7 @@ def test_the_error_for_stop_names_close():
 
 def test_a_killed_broker_is_told_to_wait_for_its_earlier_session():
     sim = mk.Simulator(4)
-    host, *_ = sim.cluster(2, 1, fast_failover_enable=False)
+    host, *_ = sim.cluster(2, 1)
     host.kill()
     host.restart()
     sim.run(10_000)
@@ -193,9 +193,11 @@ def test_a_killed_broker_is_told_to_wait_for_its_earlier_session():
 def test_a_whole_cluster_stops_quickly() -> None:
     sim, hosts = cluster()
     began = sim.now
-    for host in hosts:
+    for host in hosts[:2]:
         host.close()
     assert sim.now - began < 300_000
+    hosts[2].close()  # it waits for one election, which no longer has a majority
+    assert sim.now - began < 2_000_000
 
 
 def test_a_cluster_keeps_its_min_insync_replicas() -> None:
@@ -225,9 +227,9 @@ def test_a_broker_that_dies_while_it_stops_may_be_back_at_once() -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_a_killed_controller_is_replaced_at_once(seed: int) -> None:
+def test_fast_failover_replaces_a_killed_controller_at_once(seed: int) -> None:
     """The other two notice simultaneously. A split vote would cost a second."""
-    sim, hosts = cluster(seed)
+    sim, hosts = cluster(seed, fast_failover_enable=True)
     (controller,) = (host for host in hosts if host.node.is_controller)
     others = [host for host in hosts if host is not controller]
     controller.kill()

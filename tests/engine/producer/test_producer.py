@@ -921,7 +921,7 @@ def test_the_other_partitions_keep_their_epoch_until_they_have_nothing_in_flight
 
 
 def test_an_expired_batch_stops_new_ones_until_its_fate_is_known() -> None:
-    b = ProducerBench(linger_ms=0, delivery_timeout_ms=30_000, request_timeout_ms=30_000)
+    b = ProducerBench(linger_ms=0, delivery_timeout_ms=30_000, metadata_recovery_strategy="none")
     lost = b.append()
     (request,) = b.requests()
     b.wait(30_000)

@@ -70,7 +70,7 @@ def test_search_reports_an_exception_and_writes_its_test(story, caplog):
 def test_sweep_times_the_records_of_programs(story):
     (row,) = sweep(story, {"name": ["a"]}, seeds=1, acts=["2 s: kill program a"], workers=1)
     assert row["sent"] == row["acknowledged"] == 10
-    assert 30 < row["p50_ms"] < 100
+    assert 5 < row["p50_ms"] < 15  # linger.ms, and a round trip
 
 
 def test_sweep_starts_a_program_in_its_cluster():

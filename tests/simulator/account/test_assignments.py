@@ -48,7 +48,7 @@ def test_the_decided_isr_drops_a_dead_leader_and_a_deleted_topic_has_no_replicas
     admin.create_topics([mk.NewTopic("orders", replicas=[[2]])])
     sim.run(100)
     sim.leader_of("orders").kill()
-    sim.run(1_000)
+    sim.run(11_000)
     assert values_of(partition_of(sim).decided_isr) == [["west-broker-2"], []]
     assert partition_of(sim).isr.last == ["west-broker-2"]
     admin.delete_topics(["orders"])

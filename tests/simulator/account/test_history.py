@@ -90,7 +90,7 @@ def test_a_cut_off_leader_that_is_elected_again_takes_over():
     sim.cut("broker-1", "controller-3")
     sim.run(12_000)
     second.kill()
-    sim.run(50)
+    sim.run(11_000)
     sim.heal()
     sim.run(15_000)
     partition = History(sim.trace).partitions["orders", 0]

@@ -80,6 +80,9 @@ def test_a_record_is_lost_between_its_fetch_and_its_poll(is_tiny):
     else:
         consumer = sim.consumer(**EARLIEST)
         consumer.assign([("orders", 0)])
+    if not is_tiny:
+        consumer.position(("orders", 0))
+        sim.run(100)  # for the connection
     assert not consumer.poll(0)
     sim.run(100)
     broker.crash()

@@ -57,10 +57,14 @@ def test_each_step_before_the_first_record():
     consumer.subscribe("orders")
     assert said(sim) == "a has not called poll() yet."
     consumer.poll(0)
-    assert said(sim) == "a is still joining group g."
+    joining = "a is still joining group g, and makes progress only in poll()."
+    assert said(sim) == joining
     consumer.poll(1_000)
     assert said(sim).endswith("a new group waits for group.initial.rebalance.delay.ms.")
     sim.run(5_000)
+    assert said(sim) == joining
+    consumer.poll(0)
+    sim.run(100)
     assert said(sim) == "a has joined group g, but takes partitions only in poll()."
     assert consumer.poll(1_000) and not said(sim)
 
@@ -274,7 +278,9 @@ def test_only_the_latest_subscription_counts():
 
 def test_a_consumer_says_why_it_does_not_fetch():
     sim = shop()
-    consumer = member(sim, poll_ms=100, auto_offset_reset="none", max_poll_interval_ms=6_000)
+    consumer = member(sim, poll_ms=1_000, auto_offset_reset="none", max_poll_interval_ms=6_000)
+    sim.run(3_000)
+    consumer.poll(0)
     sim.run(10_000)
     assert said(sim) == "a has left group g, because it did not poll within max.poll.interval.ms."
     with pytest.raises(mk.KafkaError):

@@ -9,7 +9,6 @@ from subprocess import PIPE
 import pytest
 
 import minikafka as mk
-from minikafka import tiny
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.errors import refused_sends
 from minikafka.wire.messages.metadata import MetadataRequest
@@ -104,7 +103,7 @@ def test_no_refusal_passes_a_cut_and_a_taken_port_is_replaced():
 
 def test_a_new_client_finds_the_broker_that_it_can_reach():
     sim = mk.Simulator()
-    paused, dead, cut, lossy, *_ = sim.cluster(5, 1, fast_failover_enable=False)
+    paused, dead, cut, lossy, *_ = sim.cluster(5, 1)
     with sim.listen() as kafka:
         addresses(kafka)
         paused.pause()
@@ -112,28 +111,6 @@ def test_a_new_client_finds_the_broker_that_it_can_reach():
         sim.cut("till", cut.name)
         sim.network.set_link(lossy.name, "till", mk.Link(loss=1))
         assert 5 in addresses(kafka)
-
-
-@pytest.mark.filterwarnings("error::UserWarning")
-@pytest.mark.parametrize(
-    ("start", "configs", "fault", "lines"),
-    [
-        (mk.Simulator.cluster, {}, "kill", 1),
-        (mk.Simulator.cluster, {}, "crash", 1),
-        (mk.Simulator.cluster, {}, "pause", 0),
-        (mk.Simulator.cluster, {"fast_failover_enable": True}, "kill", 0),
-        (mk.Simulator.cluster, {"fast.failover.enable": "false"}, "kill", 0),
-        (mk.Simulator.cluster, {"brokers": 1, "controllers": 1}, "kill", 0),
-        (tiny.cluster, {}, "kill", 0),
-    ],
-)
-def test_a_fast_failover_is_logged_once_unless_it_was_chosen(start, configs, fault, lines, caplog):
-    sim = mk.Simulator()
-    hosts = start(sim, **configs)
-    with sim.listen():
-        for host in hosts:
-            getattr(host, fault)()
-    assert caplog.text.count("fast_failover_enable=False") == lines
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from minikafka.viz.replay import failover, replay
 
 
 def shop(sim, brokers=3, controllers=0, ms=6_000):
-    sim.cluster(brokers, controllers, fast_failover_enable=False)
+    sim.cluster(brokers, controllers)
     sim.admin().create_topics([mk.NewTopic("orders", brokers, brokers)])
     producer = sim.producer()
     sim.arrivals(0.02, lambda: producer.send("orders", b"tea"))

@@ -87,7 +87,7 @@ def test_a_marker_or_an_aborted_record_does_not_wait_for_a_reader():
 def test_a_tiny_consumer_is_drawn_in_its_group():
     sim, _ = one_broker()
     consumer = tiny.Consumer(sim, sim.address(), "orders", "reader", group_id="billing")
-    for _ in range(8):
+    for _ in range(12):
         consumer.poll()
         sim.run(500)
     assert scene_of(sim).groups["reader"][-1][1:] == [1, ["orders-0"], "billing"]

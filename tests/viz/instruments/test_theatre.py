@@ -153,7 +153,7 @@ def test_the_longest_time_that_a_record_is_unread_is_counted() -> None:
     told = scene(sim.trace)
     written = [e.time for e in sim.trace.of("append") if e.what["topic"] == "t"]
     read = [e.time for e in sim.trace.of("position") if e.what["topic"] == "t"]
-    assert told.price.unread_s == round((read[-1] - written[1]) / 1e6, 3) > 1
+    assert told.price.unread_s == round((read[-1] - written[1]) / 1e6, 3) >= 1
     assert told.unread[-1] == [written[1], read[-1], "t-0"]
 
 
@@ -297,7 +297,8 @@ def test_a_producer_shows_the_batch_that_it_cannot_send() -> None:
     sim = Simulator(seed=3)
     broker = sim.broker()
     sim.admin().create_topics([NewTopic("t")])
-    producer = sim.producer(delivery_timeout_ms=2_000, request_timeout_ms=1_000)
+    timeouts = {"delivery_timeout_ms": 2_000, "request_timeout_ms": 1_000}
+    producer = sim.producer(metadata_recovery_strategy="none", **timeouts)
     producer.send("t", b"tea").result()
     broker.kill()
     sim.run(100)

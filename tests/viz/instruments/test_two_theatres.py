@@ -23,7 +23,7 @@ from tests.viz.render.test_static import ALLOWED, REFUSED, SVG
 def till(sim: Simulator, acks: int | str = "all", controllers: int = 0) -> None:
     """Five orders a second. Broker 3 leads."""
     sim.cluster(brokers=3, controllers=controllers, broker_session_timeout_ms=3_000)
-    sim.admin().create_topics([NewTopic("orders", 1, 3)])
+    sim.admin().create_topics([NewTopic("orders", replicas=[[3, 1, 2]])])
     producer = sim.producer(acks=acks, client_id="till", request_timeout_ms=1_000)
     sim.arrivals(0.005, lambda: producer.send("orders", b"tea"))
     sim.run(7_000)

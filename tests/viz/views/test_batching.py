@@ -296,7 +296,7 @@ def test_producers_with_one_name_keep_their_own_settings():
     view = Batching(sim)
     assert "linger.ms = 5," in view.settings and "1 other producer" in view.note
     assert view.text().startswith("2 records")
-    assert "linger.ms = 50," in Batching(sim, since_ms=200).settings
+    assert "linger.ms = 50," in Batching(sim, since_ms=sim.now / 1_000 - 70).settings
 
 
 @pytest.mark.parametrize("closes", [False, True])

@@ -38,7 +38,7 @@ def labels_of(view, width=810):
 
 def shop(*replicas, brokers=3, **configs):
     sim = mk.Simulator(seed=7)
-    hosts = sim.cluster(brokers, fast_failover_enable=False, **QUICK | configs)
+    hosts = sim.cluster(brokers, **QUICK | configs)
     sim.admin().create_topics([mk.NewTopic("orders", replicas=list(replicas))])
     return sim, hosts
 
@@ -139,7 +139,7 @@ def test_a_wait_goes_on_after_another_change():
     view = Cluster(sim)
     assert "The cluster takes another " in str(sentences_of(view))
     timers = [it["text"] for frame in frames_of(view) for it in texts_in(frame, "killed, .*")]
-    assert timers and all(re.fullmatch(r"killed, [2-9](\.\d)? s", it) for it in timers)
+    assert timers and all(re.fullmatch(r"killed, ([2-9]|10)(\.\d)? s", it) for it in timers)
 
 
 def test_the_writes_to_an_isolated_leader_are_told():

@@ -49,7 +49,7 @@ def readers(live):
 
 
 def test_an_isolated_leader_diverges_and_deletes_its_records_after_the_heal():
-    sim, (leader, _, _), live = cluster([1, 2, 3], fast_failover_enable=False)
+    sim, (leader, _, _), live = cluster([1, 2, 3])
     shop = sim.producer(client_id="shop", acks=1)
     write(shop, 2)
     sim.run(100)

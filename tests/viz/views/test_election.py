@@ -405,9 +405,7 @@ def test_a_timer_runs_out_only_without_fast_failover(is_fast):
     next(each for each in hosts if each.name == wins(sim)[0].node).kill()
     sim.run(8_000)
     said = Election(sim).text()
-    assert (
-        ("did not wait for its timer" in said) == ("Apache Kafka always waits" in said) == is_fast
-    )
+    assert ("did not wait for its timer" in said) == is_fast
     assert any("timer runs out" in it["sentence"] for it in steps_of(Election(sim))) != is_fast
     assert "won term 1" in Election(sim, until_ms=wins(sim)[0].time / 1_000 + 1).text()
     assert "no election in this span" in Election(sim, since_ms=9_000).text()
@@ -538,7 +536,7 @@ def test_a_node_that_died_in_an_earlier_election_is_named():
 
 def test_the_timers_have_the_length_that_the_run_has_set():
     sim = mk.Simulator(seed=3)
-    nodes = sim.cluster(3, fast_failover_enable=False, controller_quorum_fetch_timeout_ms=1_200)
+    nodes = sim.cluster(3, controller_quorum_fetch_timeout_ms=1_200)
     nodes[sim.admin().describe_quorum().leader - 1].kill()
     sim.run(6_000)
     view = Election(sim)
@@ -548,7 +546,7 @@ def test_the_timers_have_the_length_that_the_run_has_set():
 @pytest.mark.slow
 def test_several_elections_are_counted_and_each_leader_has_its_place_in_time():
     sim = mk.Simulator(seed=1)
-    hosts = {host.name: host for host in sim.cluster(3, fast_failover_enable=False)}
+    hosts = {host.name: host for host in sim.cluster(3)}
 
     def wins():
         return [each for each in sim.trace.of("quorum_role") if each.what["role"] == "Leader"]
@@ -597,7 +595,7 @@ def test_the_picture_names_a_fault_that_has_healed():
 def distant_quorum(seed):
     """Three nodes that are 10 ms apart. Returns the simulator, the leader and the followers."""
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
-    nodes = sim.cluster(3, fast_failover_enable=False)
+    nodes = sim.cluster(3)
     leader, *followers = leader_and_others(sim, nodes)
     sim.run(2_000)
     return sim, leader, followers

@@ -128,7 +128,7 @@ def test_each_scene_begins_as_the_one_before_it_has_ended(kafka):
 def test_a_pause_is_that_of_one_partition():
     view = GroupView([(500, "kill", "B")], protocols=["eager"], seconds=8)
     pause_s = float(re.search(r"of 6 pause, up to ([\d.]+) s", view.svg())[1])
-    assert 5 < pause_s < 7 and view.costs["eager"].unread_s > 2 * pause_s
+    assert 5 < pause_s < 8 and view.costs["eager"].unread_s > 2 * pause_s
     assert "pause," not in GroupView([], protocols=["eager"], seconds=1).svg()
 
 

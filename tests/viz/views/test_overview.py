@@ -20,7 +20,7 @@ NONE_LOST = "No acknowledged record is lost."
 
 def start(partitions=3, brokers=1, topic="clicks"):
     sim = mk.Simulator(seed=1)
-    nodes = sim.cluster(brokers, offsets_topic_num_partitions=1, fast_failover_enable=False)
+    nodes = sim.cluster(brokers, offsets_topic_num_partitions=1)
     sim.admin().create_topics([mk.NewTopic(topic, partitions, brokers)])
     return sim, nodes
 
@@ -279,7 +279,10 @@ def last_lag(sim):
 def test_a_partition_that_nobody_has_taken_counts_and_is_drawn():
     sim = filled(2)
     busy, idle = subscribed(sim), subscribed(sim, "B")
-    idle.poll(0)
+    for consumer in idle, busy:  # they send JoinGroup
+        consumer.poll(1_000)
+    sim.run(6_000)
+    idle.poll(0)  # it sends SyncGroup
     for _ in range(10):
         busy.poll(1_000)
     assert last_lag(sim) == 10

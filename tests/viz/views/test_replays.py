@@ -314,7 +314,7 @@ def messages_in(sim):
 @pytest.mark.parametrize("seed", range(6))
 def test_messages_that_are_in_flight_together_are_drawn_together(seed):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
-    sim.cluster(1, controllers=(3, 5)[seed % 2], fast_failover_enable=False)
+    sim.cluster(1, controllers=(3, 5)[seed % 2])
     leader = sim.active_controller()
     sim.run(2_000)
     leader.kill()
@@ -342,7 +342,7 @@ def test_messages_that_are_in_flight_together_are_drawn_together(seed):
 )
 def test_the_wait_and_the_vote_that_end_a_split_vote_get_their_time(seed, latency_us, cluster):
     sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=latency_us))
-    sim.cluster(**cluster, fast_failover_enable=False)
+    sim.cluster(**cluster)
     leader = sim.active_controller()
     sim.run(2_000)
     leader.kill()

@@ -245,7 +245,7 @@ def test_a_message_that_is_only_held_up_has_no_cross():
 
 def test_a_record_waits_in_the_producer_from_its_send():
     sim = mk.Simulator(seed=7)
-    sim.cluster(3, fast_failover_enable=False, default_replication_factor=3)
+    sim.cluster(3, default_replication_factor=3)
     shop = sim.producer()
     shop.send("orders", b"tea").result()
     sim.leader_of("orders").kill()
@@ -321,7 +321,7 @@ def test_a_consumer_stops_at_the_high_watermark():
 
 def test_the_controllers_are_marked_if_they_have_no_majority():
     sim = mk.Simulator(seed=8)
-    brokers = sim.cluster(brokers=4, default_replication_factor=4, fast_failover_enable=False)
+    brokers = sim.cluster(brokers=4, default_replication_factor=4)
     sim.producer().send("orders", b"tea").result()
     brokers[3].kill()
     assert len(texts_in(frames_of(Failover(sim))[-1], "controller")) == 1

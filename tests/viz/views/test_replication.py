@@ -127,7 +127,7 @@ def test_a_refused_write_is_committed_only_after_a_follower_has_returned():
 def test_a_fault_after_the_acknowledgement_is_told_after_it():
     sim, _, leader, *_ = replicated.started()
     leader.kill()
-    sim.run(1_000)
+    sim.run(14_000)
     assert "acknowledgement, after 40 ms. Later, broker 2 left" in Replication(sim).text()
 
 
@@ -216,7 +216,7 @@ def test_a_refused_write_is_named_when_later_ones_succeed():
     sim, till, _, *followers = replicated.started(topic={"min.insync.replicas": 2}, **configs)
     for each in followers:
         each.kill()
-    sim.run(1_000)
+    sim.run(14_000)
     till.send("orders", b"cake")
     sim.run(1_000)
     followers[0].restart()
@@ -233,6 +233,7 @@ def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     leading = [it.node for it in sim.trace.of("quorum_role") if it.what["role"] == "Leader"][-1]
     paused = next(host for host in brokers if host.name != leading)
     paused.pause()
+    till = mk.Producer(f"{leading}:9092", world=sim, request_timeout_ms=100)
     for index in range(3):
         till.send("orders", b"cake", partition=index)
     sim.run(500)

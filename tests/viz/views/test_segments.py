@@ -284,7 +284,7 @@ def test_a_new_leader_without_records_does_not_mean_that_none_was_sent():
     sim.cut("broker-1", "broker-2")
     sim.producer(acks=1).send("orders", b"tea").result()
     leader.kill()
-    sim.run(1_000)
+    sim.run(11_000)
     assert Segments(sim).text().startswith("The current leader has no record.")
 
 

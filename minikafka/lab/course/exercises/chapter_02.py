@@ -60,6 +60,7 @@ def _draw_search(offset: int) -> object:
     """A file with the index of 02.2. The first record of each batch pads it to its size."""
     sim = Simulator(seed=2)
     sim.broker(log_index_interval_bytes=650)
+    sim.admin().create_topics("orders")
     shop = sim.producer()
     sizes = 700, 400, 1_800, 400, 1_800, 400, 1_900, 400, 700
     for count, size_bytes in zip((9, 1, 19, 1, 8, 1, 21, 1, 9), sizes, strict=True):

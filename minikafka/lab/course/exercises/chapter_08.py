@@ -3,18 +3,13 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, draw, drawn
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.simulator.account.totals import Tally, total
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.scene import scene
-from minikafka.viz.replay import Take, replay
-
-if TYPE_CHECKING:
-    from minikafka.viz.instruments.theatre.widget import Theatre
 
 
 def who_leads(answer: Any) -> Verdict:
@@ -78,31 +73,10 @@ def unclean_loss(sim: Simulator) -> Verdict:
     return accepted(f"an unclean election lost {lost} of {acknowledged} acknowledged orders.")
 
 
-def two_elections(answer: Theatre | str) -> Verdict:
-    """08.3: the quorum leader changes twice, and no acknowledged record is lost."""
-    take = Take.parse(answer if isinstance(answer, str) else answer.token)
-    trace = replay(str(take._replace(at_ms=None))).trace
-    assert trace is not None
-    terms = {
-        event.what["epoch"] for event in trace.of("quorum_role") if event.what["role"] == "Leader"
-    }
-    changes, price = len(terms) - 1, scene(trace).price
-    if not take.acts:
-        return not_yet("nothing is broken yet. Click the quorum leader and press kill.")
-    if changes < 2:
-        times = "changed once" if changes else "did not change"
-        return not_yet(f"the quorum leader {times}. An election needs a majority.")
-    if price.lost:
-        return not_yet(f"{price.lost} acknowledged records were lost.")
-    return accepted(
-        f"{changes} changes, and all {price.acknowledged} acknowledged records survived."
-    )
-
-
 EXERCISES: dict[str, Judge] = {
     "08.1": who_leads,
     "08.2": drawn(unclean_loss),
-    "08.3": two_elections,
+    "08.3": lambda answer: not_yet("pass your function as rule=next_leader."),
 }
 
 

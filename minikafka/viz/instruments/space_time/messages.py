@@ -191,6 +191,7 @@ class _StoryBuilder:
         self._check_size(trace)
         self._traced = {event.node for event in trace}
         self._crashes = [(event.node, event.time) for event in trace.of("crashed")]
+        self._power = trace.of("crashed", "started")
         self._exchanges: dict[tuple[int, int], int] = {}
         self._idle: set[int] = set()  # exchanges in which a follower got no records
         places = {(e.what["topic"], e.what["partition"]) for e in trace.of("append", "position")}
@@ -297,6 +298,9 @@ class _StoryBuilder:
         if event.kind == "delivered" or target not in self._traced:  # the trace has only one side
             return event.time - self._start, event.time, [ident]
         ends = [time for node, time in self._crashes if node in (event.node, target)]
+        states = [it.kind for it in self._power if it.node == target and it.time <= event.time]
+        if states[-1:] == ["crashed"]:  # no reset will tell the sender
+            ends.append(event.time)
         ends += self._index.closings.get(id(event.what.channel), [])
         over_at = min((time for time in ends if time >= event.time), default=self._stop + 1)
         if over_at <= self._stop:

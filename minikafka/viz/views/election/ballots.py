@@ -25,7 +25,7 @@ from minikafka.viz.shared.trace_index import (
     api_of,
     exchange_of,
 )
-from minikafka.viz.views.replica_logs.partition import DEATHS, HARMS
+from minikafka.viz.views.replica_logs.partition import HARMS
 from minikafka.viz.views.run import Missing, Run, counted, left_out
 
 MOST_VOTERS = 5

@@ -52,22 +52,6 @@ def test_unclean_loss(acts: list[str], hint: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("token", "hint"),
-    [
-        ("failover.7.5000", "nothing is broken yet"),
-        ("failover.7.5000.3000k1", "changed once"),
-        ("failover.7..3000k1.4000k2", "changed once"),
-        ("failover.7..5000k3", "did not change"),
-        ("failover", "is not a valid token"),
-    ],
-)
-def test_two_elections(token: str, hint: str) -> None:
-    verdict = check("08.3", token)
-    assert not verdict.is_accepted and hint in verdict.why
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
     ("answer", "words"),
     [((1, 1, 1), "broker 3 took over"), ((3, 1, 1), "nobody"), ((3, None, 2), "Only broker 3 has")],
 )

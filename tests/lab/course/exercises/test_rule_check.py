@@ -265,7 +265,6 @@ EARLIER = {
     "05.1": 500,
     "06.1": lambda ends, isr: min(ends[broker] for broker in isr),
     "07.1": vote,
-    "08.3": "failover.7..3000k1.6000m1.8000k2",
     "09.1": (50, 40),
     "10.2": clean,
 }

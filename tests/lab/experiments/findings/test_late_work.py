@@ -18,13 +18,12 @@ FAULTS: dict[str, tuple[Callable[[mk.Simulator], object], bool]] = {
 }
 
 
-@pytest.mark.parametrize("is_fast", [False, True])
 @pytest.mark.parametrize("name", FAULTS)
-def test_the_hint_needs_a_silent_broker_and_kafkas_failover(name: str, is_fast: bool) -> None:
+def test_the_hint_needs_a_silent_broker(name: str) -> None:
     sim = mk.Simulator(seed=1)
-    sim.cluster(brokers=3, controllers=1, fast_failover_enable=is_fast)
+    sim.cluster(brokers=3, controllers=1)
     inject, is_silent = FAULTS[name]
     inject(sim)
     sentence = obstacle(sim)
     assert sentence
-    assert sentence.endswith(SILENT_BROKER) == (is_silent and not is_fast)
+    assert sentence.endswith(SILENT_BROKER) == is_silent

@@ -358,7 +358,7 @@ def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, caps
 @pytest.mark.parametrize(("ms", "is_short"), [(4_000, True), (27_000, False)])
 def test_a_story_that_ends_before_kafka_would_fail_over_is_told_so(ms, is_short):
     def story(sim):
-        sim.cluster(brokers=3, default_replication_factor=3, fast_failover_enable=False)
+        sim.cluster(brokers=3, default_replication_factor=3)
         sim.producer().send("orders", b"tea")
         sim.run(ms)
 

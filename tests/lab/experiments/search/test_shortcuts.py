@@ -39,7 +39,7 @@ def test_a_scene_shows_the_tally(name):
 
 
 def test_the_losses_of_an_only_replica_are_counted():
-    trace = play(alone, 7, ["500 ms: power off broker-1", "510 ms: restart broker-1"]).trace
+    trace = play(alone, 7, ["400 ms: power off broker-1", "410 ms: restart broker-1"]).trace
     assert Tally(trace).lost == scene(trace).lost != []
 
 
