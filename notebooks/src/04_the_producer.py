@@ -23,7 +23,7 @@ from minikafka.viz import Batching
 Batching()
 
 # %% [markdown]
-# **You need:** chapter [01](01_the_log.ipynb). **Time:** 75 minutes, with a break.
+# **You need:** chapter [01](01_the_log.ipynb). **Time:** 80 minutes, with a break.
 #
 # The producer works like a bus, and not like a taxi. It collects records in a
 # [batch](glossary.ipynb#batch), which leaves when it is full, or when its first passenger has
@@ -186,7 +186,8 @@ LiveChart(curve, distance_ms=IntSlider(10, max=20, continuous_update=False))
 # The shop keeps selling, and `send` keeps accepting orders, because the producer holds each batch
 # until it is acknowledged, and tries again by itself. But that cannot go on for ever. All those
 # batches share `buffer.memory`, which is 32 MiB by default. We give them room for three batches,
-# and kill the broker that has the topic, in a cluster of two. (The mark `//` means that the picture leaves out some time.)
+# and kill the broker that has the topic, in a cluster of two. (The mark `//` means that the picture
+# leaves out some time.)
 
 
 # %%

@@ -1,8 +1,9 @@
 """Clients find the new leader even if the old one silently hangs or is cut off.
 
-They wait for request.timeout.ms, 30 s, as Java's clients do. A killed leader resets its connections,
-so the wait lasts only until the cluster has elected another, after broker.session.timeout.ms (9 s).
-Here the leader is the active controller too, so another controller must be elected first.
+They wait for request.timeout.ms, 30 s, as Java's clients do. A killed leader resets its
+connections, so the wait lasts only until the cluster has elected another, after
+broker.session.timeout.ms (9 s). Here the leader is the active controller too, so another controller
+must be elected first.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ ACKS = {"1": 1, "all": -1}
 END_MS = 40_000
 NEAR = {"delays_ms": (), "times_ms": (4_159.33, 4_159.43, 4_600, END_MS)}
 FAR = {"delays_ms": (100, 100), "times_ms": (4_000, 4_080, 4_600, END_MS)}
-"""A reader's Kafka may take milliseconds for a write, so it needs distant followers for this race."""
+"""A reader's Kafka may take milliseconds for a write, so this race needs distant followers."""
 FAULT_MS = 4_160
 """When the partition's leader fails in the built-in story.
 
@@ -44,8 +44,8 @@ class Failover(ThreeLogs, files="failover"):
     - `acks`: 1 or "all". With `acks=1`, acknowledged records can be lost.
     - `fault`: what happens to the leader. Pass "cut off" for a network partition, "kill", or "" to
       show the moment before the fault.
-    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer. The followers are
-      then 100 ms away from the leader.
+    - `kafka`: a package such as `minikafka.tiny`, to use its brokers and producer. The followers
+      are then 100 ms away from the leader.
     """
 
     shown = ("runs", "acks", "fault", "fault_ms")
