@@ -48,8 +48,8 @@ Batching(sim, title="One order")
 # %% [markdown]
 # The trip to the broker and back takes half a millisecond, but the tea spends ten times as long at
 # the bus stop. The producer waits there because more orders may come. This is called *lingering*,
-# and `linger.ms` sets how long it lasts. (The picture's last line shows another wait, of 12 ms.
-# That happens only once, because the first `send` has to ask where the topic is.)
+# and `linger.ms` sets how long it lasts. (The picture's last line shows a longer wait.
+# That happens only once, because the first `send` has to wait until the topic has been created.)
 #
 # This time, no other order came, so the wait was wasted. Why not set it to 0?
 #
@@ -209,6 +209,9 @@ def outage(down_ms, orders):
 Batching(outage(down_ms=300, orders=8), title="The broker is down for a moment")
 
 # %% [markdown]
+# The broker is back after 300 ms, but the cluster accepts it only after 9 s ([chapter
+# 08](08_failover.ipynb)).
+#
 # When the memory is used up, `send` *blocks*: it does not return until there is room again. That
 # slows your program down to the broker's pace, and is called *back pressure*. If there is still no
 # room after `max.block.ms`, which is one minute, `send` raises `mk.KafkaError`. If the producer can

@@ -140,7 +140,7 @@ shop.send("orders", b"cake").result()
 Replication(sim, title="A silent follower")
 
 # %% [markdown]
-# The answer comes after 8.5 seconds, when Kafka stops waiting for broker 3. The leader waits only
+# The answer comes after 9.4 seconds, when Kafka stops waiting for broker 3. The leader waits only
 # for itself and the followers that keep up, the *in-sync replicas*, or [ISR](glossary.ipynb#ISR)
 # for short. So "all" really means **all replicas that are in sync**. Later orders are fast again,
 # but they have only two copies.
@@ -149,8 +149,8 @@ Replication(sim, title="A silent follower")
 #
 # - **It is silent**, as here. Each broker sends the controller a regular sign of life, a
 #   [heartbeat](glossary.ipynb#heartbeat). If none comes for 9 s (`broker.session.timeout.ms`), the
-#   controller removes the broker from the ISR. We waited a little less, because the last heartbeat
-#   came before the pause.
+#   controller removes the broker from the ISR. It checks about once a second, so we waited a little
+#   longer.
 # - **It is too slow.** It has not caught up with the leader for `replica.lag.time.max.ms` (30 s).
 #
 # When it has caught up, it may join again. To see that, add `brokers[3].resume()` and

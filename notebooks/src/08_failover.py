@@ -67,8 +67,8 @@ Failover(sim, title="The leader dies")
 # *retry*.
 #
 # Nearly all of the delay comes from the controller, which waits for 9 s after a broker's last
-# [heartbeat](glossary.ipynb#heartbeat). The picture at the top had a shorter timeout, and you can
-# have one too: try `open_shop(broker_session_timeout_ms=3_000)`.
+# [heartbeat](glossary.ipynb#heartbeat). For a shorter wait,
+# try `open_shop(broker_session_timeout_ms=3_000)`.
 #
 # You can ask who leads, too. A real cluster has no `sim.leader_of`, so you use an admin client, or
 # `kafka-topics.sh --describe`. Before the fault, the answer is broker 1.

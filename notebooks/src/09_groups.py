@@ -361,7 +361,8 @@ show_rule("expels_in_ms", folded=True)
 # `handle` gets the records from each poll. Change it so that after a crash, no order is skipped,
 # and at most one is billed twice. A plain `commit()` covers all that the last poll returned, but
 # `consumer.commit({(topic, partition): offset})` commits a given offset. It raises
-# `mk.CommitFailed` if the group has expelled this member.
+# `mk.CommitFailed` if the group has expelled this member, and `mk.RebalanceInProgress`
+# while a cooperative member is joining again.
 
 
 # %%
@@ -382,6 +383,8 @@ check("09.2", handle)
 #         bill(record)
 #         try:
 #             consumer.commit({(record.topic, record.partition): record.offset + 1})
+#         except mk.RebalanceInProgress:
+#             continue  # the partition is still ours, so a later commit covers this order
 #         except mk.CommitFailed:
 #             return  # the next owner bills the rest, and the next poll joins again
 # ```

@@ -57,12 +57,12 @@ Failover(found.theatre().sim, title="The run that the search has found")
 # a record is written twice, or an `assert` in the story fails. Causing faults on purpose is called
 # *fault injection*, or *chaos testing*.
 #
-# The picture shows the run that failed, with a stripe for each order. The old leader acknowledged
-# "tea 1", which broker 2 did not have yet, because its link was slow. Then the leader died, and
-# broker 2 was elected, so broker 3 had to delete its copy too. On a normal day you would never have
-# seen this.
+# The picture shows the run that failed, with a stripe for each order. Broker 3 was cut off from
+# the other servers, but it still acknowledged "tea 16", which nobody else had. Then broker 1 was
+# elected without that order. The later orders are not lost, because the shop is still waiting for
+# its old leader. On a normal day you would never have seen this.
 #
-# An [act](glossary.ipynb#act) is a fault with its time, such as `1.773 s: kill broker-1`. A run
+# An [act](glossary.ipynb#act) is a fault with its time, such as `1.835 s: isolate broker-3`. A run
 # that fails often has many acts. So the search tries it again without each of them, and drops those
 # that make no difference. These are left:
 
@@ -70,6 +70,9 @@ Failover(found.theatre().sim, title="The run that the search has found")
 print(*found.acts, found.harm.brief, sep="\n")
 
 # %% [markdown]
+# The second act is a wait. Our story lasts only 4 s, and a failover takes about 9 s, so the search
+# has made the day longer.
+#
 # The same seed and the same acts always give the same run, so this bad luck can be repeated
 # whenever you like. That is why this method is called *deterministic simulation testing*.
 # `print(found.pytest())` writes the run down as a test, which fails until the rule is fixed. With
@@ -130,10 +133,10 @@ rows = sweep(outage, {"seconds": [2, 4, 6, 8, 10, 12, 14]}, seeds=3)
 rows.figure("lost", against="seconds", title="How many orders does acks=1 lose?")
 
 # %% [markdown]
-# Each point is the median of three runs, and its bar shows the minimum and the maximum. Up to 6
-# seconds, nothing is lost. But if the outage is long enough for the controller to replace the
-# leader, every order since the cut is lost. A test with one short outage would have told you that
-# `acks=1` is safe.
+# Each point is the median of three runs, and its bar shows the minimum and the maximum. A short
+# outage loses nothing. But if the outage is long enough for the controller to replace the leader,
+# every order since the cut is lost. A test with one short outage would have told you that `acks=1`
+# is safe.
 #
 # Write `acks="all"` in `outage`, and then run that cell and the sweep again. To draw something
 # else, such as the latency, see the manual's page *Experiments*.
@@ -174,8 +177,8 @@ LiveChart(exhibit, bug=bugs, fixed=Checkbox(False))
 # %% [markdown]
 # In *the last replica standing*, a shop's cash register (the *till*) sends orders. Broker 2
 # freezes, and is removed from the [ISR](glossary.ipynb#ISR), although it has every acknowledged
-# order. Then broker 1 has a power failure, so it loses the 14 orders that were not on its disk yet.
-# It had acknowledged 13 of them.
+# order. Then broker 1 has a power failure, so it loses the 31 orders that were not on its disk yet.
+# It had acknowledged 30 of them.
 #
 # Broker 1 still becomes the leader again, because it was the last member of the ISR. So broker 2
 # deletes its own, good copies, to match the leader. Today's Kafka would wait for the frozen broker

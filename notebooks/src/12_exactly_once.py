@@ -60,7 +60,7 @@ def kill_and_restart(program):
         for order in ORDERS:
             shop.send("orders", order)
     billing = sim.process(program, name="billing")
-    sim.run(4_150)
+    sim.run(4_330)
     billing.kill()
     billing.restart()
     sim.run(50_000)  # the group waits 45 seconds for the dead member

@@ -90,8 +90,9 @@ def bill(db, name, cents):
 
 
 async def loop(handle, db, servers):
+    settings = {"enable_idempotence": True, "linger_ms": 5}  # the defaults of Java's producer
     async with (
-        AIOKafkaProducer(bootstrap_servers=servers, enable_idempotence=True) as producer,
+        AIOKafkaProducer(bootstrap_servers=servers, **settings) as producer,
         AIOKafkaConsumer("orders", bootstrap_servers=servers, **GROUP) as consumer,
     ):
         async for record in consumer:
@@ -226,7 +227,7 @@ async def hasty(record, db, producer):
     await producer.send("receipts", name.encode(), record.key)
 
 
-EARLY_KILL = ["3.33 s: kill program billing", "5 s: restart program billing"]
+EARLY_KILL = ["3.109 s: kill program billing", "5 s: restart program billing"]
 run(partial(loop, hasty), EARLY_KILL, receipts=True)
 
 # %% [markdown]
@@ -340,7 +341,7 @@ run(version_6, outage=True, receipts=True)
 run(version_6, ["4 s: kill program billing", "4.1 s: restart program billing"], receipts=True)
 
 # %% [markdown]
-# (This kill has also repeated the receipt of `ann-2`.) The new process was ready at once, so why do
+# The new process was ready at once, so why do
 # the customers wait for ten seconds? The old one never said that it was leaving, so the group
 # waited for its session to time out. That takes 10 seconds with aiokafka, and 45 with most other
 # clients.
@@ -361,8 +362,8 @@ async def deploy(db, servers):
 run(deploy, receipts=True)
 
 # %% [markdown]
-# Again we have replaced the process at about 4 seconds, but the orders waited for one second
-# instead of ten. On Apache Kafka, expect about three seconds more, because an empty group waits
+# Again we have replaced the process at about 4 seconds, but the orders hardly waited at
+# all. On Apache Kafka, expect about three seconds more, because an empty group waits
 # that long for further members (`group.initial.rebalance.delay.ms`, which `run` sets to 0).
 #
 # ## Static membership: a restart without a rebalance
@@ -376,7 +377,7 @@ static = partial(version_6, group_instance_id="billing-1")
 run(static, ["4 s: kill program billing", "4.1 s: restart program billing"], receipts=True)
 
 # %% [markdown]
-# Even after a kill, the orders now wait for only about a second. A static member that comes back
+# Even after a kill, the orders now hardly wait. A static member that comes back
 # within the session timeout gets its old partitions without a rebalance, so the other members never
 # notice. But each process needs its own name, because a second one with the same name replaces the
 # first. And a static member does not leave the group when it closes, so if it never returns, its

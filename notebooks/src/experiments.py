@@ -238,15 +238,14 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 # run). Its connections stay open, so the producer also waits for `request.timeout.ms`, which is 30
 # s.
 #
-# **How far to believe it:** Apache Kafka takes a little longer. Its controller looks for silent
-# brokers only eight times per session, and ours notices them at once. These are the medians and the
-# ranges, in seconds:
+# **How far to believe it:** Apache Kafka takes about as long, or a little longer. These are the
+# medians and the ranges, in seconds:
 #
 # | session timeout | simulator | Apache Kafka |
 # |--:|--:|--:|
-# | 4 | 4.1 (3.1 to 4.6) | 4.2 (2.9 to 5.3) |
-# | 9 | 8.9 (8.0 to 9.3) | 9.6 (7.7 to 10.7) |
-# | 18 | 17.8 (17.0 to 18.8) | 19.6 (18.1 to 20.7) |
+# | 4 | 4.1 (3.3 to 4.6) | 4.2 (2.9 to 5.3) |
+# | 9 | 9.2 (8.6 to 10.0) | 9.6 (7.7 to 10.7) |
+# | 18 | 17.9 (17.7 to 18.8) | 19.6 (18.1 to 20.7) |
 
 # %% [markdown]
 # ## How long does a rebalance stop the reading, by protocol?
@@ -320,8 +319,8 @@ chart
 #
 # | `slow_ms` | protocol | partition | simulator | Apache Kafka |
 # |--:|---|---|--:|--:|
-# | 10,000 | eager | stays | 8.4 (0.1 to 9.6) | 6.0 (0.1 to 9.6) |
-# | 10,000 | eager | moves | 8.5 (0.0 to 9.7) | 6.0 (0.1 to 9.6) |
+# | 10,000 | eager | stays | 8.7 (1.7 to 9.8) | 6.0 (0.1 to 9.6) |
+# | 10,000 | eager | moves | 8.5 (1.8 to 9.9) | 6.0 (0.1 to 9.6) |
 # | 10,000 | cooperative | stays | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.1) |
 # | 10,000 | cooperative | moves | 19.8 (19.7 to 20.0) | 19.9 (19.8 to 20.0) |
 # | 10,000 | KIP-848 | stays | 0.1 (0.1 to 0.1) | 0.0 (0.0 to 0.5) |
@@ -330,10 +329,10 @@ chart
 # | 0 | cooperative | moves | 2.8 (2.7 to 2.9) | 2.9 (2.8 to 3.0) |
 # | 0 | KIP-848 | moves | 1.3 (0.4 to 4.6) | 4.0 (0.7 to 5.2) |
 #
-# **Java's cooperative rebalance also repeats orders, and ours does not.** Java's consumer cannot
+# **A cooperative rebalance also repeats orders,** here and with Java's consumer. A member cannot
 # commit while it waits for the slow member, but it keeps reading. It then gives up the partition
-# without a commit, so the new member reads those orders again. The oldest of them had been sent 26
-# s earlier (23 to 39 s).
+# without a commit, so the new member reads those orders again. On Apache Kafka, the oldest of them
+# had been sent 26 s earlier (23 to 39 s).
 
 # %% [markdown]
 # ## How we measured Apache Kafka

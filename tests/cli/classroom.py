@@ -101,8 +101,7 @@ def teacher(folder):
 
 
 def do_the_activity(folder, size, page, look=lambda moment: None):
-    options = "--set fast.failover.enable=false"
-    with lesson(folder, size, options=options) as cluster, ExitStack() as stack:
+    with lesson(folder, size) as cluster, ExitStack() as stack:
 
         def run(line):
             return stack.enter_context(Terminal(line, folder))

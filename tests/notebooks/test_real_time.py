@@ -148,7 +148,7 @@ class ApacheSimulator:
         cluster = apache_kafka(self.folder, on_start=self.network.forward_to, **configs)
         self.servers = self.stack.enter_context(cluster)
 
-    def cluster(self, brokers, controllers, fast_failover_enable, **configs):
+    def cluster(self, brokers, controllers, **configs):
         self.servers = self.stack.enter_context(apache_kafka(self.folder, brokers))
         return [SimpleNamespace(kill=self.kill_the_leader)]
 

@@ -19,6 +19,14 @@ def hang(sim, broker):
     broker.pause()
 
 
+def kill(sim, broker):
+    broker.kill()
+
+
+def power_off(sim, broker):
+    broker.crash()
+
+
 def unplug(sim, broker):
     sim.isolate(broker)
     for client in "producer-1", "reader-1":
@@ -48,11 +56,16 @@ def longest_waits_s(seed=1, fault=hang, is_fast=False, **configs):
     return [max(row["latency_ms"] for row in rows) / 1_000 for rows in (writes, sim.reads())]
 
 
-@pytest.mark.parametrize("fault", [hang, unplug])
+@pytest.mark.parametrize("fault", [hang, unplug, power_off])
 @pytest.mark.parametrize("timeout_s", [30, 15])
 def test_writes_and_reads_wait_for_the_request_timeout(timeout_s, fault):
     waits_s = longest_waits_s(fault=fault, request_timeout_ms=timeout_s * 1_000)
     assert waits_s == pytest.approx([timeout_s, timeout_s], abs=1.5)
+
+
+@pytest.mark.parametrize(("is_fast", "least_s", "most_s"), [(False, 7, 11), (True, 0, 1)])
+def test_a_killed_leader_costs_one_session_unless_failover_is_fast(is_fast, least_s, most_s):
+    assert all(least_s < wait_s < most_s for wait_s in longest_waits_s(1, kill, is_fast))
 
 
 def test_fast_failover_does_not_shorten_the_wait():

@@ -1,7 +1,8 @@
 """The failover and the rebalance of experiments.ipynb, on Apache Kafka with its Java clients.
 
 Each test asserts the point of a chart. With `-s`, it prints the figures for the notebook's tables.
-The failover of a leader that hangs, and a rolling deploy, are also compared with the simulator's.
+A leader that is killed, hangs or loses power, and a rolling deploy, are compared with the
+simulator.
 """
 
 import random
@@ -18,7 +19,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.servers import LIGHT, java
 from tests.notebooks.at_work import apache_kafka
-from tests.simulator.test_patient_clients import longest_waits_s
+from tests.simulator.test_patient_clients import hang, kill, longest_waits_s, power_off
 from tests.waiting import wait_until
 
 PROGRAM = str(Path(__file__).with_name("Experiments.java"))
@@ -76,13 +77,19 @@ def test_a_failover_takes_about_one_session(session_s, tmp_path):
         waits_s = [failover_s(cluster)[0] for _ in range(RUNS)]
     print(f"\na session of {session_s} s: {summary(waits_s)}")
     assert session_s - 2 < median(waits_s) < 1.125 * session_s + 2
+    if session_s == 9:
+        ours = [longest_waits_s(seed, kill)[0] for seed in range(RUNS)]
+        assert median(ours) == pytest.approx(median(waits_s), abs=1.5)
 
 
-@pytest.mark.parametrize("timeout_ms", [30_000, 15_000])
-def test_a_hung_leader_costs_one_request_timeout_as_in_the_simulator(timeout_ms, tmp_path):
+@pytest.mark.parametrize(
+    ("fault", "timeout_ms"), [(hang, 30_000), (hang, 15_000), (power_off, 30_000)]
+)
+def test_a_silent_leader_costs_the_same_as_in_the_simulator(fault, timeout_ms, tmp_path):
+    """On Apache Kafka, a paused process stands in for a machine without power."""
     with cluster_with_orders(tmp_path) as cluster:
         theirs = [failover_s(cluster, True, timeout_ms) for _ in range(3)]
-    ours = [longest_waits_s(seed, request_timeout_ms=timeout_ms) for seed in range(3)]
+    ours = [longest_waits_s(seed, fault, request_timeout_ms=timeout_ms) for seed in range(3)]
     for index, name in enumerate(["writes", "reads"]):
         there, here = [run[index] for run in theirs], [run[index] for run in ours]
         print(f"\n{timeout_ms} ms, {name}: Apache Kafka {summary(there)}, here {summary(here)}")

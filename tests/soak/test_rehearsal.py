@@ -64,7 +64,6 @@ def test_a_real_failure_has_the_predicted_outcome(kind, case, tmp_path):
             next(probe)
         time.sleep(1)  # until the followers know the high watermark
         rehearsal = rehearse(cluster.address)
-        assert rehearsal.snapshot.has_kafkas_timing == (kind is ApacheNode)
         assert rehearsal.weak_topics == sorted(
             topic.name for topic in TOPICS
         )  # rack a has the quorum

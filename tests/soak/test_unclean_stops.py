@@ -1,4 +1,4 @@
-"""Apache Kafka distrusts a killed broker, and so does minikafka with `fast.failover.enable=false`.
+"""Apache Kafka distrusts a killed broker's log, and so does the simulator. Our real brokers do not.
 
 Each story runs on real processes, and in the simulated copy of them that `rehearse` uses. Node 1 is
 the controller, and has no replica. Broker 2 leads at first.
@@ -14,7 +14,6 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.bench.servers import Unavailable
-from minikafka.lab import rehearse
 from minikafka.record.batch import batches
 from minikafka.simulator.snapshot import Snapshot
 
@@ -27,6 +26,7 @@ class Real:
         self.nodes = cluster.nodes
         self.address = cluster.nodes[1].address
         self.options = {}
+        self.trusts_killed_logs = isinstance(cluster.nodes[1], MinikafkaNode)
 
     def wait(self, ms):
         time.sleep(ms / 1_000)
@@ -42,6 +42,8 @@ class Real:
 
 
 class Copied:
+    trusts_killed_logs = False
+
     def __init__(self, snapshot):
         sim = mk.Simulator(7)
         self.nodes = {host.node_id: host for host in sim.cluster_like(snapshot).hosts}
@@ -71,10 +73,7 @@ def formatted_node(directory, port, text):
 @pytest.fixture(params=["apache", "minikafka"])
 def worlds(request, tmp_path, replicas):
     configs = {"broker_session_timeout_ms": "6000", "broker_heartbeat_interval_ms": "500"}
-    kind = ApacheNode
-    if request.param == "minikafka":
-        kind = formatted_node
-        configs["fast_failover_enable"] = "false"
+    kind = ApacheNode if request.param == "apache" else formatted_node
     try:
         with Cluster(tmp_path, [kind] * max(replicas), 1, **configs) as cluster:
             real = Real(cluster)
@@ -83,9 +82,7 @@ def worlds(request, tmp_path, replicas):
             with mk.Admin(real.address) as admin:
                 admin.create_topics([topic])
             real.wait(SETTLE_MS)
-            snapshot = Snapshot.of(real.address, ["orders"])
-            assert "follow Apache Kafka's rules" in repr(rehearse(snapshot))
-            yield real, Copied(snapshot)
+            yield real, Copied(Snapshot.of(real.address, ["orders"]))
     except Unavailable as error:
         pytest.skip(str(error))
 
@@ -131,7 +128,7 @@ def test_a_killed_replica_is_not_eligible_when_it_returns(worlds, end, elected):
         act(world, end, 4)
         act(world, "kill", 2)
         act(world, "start", 4)
-        assert leader(world) == elected
+        assert leader(world) == (4 if world.trusts_killed_logs else elected)
 
 
 @pytest.mark.parametrize("replicas", [[2, 3]], ids=["two"])
@@ -150,6 +147,7 @@ def test_the_last_replica_standing_loses_records_after_a_kill(worlds, end, back,
         act(world, "start", 2)
         assert leader(world) == -1
         act(world, back, 3)
-        assert leader(world) == elected
+        wanted = (3, 8) if world.trusts_killed_logs else (elected, kept)
+        assert leader(world) == wanted[0]
         until(world, lambda admin: len(partition(admin).in_sync_replicas) == 2)
-        assert [len([*batches(world.read(node))]) for node in (2, 3)] == [kept, kept]
+        assert [len([*batches(world.read(node))]) for node in (2, 3)] == [wanted[1]] * 2

@@ -34,13 +34,11 @@ def planted():
     return rehearse(replace(SOUND, topics={**SOUND.topics, **PLANTED}))
 
 
-def test_a_sound_cluster_only_pauses_and_apache_kafka_pauses_for_its_session_timeout():
+def test_a_sound_cluster_pauses_until_its_clients_give_up_on_the_silent_machines():
     result = rehearse(SOUND)
     assert not result.findings
     assert len(result.cases) == 9
-    assert all(6_000 < case.outcomes["orders"].no_writes_ms < 16_000 for case in result.cases)
-    ours = rehearse(replace(SOUND, configs={**SOUND.configs, "fast.failover.enable": "true"}))
-    assert all(case.outcomes["orders"].no_writes_ms < 3_000 for case in ours.cases)
+    assert all(29_000 < case.outcomes["orders"].no_writes_ms < 32_000 for case in result.cases)
 
 
 def test_each_planted_weakness_is_named_with_its_setting(planted):
@@ -111,7 +109,6 @@ def test_a_copy_of_a_copy_is_equal_and_was_taken_with_requests_that_read(tmp_pat
         "ListPartitionReassignments",
     }
     assert snapshot.nodes == SOUND.nodes
-    assert snapshot.has_kafkas_timing
     for name, topic in PLANTED.items():
         assert snapshot.topics[name].replicas == topic.replicas
         wanted = {"min.insync.replicas": "2"} | topic.configs
@@ -287,15 +284,3 @@ def test_spaces_around_a_rack_do_not_make_another_rack():
     snapshot = Snapshot(nodes, {"orders": TopicLayout([[0, 1]])})
     assert failures(snapshot)["rack north hall"] == (0, 1)
     assert rehearse(snapshot)["rack north hall"].outcomes["orders"].no_reads_ms == inf
-
-
-def test_a_cluster_with_one_broker_of_apache_kafka_is_copied_with_kafkas_failover(monkeypatch):
-    def describe_configs(self, resources, original=mk.Admin.describe_configs):
-        found = original(self, resources)
-        return {key: {} if key == ("broker", "2") else each for key, each in found.items()}
-
-    sim = mk.Simulator()
-    sim.cluster(3)
-    assert not Snapshot.of(sim.admin()).has_kafkas_timing
-    monkeypatch.setattr(mk.Admin, "describe_configs", describe_configs)
-    assert Snapshot.of(sim.admin()).has_kafkas_timing

@@ -162,7 +162,8 @@ class Cafe:
     harm. Without dedicated `controllers`, the story is about their election, so that is drawn.
     """
 
-    PATIENCE_MS = 8_000
+    PATIENCE_MS = 20_000
+    FAILOVER_MS = 11_000
 
     def __init__(
         self,
@@ -213,7 +214,7 @@ class Cafe:
     def await_leader(self) -> None:
         """Give the controller time to choose a leader, which must then have every order."""
         seen = len(self.trace.of("leads"))
-        self.sim.run(1_500)
+        self.sim.run(self.FAILOVER_MS)
         for event in self.trace.of("leads")[seen:]:
             for offset, why in self.orders:
                 if offset >= event.what["offset"]:  # later, a retry may fill that offset again

@@ -39,6 +39,8 @@ from minikafka.viz.views.run import Run
 Service = Callable[[sqlite3.Connection, str], Awaitable[None]]
 
 NAMES = [f"{name}-{number}" for number in range(1, 6) for name in ("ann", "bob", "cho", "dev")]
+START_MS = 1_900
+"""The service starts at a fixed time, so that an act meets the same order with every seed."""
 POISON = {5: b"{oops", 9: None}
 """The values that follow these orders, counted from 0. They have no key."""
 OUTAGE = {4: "ON", 14: "OFF"}
@@ -116,6 +118,7 @@ def shop(
     )
     topics = ["orders", "dead-letters", *["receipts"] * receipts]
     sim.admin().create_topics([NewTopic(name, 1, 3) for name in topics])
+    sim.run(max(0, START_MS - sim.now / MS))
     till, sent_at = sim.producer(client_id="shop"), dict[str, int]()
     inserts: dict[int, Step] = {}  # by rowid, because a rollback leaves no row
 
