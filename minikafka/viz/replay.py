@@ -90,13 +90,17 @@ def then_runs(ms: int) -> Callable[[Story], Story]:
     return decorate
 
 
+SHOP: dict[str, Any] = {"client_id": "shop", "metadata_recovery_strategy": "none"}
+"""If a reader kills all brokers, the orders wait in the producer, and `send` does not raise."""
+
+
 @then_runs(12_000)
 @shortens({"request_timeout_ms": 3_000})
 def failover(sim: Simulator) -> None:
     """A shop writes orders to three brokers, and billing reads them. Break something."""
     sim.cluster(brokers=3, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
-    sim.admin().create_topics([NewTopic("orders", partitions=2, replication_factor=3)])
-    shop = sim.producer(client_id="shop", request_timeout_ms=3_000)
+    sim.admin().create_topics([NewTopic("orders", replicas=[[3, 1, 2], [1, 2, 3]])])
+    shop = sim.producer(request_timeout_ms=3_000, **SHOP)
     billing = sim.consumer(client_id="billing", group_id="billing", auto_offset_reset="earliest")
     billing.subscribe("orders")
     sold = iter(range(1 << 30))
@@ -113,8 +117,8 @@ def failover(sim: Simulator) -> None:
 def kafka_failover(sim: Simulator) -> None:
     """The shop with one partition, and with no timeout shortened."""
     sim.cluster(brokers=3)
-    sim.admin().create_topics([NewTopic("orders", replication_factor=3)])
-    shop = sim.producer(client_id="shop")
+    sim.admin().create_topics([NewTopic("orders", replicas=[[3, 1, 2]])])
+    shop = sim.producer(**SHOP)
     billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
     billing.assign([("orders", 0)])
     sim.arrivals(0.004, lambda: shop.send("orders", b"tea"))

@@ -82,7 +82,7 @@ def test_acts_on_brokers_that_are_not_there_do_nothing() -> None:
 @pytest.mark.parametrize("leaves", ["kill", "pause"])
 def test_aligned_controllers_split_the_vote_until_they_are_spread(leaves: str) -> None:
     def elections(*acts: Act) -> list[tuple[str, int]]:
-        trace = play(failover, 7, [Act(4_000, "align"), Act(5_000, leaves, 1), *acts]).trace
+        trace = play(failover, 7, [Act(4_000, "align"), Act(5_000, leaves, 2), *acts]).trace
         roles = [e for e in trace or () if e.kind == "quorum_role" and e.time > 5_000_000]
         return [(e.what["role"], e.what["epoch"]) for e in roles
                 if e.what["role"] in ("Candidate", "Leader")]  # fmt: skip

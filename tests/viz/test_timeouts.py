@@ -69,5 +69,5 @@ def test_a_timeout_that_the_reader_has_chosen_is_not_called_shortened():
 @pytest.mark.slow
 def test_a_view_of_any_run_with_faults_compares_its_timeouts_with_kafkas():
     view = viz.Failover(EXHIBITS["the last replica standing"].play().theatre().sim)
-    assert "broker.session.timeout.ms = 1 s (Kafka: 9 s)" in view.settings
+    assert "broker.session.timeout.ms = 9 s," in view.settings
     assert "request.timeout.ms = 1 s (Kafka: 30 s)" in view.settings

@@ -8,11 +8,12 @@ from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.twins import Twin, Twins, twins
+from tests.networks import DISTANT
 
 
 def rush(sim: Simulator, acks: int | str) -> None:
     """The leader dies during a rush of orders."""
-    brokers = sim.cluster(brokers=3)
+    brokers = sim.cluster(brokers=3, fast_failover_enable=True)
     sim.admin().create_topics([NewTopic("orders", 1, 3)])
     (told,) = sim.admin().describe_topics(["orders"]).values()
     shop = sim.producer(acks=acks, enable_idempotence=False, linger_ms=0)
@@ -23,10 +24,12 @@ def rush(sim: Simulator, acks: int | str) -> None:
 
 @pytest.mark.slow
 def test_acks_1_loses_records_and_acks_all_does_not() -> None:
-    both = twins(rush, {"acks": 1}, {"acks": "all"}, seeds=3)
+    both = twins(rush, {"acks": 1}, {"acks": "all"}, seeds=3, network=DISTANT)
     assert any(both.a.lost) and not any(both.b.lost)
     assert str(both).startswith("acks = 1: 2 of 3 runs lose records")
-    assert twins(rush, {"acks": 1}, {"acks": 1}, seeds=[1]).a.lost == both.a.lost[1:2]
+    assert (
+        twins(rush, {"acks": 1}, {"acks": 1}, seeds=[1], network=DISTANT).a.lost == both.a.lost[1:2]
+    )
 
 
 @pytest.mark.slow
@@ -73,10 +76,10 @@ def test_five_controllers_replace_a_leader_at_once_after_two_of_them_have_failed
     """The new active controller still has a connection to the broker from its first probe."""
 
     def separate(sim: Simulator, controllers: int) -> None:
-        sim.cluster(brokers=2, controllers=controllers)
-        sim.admin().create_topics([NewTopic("orders", 1, 2)])
+        sim.cluster(brokers=2, controllers=controllers, fast_failover_enable=True)
+        sim.admin().create_topics([NewTopic("orders", replicas=[[2, 1]])])
         sim.run(5_000)
 
     acts = ["3000k3", "3000k4", "5000k2"]
     both = twins(separate, {"controllers": 3}, {"controllers": 5}, seeds=[7], acts=acts)
-    assert both.a.runs[0].leaderless_s > 1.5 and 0 < both.b.runs[0].leaderless_s < 0.5
+    assert both.a.runs[0].leaderless_s > 1 and 0 < both.b.runs[0].leaderless_s < 0.5

@@ -247,7 +247,7 @@ class ClassicMembership(Membership):
         self._on("joined")
 
     def _check_wait(self, now: int) -> None:
-        """Explain a long wait once. If the coordinator hangs, only the request's timeout ends it."""
+        """Explain a long wait once. If the coordinator hangs, only a timeout ends it."""
         if self._check_at > now:
             self.node.wake_at(self._check_at)
         elif self.node.in_poll:

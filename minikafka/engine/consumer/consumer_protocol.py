@@ -160,8 +160,8 @@ class ConsumerMembership(Membership):
     def _is_rebalancing(self) -> bool:
         return self._owned.keys() | self._unreported != (self._assignment or set())
 
-    def _give_up(self, event: str, partitions: Iterable[TopicPartition]) -> None:
-        super()._give_up(event, partitions)
+    def _give_up(self, event: str, partitions: Iterable[TopicPartition], **more: bool) -> None:
+        super()._give_up(event, partitions, **more)
         owned = {each: tp for each, tp in self._owned.items() if tp in self.node.partitions}
         self._unreported |= self._owned.keys() - owned.keys()
         self._owned = owned

@@ -205,7 +205,8 @@ class Membership(GroupMember, ABC):
         """Leave the group, give up its partitions, and end the subscription."""
         if self.is_subscribed and self.node.partitions:
             lost = self.loses_partitions()
-            self._give_up("partitions_lost" if lost else "partitions_revoked", self.node.partitions)
+            event = "partitions_lost" if lost else "partitions_revoked"
+            self._give_up(event, self.node.partitions, is_leaving=True)
         self._send_leave(now, "the consumer unsubscribed")
         self._forget_member()
         self._on("left")
@@ -260,17 +261,18 @@ class Membership(GroupMember, ABC):
         self.state = state
         self.node.emit("member_state", group=self.group_id, event=event, state=state.name)
 
-    def _give_up(self, event: str, partitions: Iterable[TopicPartition]) -> None:
-        self._emit(event, partitions)
+    def _give_up(self, event: str, partitions: Iterable[TopicPartition], **more: bool) -> None:
+        self._emit(event, partitions, **more)
         self.revocations += bool(partitions)
         self.node.drop(partitions)
 
-    def _emit(self, kind: str, partitions: Iterable[TopicPartition]) -> None:
+    def _emit(self, kind: str, partitions: Iterable[TopicPartition], **more: bool) -> None:
         self.node.emit(
             kind,
             group=self.group_id,
             generation=self.generation,
             partitions=[str(tp) for tp in partitions],
+            **more,
         )
 
     # --- leaving, and being removed --------------------------------------------------------

@@ -210,10 +210,10 @@ class Groups:
                 member = self._member(node, what["group"])
                 if kind == "partitions_assigned":
                     member.assign(moment, what["partitions"])
-                elif member.phase in ("REVOKING", "LOST"):
-                    member.revoke(moment, what["partitions"])
-                else:  # no rebalance has asked for it, so the consumer is closing
+                elif what.get("is_leaving"):
                     self._leave(moment, member)
+                else:
+                    member.revoke(moment, what["partitions"])
             case "member_left" if (moment, what["member"]) not in self._outcomes.void_removals:
                 self._remove(moment, node, what["member"], what["why"])
             case "started":

@@ -80,6 +80,7 @@ class Story:
             enable_idempotence=self.is_idempotent,
             linger_ms=self.random.choice([0, 5, 100]),
             request_timeout_ms=1_500,
+            metadata_recovery_strategy="none",  # or send blocks while all brokers are down
             delivery_timeout_ms=120_000 if self.is_safe else self.random.choice([3_000, 60_000]),
             **configs,
         )

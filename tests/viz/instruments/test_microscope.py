@@ -58,11 +58,16 @@ def test_the_story_is_that_of_the_trace(linger_ms: int) -> None:
     producer.flush()
     consumer.assign([("records", 0)])
     consumer.position(("records", 0))
-    sim.run(3 * 2 + 1)
+    consumer.poll()
     assert sim.trace is not None
     sim.trace.listeners.append(
-        lambda _, event: event.kind == "fetched" and sim.call_later(0, consumer.poll)
+        lambda _, event: (
+            event.kind == "delivered"
+            and type(getattr(event.what, "body", None)).__name__ == "FetchResponse"
+            and sim.call_later(0, consumer.poll)
+        )
     )
+    sim.run(3 * 2 + 1)
     begun, late, before = sim.now, [], len(sim.trace)
     for i, at in enumerate(BURST.times(7)):
         sim.run((begun + at - sim.now + 0.5) / MS)

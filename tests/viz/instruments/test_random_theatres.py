@@ -44,7 +44,10 @@ def random_run(seed: int) -> tuple[Simulator, int, list[Any]]:
         configs = {"unclean.leader.election.enable": random.random() < 0.5}
         topic = NewTopic("payments", partitions, random.randint(1, brokers), configs=configs)
         sim.admin().create_topics([topic])
-        producer = sim.producer(acks=random.choice([1, "all"]), request_timeout_ms=1_000)
+        acks = random.choice([1, "all"])
+        producer = sim.producer(
+            acks=acks, request_timeout_ms=1_000, metadata_recovery_strategy="none"
+        )
 
         def send() -> None:
             value = b"%d" % len(sent)

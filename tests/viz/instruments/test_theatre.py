@@ -27,8 +27,8 @@ from tests.viz.opened import Opened
 
 @pytest.fixture(scope="module")
 def theatre() -> Theatre:
-    """Broker 3 is killed and restarted; then broker 1, which leads the quorum, is cut off."""
-    return Theatre(failover, acts=["5000k3", "7000m3", "9000i1"], at_ms=5_060)
+    """Broker 3 is killed and restarted; then broker 2, which leads the quorum, is cut off."""
+    return Theatre(failover, acts=["5000k3", "16000m3", "19000i2"], at_ms=5_060)
 
 
 @pytest.mark.slow
@@ -37,10 +37,10 @@ def test_it_says_what_is_about_to_be_decided(theatre: Theatre) -> None:
         words: str = run("theatre", "inWords", story=theatre.stories[fork], time=at_ms * 1_000)
         return words
 
-    assert "asks for votes" in told(0, 1_402)
+    assert "asks for votes" in told(0, 1_328)
     assert "No leader for orders-0." in told(1, 5_060)
-    assert "Broker 3 is catching up." in told(2, 7_300)
-    assert "Broker 1 leads without a majority." in told(3, 11_500)
+    assert "Broker 3 is catching up." in told(2, 16_025)
+    assert "Broker 2 leads without a majority." in told(3, 21_400)
 
 
 @pytest.mark.slow
@@ -98,7 +98,7 @@ def a_produce_request(theatre: Theatre, after_ms: int) -> list[Any]:
 def test_a_message_is_lost_or_late() -> None:
     theatre = Theatre(failover)
     sent, arrived, *_, number = a_produce_request(theatre, 5_000)
-    at_ms = sent // 1_000 + 1
+    at_ms = sent // 1_000
     theatre.act(Act(at_ms, "lose", number))
     assert theatre.forks[1]["words"] == "drop Produce from shop"
     assert a_produce_request(theatre, 5_000)[:2] == [sent, -1]
@@ -116,7 +116,7 @@ def test_a_message_that_comes_twice_is_written_twice_without_idempotence(
     def sale(sim: Any) -> None:
         sim.cluster(brokers=3)
         sim.admin().create_topics([NewTopic("t", 1, 3)])
-        shop = sim.producer(client_id="shop", enable_idempotence=idempotent)
+        shop = sim.producer(client_id="shop", enable_idempotence=idempotent, linger_ms=0)
         closed = sim.arrivals(0.005, lambda: shop.send("t", b"tea"))
         sim.run(3_000)
         closed()
@@ -124,7 +124,7 @@ def test_a_message_that_comes_twice_is_written_twice_without_idempotence(
 
     theatre = Theatre(sale)
     sent, *_, number = a_produce_request(theatre, 3_000)
-    theatre.act(Act(sent // 1_000 + 1, "repeat", number))
+    theatre.act(Act(sent // 1_000, "repeat", number))
     assert theatre.forks[1]["words"] == "duplicate Produce from shop"
     assert theatre.price.duplicates == duplicates
     assert theatre.sim is not None and theatre.sim.trace is not None
@@ -344,8 +344,8 @@ def test_a_finished_run_of_a_stand_alone_broker_is_shown() -> None:
 def test_a_paused_or_isolated_leader_counts_as_no_leader(fault: str) -> None:
     def idle(sim: Simulator) -> None:
         sim.cluster(brokers=3, broker_session_timeout_ms=3_000)
-        sim.admin().create_topics([NewTopic("t", 1, 3)])
-        sim.run(5_000)
+        sim.admin().create_topics([NewTopic("t", replicas=[[3, 1, 2]])])
+        sim.run(7_000)
 
     theatre = Theatre(idle, acts=[f"3000{fault}3"])
     old, new = theatre.sim.trace.of("leads")
@@ -398,8 +398,8 @@ def test_timers_use_the_timeout_of_the_cluster() -> None:
         sim.cluster(brokers=3, controller_quorum_fetch_timeout_ms=5_000)
         sim.run(7_000)
 
-    theatre = Theatre(patient, acts=["3000z1"])
-    expires = next(row[0] for row in theatre.stories[1]["quorum"]["broker-2"] if row[0] > 3e6)
+    theatre = Theatre(patient, acts=["3000z2"])
+    expires = next(row[0] for row in theatre.stories[1]["quorum"]["broker-1"] if row[0] > 3e6)
     theatre.at_ms = expires // 1_000 - 1_500
     assert "election in 1.5 s" in theatre.svg()
 
@@ -502,16 +502,16 @@ def words_in(svg: str) -> list[str]:
 @pytest.mark.slow
 def test_the_theatre_draws_the_last_records_of_a_log_that_is_far_behind() -> None:
     acts = ["5 s: kill broker-3"]
-    words = words_in(Theatre("kafka_failover", acts=acts, at_ms=13_544, view="plain").svg())
-    assert "stored on disk: 16 orders" in words and "a copy: 16 orders" in words
-    assert words.count("15") == words.count("33 behind") == 2
+    words = words_in(Theatre("kafka_failover", acts=acts, at_ms=13_111, view="plain").svg())
+    assert "stored on disk: 18 orders" in words and "a copy: 18 orders" in words
+    assert words.count("17") == words.count("31 behind") == 2
 
 
 @pytest.mark.slow
 def test_the_theatre_crosses_out_only_the_acknowledged_records_that_are_lost() -> None:
     for acks, count in (1, 2), ("all", 0):
         view = Failover(acks=acks, fault="cut off")
-        view.at_ms = 12_000
+        view.at_ms = 40_000
         assert view._made.svg().count('stroke="#FFFFFF" stroke-width="2"') == count
 
 

@@ -19,6 +19,7 @@ from minikafka.viz.instruments.theatre import forks
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.replay import then_runs
+from tests.networks import DISTANT
 from tests.viz.javascript import evaluated
 from tests.viz.opened import Opened
 
@@ -61,8 +62,9 @@ def deposed() -> Theatre:
     def hasty(sim: mk.Simulator) -> None:
         shop(sim, acks=1)
 
-    leader = leader_of(Theatre(hasty))
-    return Theatre(hasty, acts=[f"4 s: isolate {leader}", f"9 s: reconnect {leader}"], at_ms=8_500)
+    leader = leader_of(Theatre(hasty, network=DISTANT))
+    acts = [f"4 s: isolate {leader}", f"9 s: reconnect {leader}"]
+    return Theatre(hasty, acts=acts, at_ms=8_500, network=DISTANT)
 
 
 @pytest.mark.slow
@@ -195,7 +197,7 @@ def test_a_fork_has_the_decisions_of_a_run_from_the_start(monkeypatch: Any) -> N
         sim = forked.play(acts[:count])
     fresh.play(acts)
     assert forked.checkpoints[acts[:1]] and forked.decisions[acts] == fresh.decisions[acts]
-    assert list(sim.trace.lines()) == list(play(shop, 7, acts).trace.lines())
+    assert list(sim.trace.lines()) == list(play(story, 7, acts).trace.lines())
 
 
 def test_the_opening_has_kafkas_timing_and_no_technical_terms(browser: Any, tmp_path: Path) -> None:
@@ -235,8 +237,8 @@ def test_a_config_change_without_a_controller_does_not_extend_the_run() -> None:
 
 @pytest.mark.slow
 def test_the_reader_expires_a_timer_slows_a_replica_and_cuts_off_a_rack() -> None:
-    theatre = Theatre(idle, acts=["3 s: expire the timer of node-2"], view="brokers")
-    assert [3_000_000, "rule", "broker-2 asks for pre-votes"] in theatre.stories[-1]["beats"]
+    theatre = Theatre(idle, acts=["3 s: expire the timer of node-1"], view="brokers")
+    assert [3_000_000, "rule", "broker-1 asks for pre-votes"] in theatre.stories[-1]["beats"]
     theatre.act("4 s: slow down broker-2")
     assert len(theatre.stories[-1]["slow"]) == 4
     theatre.act("5 s: cut off the rack of broker-3")
@@ -284,7 +286,7 @@ def test_a_client_may_have_the_name_of_a_javascript_property(names: tuple[str, s
 def test_a_dead_leader_is_not_called_the_leader() -> None:
     story = Theatre("failover", acts=["5 s: kill broker-3"]).stories[-1]
     fields = "({ story, time }) => nodeFields(lookAt(story, time), 'broker-3', ['orders-0'])"
-    for time, words in (4e6, "leader"), (8e6, "was leader"):
+    for time, words in (4e6, "leader"), (16e6, "was leader"):
         assert dict(evaluated("theatre", fields, story=story, time=time))["orders-0"].startswith(
             words
         )

@@ -80,7 +80,7 @@ def test_random_forks_from_checkpoints(story: Any, seed: int, monkeypatch: Any) 
 
 def shop(sim: mk.Simulator, value: Any = lambda: b"tea") -> mk.Producer:
     sim.broker()
-    producer = sim.producer()
+    producer = sim.producer(metadata_recovery_strategy="none")
     sim.arrivals(0.02, lambda: producer.send("t", value()))
     return producer
 

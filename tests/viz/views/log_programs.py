@@ -18,6 +18,7 @@ def shop(records=6, partitions=1, pause_ms=0, value=None, **configs):
     sim.broker(log_retention_check_interval_ms=1_000)
     configs = {name.replace("_", "."): str(each) for name, each in configs.items()}
     sim.admin().create_topics([mk.NewTopic("meals", partitions, configs=configs)])
+    sim.admin().list_consumer_group_offsets("kitchen")  # so that members can start together
     producer = sim.producer(client_id="till")
     for n in range(records):
         producer.send("meals", value or WORDS[n % 6], partition=n % partitions).result()

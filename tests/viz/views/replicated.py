@@ -52,6 +52,7 @@ def random_run(seed):
         acks=acks,
         enable_idempotence=acks == "all" and random.random() < 0.6,
         request_timeout_ms=2_000,
+        metadata_recovery_strategy="none",  # or send blocks while all brokers are down
         delivery_timeout_ms=random.choice([5_000, 120_000]),
     )
     futures = {"first": producer.send("orders", b"first")}
@@ -154,7 +155,7 @@ def last_replica_fails(is_unclean):
     till.send("orders", b"cake").result()
     leader.kill()
     followers[0].restart()
-    sim.run(5_000)
+    sim.run(12_000)
     return sim
 
 
@@ -188,4 +189,5 @@ def sell(sim, till, count):
     for number in range(count):
         till.send("orders", b"order %d" % number)
         sim.run(2)
+    till.flush()
     sim.run(1_000)

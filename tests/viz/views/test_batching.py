@@ -249,6 +249,7 @@ def test_a_record_that_expires_is_not_the_one_that_was_sent():
 @pytest.mark.slow
 def test_a_burst_shows_each_value_each_wait_and_the_bytes():
     sim = shop(0)
+    sim.admin().create_topics("gps")
     producer = sim.producer(linger_ms=30, batch_size=300)
     for number in range(9):
         producer.send("gps", (b"pos %d" % number).ljust(60, b"."))
@@ -366,7 +367,7 @@ def test_a_killed_program_loses_its_open_batch():
     sim = mk.Simulator()
     sim.broker()
     process = sim.process(till)
-    sim.run(100)
+    sim.run(300)
     process.kill()
     process.restart()
     sim.run(2_000)

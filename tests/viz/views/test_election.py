@@ -2,6 +2,7 @@
 
 import random
 import re
+from functools import partial
 from itertools import cycle
 
 import pytest
@@ -12,11 +13,12 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Request, Response
-from minikafka.viz import Election
+from minikafka.viz import Election, Theatre
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.shared.trace_index import exchange_of
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.vote import VoteResponse
+from tests.networks import DISTANT
 
 from ..opened import ADVANCE, STOP_CLOCK
 from .helpers import click, says, steps_of
@@ -48,10 +50,17 @@ def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
     assert said[4_401].endswith("No node is left.")
 
 
+@pytest.fixture
+def distant(monkeypatch):
+    """The built-in story with nodes so far apart that their timers differ visibly."""
+    theatre = partial(Theatre, network=DISTANT)
+    monkeypatch.setattr("minikafka.viz.views.election.widget.Theatre", theatre)
+
+
 @pytest.mark.slow
-def test_a_refused_fetch_does_not_reset_a_timer():
+def test_a_refused_fetch_does_not_reset_a_timer(distant):
     """Node 1 last hears from the leader at 2.98 s. Node 2 refuses its fetches after that."""
-    assert "timer: 0.4 s left" in Election(at_ms=4_600).svg()
+    assert "timer: 0.4 s left" in Election(seed=1, at_ms=4_600).svg()
 
 
 @pytest.mark.slow
@@ -307,14 +316,14 @@ def test_random_clicks(kafka, seed):
 
 
 @pytest.mark.slow
-def test_a_split_vote_and_a_leader_that_is_cut_off():
+def test_a_split_vote_and_a_leader_that_is_cut_off(distant):
     acts = [
         "3 s: align the election timers",
         "4 s: kill node-1",
         "10 s: spread the election timers",
     ]
     split = Election(acts=acts, seed=7, at_ms=7_100)
-    assert split.token == "election.7.7100.3000a.4000k1.10000t"
+    assert split.token.endswith(".7.7100.3000a.4000k1.10000t")
     assert {"1 of 3 votes", "no: I have voted"} <= {*steps_of(split)[-1]["labels"]}
     assert "Nobody won term 2. Node 2 won term 3" in Election(split.sim).text()
     alone = Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000)
@@ -372,7 +381,7 @@ def timeouts_in(steps):
 
 
 @pytest.mark.slow
-def test_a_round_that_another_node_overtakes_has_no_false_silence():
+def test_a_round_that_another_node_overtakes_has_no_false_silence(distant):
     """Node 3 times out first, but node 2 becomes a candidate before its answer arrives."""
     steps = steps_of(Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000))
     assert [name for _, name in timeouts_in(steps)] == ["broker-3", "broker-2"]
@@ -381,10 +390,10 @@ def test_a_round_that_another_node_overtakes_has_no_false_silence():
 
 
 @pytest.mark.slow
-def test_a_healthy_node_is_not_silent_after_all_have_restarted():
+def test_a_healthy_node_is_not_silent_after_all_have_restarted(distant):
     """Kill nodes 3, 1 and 2, restart all, and kill the leader."""
     acts = ["3000k3", "5147k1", "7160k2", "7162m1", "8185m2", "10343m3", "10345k2"]
-    view = Election(acts=acts, at_ms=12_600)
+    view = Election(acts=acts, seed=1, at_ms=12_600)
     steps = [it for it in steps_of(view) if it["time"] > 10_345_000]
     arrows = [arrow for step in steps for arrow in step["goal"]["arrows"]]
     assert {it["to"] for it in arrows if it["words"] == ["no answer"]} == {"broker-2"}
@@ -422,7 +431,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     sim.heal()
     sim.run(3_000)
     *steps, last = steps_of(view := Election(sim))
-    verbs = ["cut off", "Each starts term 2", "has won", "stops leading", "reconnected"]
+    verbs = ["cut off", "Each starts term 2", "stops leading", "has won", "reconnected"]
     assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
     assert last["sentence"].endswith("Node 5 is now a follower.")
     assert "6 s after the fault, node 5 was reconnected." in last["sentence"]

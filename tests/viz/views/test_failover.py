@@ -282,7 +282,7 @@ def test_a_record_that_a_later_election_brings_back_is_not_lost():
     hosts[second].kill()
     sim.run(1_000)
     hosts[first].restart()
-    sim.run(10_000)
+    sim.run(12_000)
     assert stored(hosts[first]) == ["tea", "cake"] and events(sim, "leads")[-1].node == first
     said = "One leader lacked “cake”, but the last one has it. No acknowledged record is lost."
     assert said in Failover(sim).text()

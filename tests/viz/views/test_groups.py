@@ -188,7 +188,7 @@ def test_more_has_the_same_clock_pause_rebalances_and_words(kafka):
             number, unit = re.search(r"pause, up to ([\d.]+) (m?s)", details).groups()
             assert f"{float(number):g} {unit}" == duration(longest)
         for word in ("killed", "stopped") if longest > 1e6 else ():
-            assert (word in labels) == (f"{view.scene[-1]} {word}" in details)
+            assert (word in labels) == bool(re.search(f"{view.scene[-1]} (is )?{word}", details))
 
 
 @pytest.mark.slow

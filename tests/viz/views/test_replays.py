@@ -180,7 +180,7 @@ def test_a_start_between_two_writes_and_a_handover_have_their_steps():
                 member.poll(1_000)
     said = [step["sentence"] for step in Offsets(sim).film["steps"]]
     assert said[1:4] == ["till wrote 2 records.", "A began at offset 0.", "till wrote “jam”."]
-    assert said.index("A stopped reading.") + 1 == said.index("B began at offset 2.")
+    assert said.index("A stopped reading.") + 1 == said.index("B began at offset 3.")
 
 
 @pytest.mark.slow

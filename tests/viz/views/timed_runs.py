@@ -29,7 +29,9 @@ def shop(count=12, gap_ms=3, partitions=1, flush=True, **configs):
 def broker_down(restarts=False):
     sim = mk.Simulator(seed=4)
     broker = sim.broker()
-    producer = sim.producer(batch_size=200, buffer_memory=800, max_block_ms=2_000)
+    producer = sim.producer(
+        batch_size=200, buffer_memory=800, max_block_ms=2_000, metadata_recovery_strategy="none"
+    )
     producer.send("orders", b"tea").result()
     broker.kill()
     if restarts:

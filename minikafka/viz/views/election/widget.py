@@ -18,6 +18,8 @@ from minikafka.viz.views.view import Part, StoryView, refuse
 
 OPENING_MS = 2_900  # the built-in story opens just before the quorum's leader is killed
 CRASH_MS = 3_000
+SEED = 82
+"""With this seed, the first election has a winner. With most seeds, the vote is split once."""
 NO_PARTITION = (
     "has no meaning here, because the controllers elect one leader for the whole cluster; "
     "Failover(sim) shows the leaders of a partition"
@@ -76,7 +78,7 @@ class Election(StoryView, instrument=Theatre, files="election"):
         self._theatre = partial(
             Theatre,
             "election" if kafka is None else tiny_election,
-            seed=1 if seed is None else seed,
+            seed=(SEED if kafka is None else 1) if seed is None else seed,
             acts=acts or (),
             at_ms=OPENING_MS if at_ms is None else at_ms,
         )
