@@ -5,7 +5,7 @@
 #                  `make test-deterministic` and `make test-real-time` run one of its slow lanes
 # make soak        an hour of the rest, and of the long runs: new fault seeds, kill rounds, many
 #                  partitions; ARGS=--full runs all of it (tools/soak.py)
-# make setup       the virtual environment in .venv (Python 3.11 or newer, no root), with the
+# make setup       the virtual environment in .venv (Python 3.14 or newer, no root), with the
 #                  versions of requirements.lock; NEWEST=1 takes the newest of everything
 # make format      format the widgets' JavaScript (needs npm)
 # make notebooks   execute the notebooks again, keep their outputs, and correct their minutes;
@@ -51,7 +51,7 @@ ready:
 	@$(BIN)/python -m compileall -q minikafka
 
 # Each file serves every Python and every system, and has the hash of each package.
-LOCK := $(BIN)/uv pip compile pyproject.toml --group build --universal --python-version 3.11 \
+LOCK := $(BIN)/uv pip compile pyproject.toml --group build --universal --python-version 3.14 \
 	--generate-hashes --no-annotate --custom-compile-command "make lock" --quiet
 
 lock: setup

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # tools/setup.sh VENV [MODE]: a virtual environment with minikafka and what the notebooks and the
-# tests need. Needs Python 3.11 or newer and the package index; no root.
+# tests need. Needs Python 3.14 or newer and the package index; no root.
 #
 #   locked       the versions in requirements.lock, which are known to work together
 #   lab          only those of them that the course needs (requirements-lab.lock)
@@ -51,7 +51,7 @@ succeeds() {
 
 # This runs the interpreter, because a version manager's shim may be broken.
 is_new_enough() {
-    succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))'
+    succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 14))'
 }
 
 find_uv() {
@@ -69,7 +69,7 @@ is_usable() {
 }
 
 create_with_any_python() {
-    local pythons=(python3.11 python3.12 python3.13 python3.14 python3.15 python3 python)
+    local pythons=(python3.14 python3.15 python3 python)
     local python failure=
     [[ -z ${PYTHON:-} ]] || pythons=("$PYTHON")
     for python in "${pythons[@]}"; do
@@ -81,7 +81,7 @@ create_with_any_python() {
         failure+=$'\n'"$python cannot create $venv. On Debian and Ubuntu, install python3-venv."
         rm -rf "$venv"
     done
-    echo "${failure:-minikafka needs Python 3.11 or newer, and has tried: ${pythons[*]}}" >&2
+    echo "${failure:-minikafka needs Python 3.14 or newer, and has tried: ${pythons[*]}}" >&2
     echo "To name another Python, add PYTHON=/path/to/python3 to the make command." >&2
     return 1
 }
@@ -97,7 +97,7 @@ create() {
     create_with_any_python
     trap - EXIT
     if [[ -n $earlier ]]; then
-        echo "The earlier $venv has no working Python 3.11 or newer, or cannot install packages." \
+        echo "The earlier $venv has no working Python 3.14 or newer, or cannot install packages." \
              "It is kept as $earlier, with any packages that you have added."
     fi
     if ! "$venv/bin/python" -c 'import sys; sys.exit(sys.version_info.minor > 15)'; then

@@ -26,7 +26,7 @@ if [[ ! -e $place/py/python.exe ]]; then
     need micromamba "it installs Windows's Python from conda-forge"
     echo "installing Windows's Python into $place"
     micromamba create --yes --quiet --prefix "$place/py" --platform win-64 \
-        --override-channels --channel conda-forge python=3.12
+        --override-channels --channel conda-forge python=3.14
 fi
 if [[ ! $place/.packages -nt requirements.lock || ! $place/.packages -nt pyproject.toml \
     || ! $place/.packages -nt $0 ]]; then
@@ -35,7 +35,7 @@ if [[ ! $place/.packages -nt requirements.lock || ! $place/.packages -nt pyproje
     # Later versions of cramjam need bcryptprimitives.dll, which Wine 8 lacks.
     echo cramjam==2.8.3 > "$place/overrides.txt"
     "$bin/uv" pip install --quiet --python "$bin/python" --target "$place/py/Lib/site-packages" \
-        --only-binary :all: --python-platform x86_64-pc-windows-msvc --python-version 3.12 \
+        --only-binary :all: --python-platform x86_64-pc-windows-msvc --python-version 3.14 \
         --constraint "$place/pins.txt" --requirement pyproject.toml --extra lab --extra metrics \
         --override "$place/overrides.txt" pytest pytest-timeout hypothesis
     touch "$place/.packages"

@@ -22,9 +22,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      # Debian 12 as root, with git, make, and the Go that tests/interop/go/go.mod asks for.
-      # Debian's own Go is too old. .ci/run installs the rest, including Python.
-      image: golang:1.26-bookworm
+      # Debian 12 as root, with git, make and the Python of .python-version.
+      image: python:3.14-bookworm
       # --init      tests kill processes whose children must then be reaped
       # --shm-size  Chromium needs more shared memory than 64 MB
       # --sysctl    some tests listen on ::1
@@ -44,7 +43,20 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24 # Debian 12's own is too old for ESLint
+          node-version: 26
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/interop/go/go.mod
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - name: Install Maven
+        run: |
+          name=apache-maven-3.10.3
+          curl -fsSL "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/$name-bin.tar.gz" | tar -xzC /opt
+          echo "/opt/$name/bin" >> "$GITHUB_PATH"
       - name: Let git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.lane }}

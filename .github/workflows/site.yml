@@ -16,7 +16,7 @@ jobs:
   build:
     # A push to a repository that has not turned on Pages builds nothing.
     if: github.event_name == 'workflow_dispatch' || github.event.repository.has_pages
-    runs-on: ubuntu-24.04 # it has Python, make and npm
+    runs-on: ubuntu-24.04 # it has make and npm
     timeout-minutes: 30
     permissions:
       contents: read
@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6 # it reads .python-version
       - id: pages
         uses: actions/configure-pages@v6
       - run: make site ARGS="--address $ADDRESS --repository $GITHUB_SERVER_URL/$GITHUB_REPOSITORY"

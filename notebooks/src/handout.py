@@ -84,7 +84,7 @@ Failover(sim, title="With acks=1, an acknowledged order can be lost")
 #
 # ## Go on at home
 #
-# You need Python 3.11 or newer, and minikafka's wheel, a file that your teacher gives you. Write
+# You need Python 3.14 or newer, and minikafka's wheel, a file that your teacher gives you. Write
 # its name in place of FILE, and start three brokers. Ctrl-C stops them, and typing `kill 2` kills
 # one.
 #

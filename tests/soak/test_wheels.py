@@ -10,21 +10,20 @@ from tests.project.test_package import PYTHONS
 
 ROOT = Path(__file__).parent.parent.parent
 
-OLDEST_PYTHON = {
-    "x86_64-pc-windows-msvc": "3.11",
-    "aarch64-pc-windows-msvc": "3.12",  # PyYAML has no wheel for 3.11 there
-    "x86_64-apple-darwin": "3.11",
-    "aarch64-apple-darwin": "3.11",
-}
+LAPTOPS = [
+    f"{processor}-{system}"
+    for system in ("pc-windows-msvc", "apple-darwin")
+    for processor in ("x86_64", "aarch64")
+]
 
 
-@pytest.mark.parametrize("is_newest", [False, True])
-@pytest.mark.parametrize("platform", OLDEST_PYTHON)
-def test_the_extras_resolve_to_wheels(platform, is_newest):
+@pytest.mark.parametrize("version", PYTHONS)
+@pytest.mark.parametrize("platform", LAPTOPS)
+def test_the_extras_resolve_to_wheels(platform, version):
     command = [sys.executable, "-m", "uv", "pip", "compile", "pyproject.toml", "--quiet"]
     command += ["--extra", "lab", "--extra", "metrics", "--only-binary", ":all:"]
     command += ["--python-platform", platform]
-    command += ["--python-version", PYTHONS[-1] if is_newest else OLDEST_PYTHON[platform]]
+    command += ["--python-version", version]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert "fastcrc==" in done.stdout and "jupyterlab==" in done.stdout

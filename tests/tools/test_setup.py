@@ -112,7 +112,7 @@ def test_an_environment_without_pip_gets_it_and_its_commands_survive_two_moves(t
 
 @pytest.mark.slow
 def test_a_broken_environment_is_kept_and_the_first_python_that_can_makes_a_new_one(tmp_path):
-    venv, first, second = tmp_path / ".venv", tmp_path / "python3.11", tmp_path / "python3.12"
+    venv, first, second = tmp_path / ".venv", tmp_path / "python3.14", tmp_path / "python3.15"
     python = shlex.quote(sys.executable)  # as without a pyvenv.cfg, its packages are elsewhere
     write_command(venv / "bin/mine", "")
     write_command(venv / "bin/python", f'#!/bin/sh\n[ "$1" != -c ] || exec {python} "$@"\n')

@@ -61,7 +61,7 @@ careless.segments.Segment = lambda file, offset: Segment(NeverFlushed(file), off
 Segments(power_fails(careless), title="Acknowledged orders are gone")
 
 # %% [markdown]
-# **You need:** chapter [02](../02_segments_and_indexes.ipynb), and Python 3.11 or newer. You should
+# **You need:** chapter [02](../02_segments_and_indexes.ipynb), and Python 3.14 or newer. You should
 # know classes, exceptions, comprehensions and `lambda`, but B2 teaches `async` and `await`.
 # **Time:** 50 minutes.
 #
