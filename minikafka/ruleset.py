@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from types import SimpleNamespace
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from minikafka.rules import (
     access,
@@ -25,9 +25,6 @@ from minikafka.rules import (
     transactions,
 )
 from minikafka.support.numeric import plain
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 IsPossible = Callable[[Any, Any], bool]
 """Called with a rule's result, and an object whose attributes are the rule's arguments."""
@@ -48,7 +45,7 @@ class RuleError(Exception):
     """
 
 
-def _rule(
+def _rule[**P, R](
     function: Callable[P, R],
     expected: str = "True or False",
     is_possible: IsPossible = lambda result, given: type(result) is bool,
@@ -318,7 +315,7 @@ class _Replacement:
         try:
             if is_possible(result, SimpleNamespace(**given)):
                 return result
-        except (TypeError, ValueError, AttributeError):  # the result has the wrong type
+        except TypeError, ValueError, AttributeError:  # the result has the wrong type
             pass
         raise RuleError(f"{self._describe(given)} returned {result!r}, but must return {expected}")
 

@@ -2,12 +2,9 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def wait_until(
+def wait_until[T](
     read: Callable[[], T],
     is_wanted: Callable[[T], object] = bool,
     within_s: float = 60,

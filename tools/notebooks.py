@@ -171,7 +171,7 @@ def _committed(source: Edition) -> str:
         text = subprocess.check_output(
             command, cwd=untouched.FILE.parent, stderr=subprocess.DEVNULL
         )
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         text = untouched.FILE.read_bytes()
     return str(json.loads(text).get(source.name, ""))
 

@@ -26,7 +26,7 @@ from contextlib import ExitStack
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from statistics import median
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.bench.child_process import apart
 from minikafka.bench.servers import FAST, ApacheKafka, Minikafka, Server, Tiny
@@ -35,7 +35,6 @@ from minikafka.testing.security import Security
 
 OURS, APACHE, DISK = "minikafka", "apache", "disk"
 Figures = dict[str, float]
-T = TypeVar("T")
 SMALLER_IS_BETTER = ("_ms", "_us", "_mb")
 
 MEASURES = {
@@ -111,7 +110,7 @@ def run(plan: Plan, advance: Callable[[], object]) -> dict[str, Any]:
     return summary(plan, rounds, once)
 
 
-def take_turns(
+def take_turns[T](
     plan: Plan,
     servers: Mapping[str, T],
     one_round: Callable[[T, str, int], Figures],

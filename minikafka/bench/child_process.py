@@ -13,13 +13,9 @@ import subprocess
 import sys
 from collections.abc import Callable
 from importlib import import_module
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
-def apart(function: Callable[P, T], *arguments: P.args, **keywords: P.kwargs) -> T:
+def apart[**P, T](function: Callable[P, T], *arguments: P.args, **keywords: P.kwargs) -> T:
     """Return the function's result. Raises RuntimeError with the process's stderr on failure."""
     target = [function.__module__, function.__name__]
     done = subprocess.run(

@@ -176,7 +176,7 @@ class Member:
             self._received = b""
             self.line.sock.sendall(self._steps.send(frame))
 
-    def _run_protocol(self) -> Generator[bytes, bytes, None]:
+    def _run_protocol(self) -> Generator[bytes, bytes]:
         """Yields request frames, and receives response frames."""
         join = self._template(self._join(), JOIN_VERSION)
         sync = self._template(self._sync([]), 5)

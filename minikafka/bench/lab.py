@@ -65,7 +65,7 @@ def _wait_for(url: str, server: subprocess.Popen[bytes], log: Path) -> None:
         try:
             urllib.request.urlopen(url, timeout=2).read()
             return
-        except (urllib.error.URLError, ConnectionError, TimeoutError):
+        except urllib.error.URLError, ConnectionError, TimeoutError:
             if server.poll() is not None or monotonic() > until:
                 said = log.read_text("utf-8", "replace")
                 raise TimeoutError(f"JupyterLab did not respond:\n{said}") from None

@@ -66,7 +66,7 @@ def _talk(sock: socket.socket, data: bytes) -> int:
         sock.shutdown(socket.SHUT_WR)
         while chunk := sock.recv(1 << 16):
             got += len(chunk)
-    except (TimeoutError, ConnectionError):
+    except TimeoutError, ConnectionError:
         pass
     return got
 

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def in_turn(rounds: int, contestants: Collection[T]) -> Iterator[tuple[int, T]]:
+def in_turn[T](rounds: int, contestants: Collection[T]) -> Iterator[tuple[int, T]]:
     """Each contestant in each numbered round. The order alternates, so none is always first."""
     for number in range(rounds):
         for each in contestants if number % 2 == 0 else reversed([*contestants]):

@@ -210,7 +210,7 @@ def aligned(rows: Sequence[dict[str, Any]]) -> list[str]:
     """Format rows that have the same fields as `name value` pairs in aligned columns."""
     lines = [_cells(row) for row in rows]
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    return ["  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
+    return ["  ".join(map(str.ljust, line, widths, strict=False)).rstrip() for line in lines]
 
 
 def _cells(row: dict[str, Any]) -> list[str]:
@@ -247,7 +247,7 @@ def size_of(file: IO[bytes]) -> int | None:
     """The size of the file in bytes, or None if it is unknown."""
     try:
         return os.fstat(file.fileno()).st_size or None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

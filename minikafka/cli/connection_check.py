@@ -90,7 +90,7 @@ def ask(server: str, timeout_s: float, probe: bytes = PROBE) -> bytes:
         connection.sendall(probe)
         try:
             return connection.recv(8) if probe else b""
-        except (ConnectionResetError, ConnectionAbortedError):
+        except ConnectionResetError, ConnectionAbortedError:
             return b""
 
 

@@ -198,7 +198,7 @@ def own_address(host: str, is_secured: bool) -> str:
         raise click.UsageError(f"--host {host}: IPv6 and ports are not supported; {OWN_ADDRESS}")
     try:
         address = IPv4Address(socket.gethostbyname(host))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         raise click.UsageError(f"--host {host}: this name is unknown; {OWN_ADDRESS}") from None
     if address.is_unspecified or address.is_multicast or address.is_reserved:
         raise click.UsageError(f"--host {host}: clients cannot connect to {address}; {OWN_ADDRESS}")

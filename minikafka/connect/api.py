@@ -230,7 +230,7 @@ class Connectors:
                 await store.admin.alter_consumer_group_offsets(group, kept)
             if dropped := [key for key in new if key not in kept]:
                 await store.admin.delete_consumer_group_offsets(group, dropped)
-        except (TypeError, KeyError, OverflowError):
+        except TypeError, KeyError, OverflowError:
             raise ConfigError("each offset needs a partition and an offset, as GET shows") from None
 
     async def _write(self, changes: Json) -> int:

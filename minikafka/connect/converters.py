@@ -32,14 +32,13 @@ from functools import lru_cache
 from json.encoder import encode_basestring as quoted
 from math import inf, isfinite
 from struct import pack, unpack
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from minikafka.connect import schema as names
 from minikafka.connect.originals import USE_THE_ORIGINAL, meant, notes, require_known, unknown
 from minikafka.connect.schema import DataError, Schema, per_schema
 from minikafka.engine.config import Config, ConfigError, boolean, one_of, string, text_of
 
-T = TypeVar("T")
 Function = Callable[[Any], Any]
 
 MISTAKES = (ValueError, TypeError, LookupError, AttributeError, ArithmeticError, RecursionError)
@@ -66,7 +65,7 @@ def converter(name: str, settings: Mapping[str, str]) -> Converter:
     return class_named(name, CONVERTERS, "converter")(settings)
 
 
-def class_named(name: str, classes: Mapping[str, T], kind: str) -> T:
+def class_named[T](name: str, classes: Mapping[str, T], kind: str) -> T:
     """Find a class by its Java name, with or without the package and the word "Converter"."""
     for known, found in classes.items():
         short = known.rpartition(".")[2]
@@ -90,7 +89,7 @@ class StringConverter:
         self._note = notes()
         try:
             has_mark = bool("".encode(name))
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             raise ConfigError(f"converter.encoding = {name}: there is no such encoding") from None
         if has_mark:  # Java and Python write different byte orders
             raise ConfigError(f"converter.encoding = {name}: name the byte order, as in UTF-16BE")
@@ -185,7 +184,7 @@ class JsonConverter:
             reason = framed if data[0] == 0 else error
             raise DataError(f"the record cannot be read as JSON: {reason}") from None
 
-    def _keep_null(self, null: T) -> T:
+    def _keep_null[T](self, null: T) -> T:
         if self.config.replace_null_with_default is None:
             self._note(f"JsonConverter {KEEPS_NULL}")
         return null

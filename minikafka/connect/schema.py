@@ -18,9 +18,7 @@ Kafka's own Time and Timestamp hold milliseconds, so microseconds use Debezium's
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import Any, NamedTuple
 
 DECIMAL = "org.apache.kafka.connect.data.Decimal"
 DATE = "org.apache.kafka.connect.data.Date"
@@ -62,7 +60,7 @@ class Schema(NamedTuple):
     default: Any = None
 
 
-def per_schema(function: Callable[[Schema], T]) -> Callable[[Schema], T]:
+def per_schema[T](function: Callable[[Schema], T]) -> Callable[[Schema], T]:
     """Cache a function by its argument's identity, because a hash would visit every field."""
     cache: dict[int, tuple[Schema, T]] = {}  # it holds the schema, so the id is not reused
 

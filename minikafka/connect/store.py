@@ -148,7 +148,7 @@ class Store:
                 self._apply_claim(key, record)
                 if key.startswith("connector-") and value is not None:
                     value = {name: str(text) for name, text in value["properties"].items()}
-        except (ValueError, TypeError, LookupError, AttributeError):
+        except ValueError, TypeError, LookupError, AttributeError:
             log.warning("skipped the malformed record %s-%d at offset %d", *record[:3])
             return
         if value is None:

@@ -65,7 +65,7 @@ class Pattern:
             self._parts.append((part, "") if found[2] else ("", literal))
         following = [field for field, _ in self._parts[1:]] + [""]
         self._expression = re.compile(
-            "".join(map(_expression, self._parts, following)), flags=re.ASCII
+            "".join(map(_expression, self._parts, following, strict=False)), flags=re.ASCII
         )
 
     def format(self, moment: datetime) -> str:

@@ -9,17 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from inspect import BoundArguments, Parameter, Signature, signature
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.engine.config import CONFIGS_HEADING, Config, ConfigKey, listing
-
-T = TypeVar("T")
 
 MOST_IN_SIGNATURE = 60
 """Of a longer table, Tab offers only the main configs, because all would bury the docstring."""
 
 
-def lists_configs(
+def lists_configs[T](
     *configs: type[Config], main: Sequence[str] = (), keywords: dict[str, Any] | None = None
 ) -> Callable[[T], T]:
     """A decorator for a class or a function with `**configs`, and a docstring of several lines.

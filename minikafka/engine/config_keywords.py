@@ -34,7 +34,6 @@ def cluster(
     default_replication_factor=1,
     min_insync_replicas=1,
     auto_create_topics_enable=True,
-    fast_failover_enable=False,
     broker_session_timeout_ms=9000,
     broker_heartbeat_interval_ms=2000,
     replica_lag_time_max_ms=30000,
@@ -42,6 +41,7 @@ def cluster(
     controller_quorum_fetch_timeout_ms=2000,
     log_flush_interval_messages=9223372036854775807,
     group_initial_rebalance_delay_ms=3000,
+    fast_failover_enable=False,
     **configs,
 ) -> None: ...
 

@@ -11,18 +11,17 @@ therefore stand in for the network and respond immediately, late, or never.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
-T = TypeVar("T")
-Answered = Callable[[int, T | KafkaError], None]
+type Answered[T] = Callable[[int, T | KafkaError], None]
 """Called with `now` and the response body, or with a KafkaError."""
 
 
 class Peers(Protocol):
-    def send(
+    def send[R: Message](
         self,
         now: int,
         node_id: int,
@@ -44,7 +43,7 @@ class Peers(Protocol):
 
 
 class _NoPeers:
-    def send(
+    def send[R: Message](
         self,
         now: int,
         node_id: int,

@@ -23,7 +23,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
 from random import Random
-from typing import TYPE_CHECKING, Any, NoReturn, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol, Self
 
 from minikafka.engine.admin import Admin
 from minikafka.engine.client.arguments import function, milliseconds
@@ -39,8 +39,6 @@ from minikafka.support.numeric import plain
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
 
-T = TypeVar("T")
-C = TypeVar("C", bound="_Client")
 Servers = str | Sequence[str] | Mapping[str, Any]
 """A cluster's addresses, or a dict with `bootstrap.servers` and configs such as a password."""
 
@@ -60,7 +58,7 @@ class Runner(World, Protocol):
     def share(self) -> Awaitable[object]:
         """Called before each call. It lets others run if the program has not waited for long."""
 
-    async def blocking(self, work: Callable[[], T]) -> T:
+    async def blocking[T](self, work: Callable[[], T]) -> T:
         """Call a function that blocks."""
 
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
@@ -69,7 +67,7 @@ class Runner(World, Protocol):
     def on_child_error(self, child: Child, error: Exception) -> None:
         """A child has failed. A search or a sweep reports that, unless its parent checks."""
 
-    def run_asyncio(self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
+    def run_asyncio[T](self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
         """Call `main(servers)` in an event loop."""
 
 
@@ -154,7 +152,7 @@ class App:
 
         return self.call(partial(sleep))
 
-    def blocking(self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
+    def blocking[T](self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
         """Call a blocking function, such as a database query, and return its result.
 
         On real sockets, `work(*arguments)` runs in a thread. In the simulator, it takes no virtual
@@ -197,7 +195,7 @@ class App:
             child.cancel()
         await self.until(lambda: not any(child.alive for child in self._children))
 
-    def _client(
+    def _client[C: _Client](
         self, kind: Callable[..., C], word: str, given: Servers | None, keywords: dict[str, Any]
     ) -> C:
         configs = as_keywords(word, given, keywords)
@@ -216,7 +214,7 @@ class App:
         return client
 
     # --- for the clients and the runners ---
-    def call(self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
+    def call[T](self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
         """Wrap a call that must be awaited, to detect a missing `await`. For internal use."""
         self._raise_mistake()
         return _Call(self, start)
@@ -226,7 +224,7 @@ class App:
         if mistake is not None:
             raise RuntimeError(mistake)
 
-    async def run(self, program: Program[T]) -> T:
+    async def run[T](self, program: Program[T]) -> T:
         """Run the program, and then close its clients.
 
         If the program raises an exception, its consumers close without committing or calling
@@ -264,7 +262,7 @@ class App:
         del self._runner
 
 
-Program = Callable[[App], Awaitable[T]]
+type Program[T] = Callable[[App], Awaitable[T]]
 
 
 class _Naming:
@@ -346,7 +344,7 @@ class AsyncioProgram:
         return await app._runner.run_asyncio(self.main, servers)
 
 
-def asyncio_program(main: Callable[[str], Awaitable[T]]) -> Program[T]:
+def asyncio_program[T](main: Callable[[str], Awaitable[T]]) -> Program[T]:
     """Turn `async def main(bootstrap_servers)`, written for asyncio and aiokafka, into a program.
 
         import asyncio

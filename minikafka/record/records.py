@@ -268,7 +268,7 @@ def _decode_similar(data: bytes, header: BatchHeader, columns: Columns) -> int:
             if end == at:
                 break
             at = end
-    except (IndexError, BadLength):
+    except IndexError, BadLength:
         pass  # the general path reports the error
     return at
 

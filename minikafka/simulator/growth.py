@@ -9,7 +9,7 @@ the network, and arrive after the call has failed.
 from __future__ import annotations
 
 from itertools import count
-from typing import Any, TypeAlias
+from typing import Any
 
 from minikafka.node import MS
 from minikafka.simulator.clusters import NodeLayout
@@ -17,7 +17,7 @@ from minikafka.simulator.leaders import Machine, NoLeader, active_controller
 from minikafka.simulator.listening.lock import is_beside
 from minikafka.wire.errors import ErrorCode
 
-Simulator: TypeAlias = Any  # its file imports this one
+type Simulator = Any  # its file imports this one
 
 MAX_REGISTRATION_MS = 60_000
 """The default of Kafka's `initial.broker.registration.timeout.ms`, after which a broker exits."""

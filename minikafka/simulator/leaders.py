@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from minikafka.support.numeric import plain
 from minikafka.wire.errors import ErrorCode, KafkaError
 
-Machine: TypeAlias = Any  # a SimulatedBroker, whose file imports this one
+type Machine = Any  # a SimulatedBroker, whose file imports this one
 
 
 class NoLeader(KafkaError, ValueError):

@@ -34,7 +34,7 @@ from importlib import import_module
 from math import inf
 from pathlib import Path as FilePath
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.engine.admin import Admin
 from minikafka.engine.broker.settings.config import BrokerConfig
@@ -86,8 +86,6 @@ if TYPE_CHECKING:
     from minikafka.engine.broker.settings.cluster_file import Membership
     from minikafka.simulator.listening.listener import Listener
 
-
-_Host = TypeVar("_Host", bound=SimulatedHost)
 
 _SCHEDULED_CALL = object()
 """Takes the place of the message in a heap entry for a scheduled call."""
@@ -609,7 +607,7 @@ class Simulator(Transport, HidesInternals):
         """Internal: run a client for a `Process`."""
         return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
 
-    def _start_node(self, node: Node, start: Callable[[], _Host]) -> _Host:
+    def _start_node[Host: SimulatedHost](self, node: Node, start: Callable[[], Host]) -> Host:
         """Number a client whose name an open consumer or a real client has, to show each."""
         is_consumer = isinstance(getattr(node, "config", None), ConsumerConfig)
         name = node.name

@@ -208,7 +208,7 @@ class Instance:
                     warn(self._app.name, f"continuing from the last commit after {error}")
                     await self._recover()
                     await self._app.sleep(POLL_MS)
-        except (Exception, GeneratorExit, KeyboardInterrupt):
+        except Exception, GeneratorExit, KeyboardInterrupt:
             raise
         except BaseException:  # Ctrl-C has cancelled the program
             if self._is_polling:

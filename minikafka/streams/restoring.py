@@ -168,7 +168,7 @@ class Restorer:
         for record in await reader.poll(poll_ms) if has_more else ():
             try:
                 stores[record.topic, record.partition].restore(record)  # type: ignore[index]
-            except (ValueError, IndexError):
+            except ValueError, IndexError:
                 place = f"offset {record.offset} of {record.topic}-{record.partition}"
                 raise StreamsError(f"{place} belongs to another kind of store") from None
         for tp, store in stores.items():

@@ -1,8 +1,8 @@
 """Names for type annotations."""
 
-from typing import Any, TypeAlias
+from typing import Any
 
-MaybeNone: TypeAlias = Any
+type MaybeNone = Any
 """Replaces None in a union if the user's own choice decides whether a value is None.
 
 `sim.trace` is a `Trace | MaybeNone`, because it is None only after `trace=False`. A type checker

@@ -1,8 +1,7 @@
-"""Pauses Python's garbage collector where a collection would be slow or unsafe."""
+"""Pauses Python's garbage collector where a collection would be slow."""
 
 from __future__ import annotations
 
-import ast
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -39,13 +38,3 @@ def collecting_rarely() -> Iterator[None]:
     finally:
         if is_raised:
             gc.set_threshold(before)
-
-
-@without_collections()
-def parse(source: str | bytes, file: str = "<unknown>") -> ast.Module:
-    """Like `ast.parse`, but without garbage collection.
-
-    A finalizer that prints a traceback parses source too. If that happens during another parse,
-    Python 3.11.2 raises a SystemError.
-    """
-    return ast.parse(source, file)

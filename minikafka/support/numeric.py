@@ -25,7 +25,7 @@ def plain(value: Any) -> Any:
     if kind in (list, tuple, set, dict):
         given = [*(value.items() if kind is dict else value)]
         items = [plain(item) for item in given]
-        return value if all(map(is_, items, given)) else kind(items)
+        return value if all(map(is_, items, given, strict=False)) else kind(items)
     if hasattr(kind, "tolist"):
         is_time = hasattr(value, "dtype") and value.dtype.kind in "mM"  # it would lose its unit
         return value if is_time else int_if_whole(value.tolist())

@@ -54,5 +54,5 @@ def variables_of(owner: object) -> dict[str, Any]:
     """Like `vars(owner)`, but it never fails, and does not make a lazy module or a proxy load."""
     try:
         return object.__getattribute__(owner, "__dict__")  # type: ignore[no-any-return]
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         return {}

@@ -73,7 +73,7 @@ class Follower:
 class ReplicaLog(Log):
     """A log that tells its replica of each new batch."""
 
-    def __init__(self, replica: "Replica", has_copies: bool) -> None:
+    def __init__(self, replica: Replica, has_copies: bool) -> None:
         broker = replica.broker
         state = replica.state
         super().__init__(broker, state.topic, state.index, broker.config, has_copies)
@@ -327,7 +327,7 @@ class Replica(Partition):
         """Cut the log before the first batch whose epoch is not the stored one."""
         try:
             (record,) = records_in(self.broker.files.read(self.epochs_file))
-        except (FileNotFoundError, CorruptBatch, ValueError):
+        except FileNotFoundError, CorruptBatch, ValueError:
             return  # this file is missing or damaged, so trust the log
         _, pairs = json.loads(record.value or b"")
         stored = {EpochStart(offset, epoch) for offset, epoch in pairs}

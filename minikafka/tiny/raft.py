@@ -306,7 +306,7 @@ class Raft(Replica):
             self.epoch, self.voted_for = json.loads(files.read(VOTE_FILE))
             if files.exists(END_FILE):
                 self.noted_end = int(files.read(END_FILE))
-        except (FileNotFoundError, ValueError, TypeError):  # it is missing, or damaged
+        except FileNotFoundError, ValueError, TypeError:  # it is missing, or damaged
             self.note_end(UNKNOWN_END)
             return
         if self.log.has_copies and self.log.last_epoch > self.epoch:

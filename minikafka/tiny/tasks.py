@@ -23,7 +23,7 @@ import types
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.node import MS, NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.wire import schema
@@ -66,7 +66,6 @@ A part can accept more with `serve`."""
 Task = Coroutine[Any, None, None]
 Condition = Callable[[], object]  # it holds if it returns a true value
 Handler = Callable[..., Awaitable[schema.Message | None]]
-Body = TypeVar("Body", bound=schema.Struct)  # a request, a response, or a part of one
 
 
 class Wait(NamedTuple):
@@ -292,7 +291,7 @@ def versions_of(kind: type[schema.Message]) -> tuple[int, int]:
     return VERSIONS.get(kind.NAME, (0, 0))
 
 
-def checked(result: Body) -> Body:
+def checked[Body: schema.Struct](result: Body) -> Body:
     """Return a response, or a part of one. Raises KafkaError if it has an error code."""
     code = getattr(result, "error_code", ErrorCode.NONE)
     if code != ErrorCode.NONE:

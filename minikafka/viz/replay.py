@@ -222,7 +222,7 @@ def settings_in(name: str) -> list[dict[str, Any]]:
 def _value(text: str) -> Any:
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
 
 

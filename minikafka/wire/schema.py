@@ -24,7 +24,7 @@ These are not dataclasses, because importing all 477 would take 0.2 s. A small m
 from __future__ import annotations
 
 import struct as struct_module
-from typing import Any, ClassVar, Generic, Protocol, TypeVar, dataclass_transform
+from typing import Any, ClassVar, Protocol, dataclass_transform
 
 from minikafka.support.loggers import hidden
 from minikafka.wire.compiler import (
@@ -36,10 +36,6 @@ from minikafka.wire.compiler import (
 )
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame, UnsupportedVersion
 from minikafka.wire.types import Field, Part, Versions, versions
-
-F = TypeVar("F")
-M = TypeVar("M", bound="Message")
-R = TypeVar("R", bound="Message", covariant=True)
 
 
 class _Declared(type):
@@ -103,7 +99,7 @@ def _show(field: Field, value: Any) -> str:
     return "None" if value is None else field.kind.show(value)
 
 
-class _Compiled(dict[int, F], Generic[F]):
+class _Compiled[F](dict[int, F]):
     """A message's codec functions by version, generated on demand."""
 
     def __init__(self, cls: type[Message], compiler: Any) -> None:
@@ -162,7 +158,7 @@ class Message(Struct):
         cls.DECODERS = _Compiled(cls, compile_decoder)
 
 
-class RequestFor(Protocol[R]):
+class RequestFor[R: Message](Protocol):
     """A request whose response is an `R`.
 
     With this type, mypy checks that a callback takes the response that belongs to its request.
@@ -200,7 +196,7 @@ def encode(message: Message, version: int) -> list[Part]:
         raise ValueError(f"{type(message).__name__} v{version}: {error}") from error
 
 
-def decode(
+def decode[M: Message](
     cls: type[M],
     version: int,
     frame: bytes | bytearray,
@@ -222,7 +218,7 @@ def decode(
     message: M
     try:
         message, reached = cls.DECODERS[version](frame, position, stop)
-    except (IndexError, struct_module.error):
+    except IndexError, struct_module.error:
         reached = stop + 1
     except MalformedFrame as error:
         raise MalformedFrame(f"{cls.__name__} v{version}: {error}") from error

@@ -13,13 +13,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.schema import Struct
 from minikafka.wire.types import ArrayKind, StructKind
-
-S = TypeVar("S", bound=Struct)
 
 MAX_NAME_LENGTH = 249
 """The directory is called `<name>-<partition>`, and file names are limited to 255 characters."""
@@ -53,7 +51,9 @@ def partitions_of(message: Struct) -> dict[tuple[str, int], Any]:
     }
 
 
-def with_partitions(cls: type[S], partitions: Mapping[tuple[str, int], Any], **others: Any) -> S:
+def with_partitions[S: Struct](
+    cls: type[S], partitions: Mapping[tuple[str, int], Any], **others: Any
+) -> S:
     """A message with an entry for each partition, from a dict of its fields.
 
     If the message lists only the indexes, the values of `partitions` do not matter.

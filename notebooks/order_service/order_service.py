@@ -81,7 +81,7 @@ async def consume(handle, db, consumer, producer, stop):
                 log.warning("The database failed, trying again: %s", error)
                 consumer.seek(partition, record.offset)
                 await asyncio.sleep(1)
-            except (CommitFailedError, IllegalStateError):
+            except CommitFailedError, IllegalStateError:
                 log.warning("A rebalance took %s; its next owner repeats a record", partition)
 
 

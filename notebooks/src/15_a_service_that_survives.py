@@ -307,7 +307,7 @@ async def consume(handle, db, consumer, producer, stop):
                 log.warning("The database failed, trying again: %s", error)
                 consumer.seek(partition, record.offset)
                 await asyncio.sleep(1)
-            except (CommitFailedError, IllegalStateError):
+            except CommitFailedError, IllegalStateError:
                 log.warning("A rebalance took %s; its next owner repeats a record", partition)
 
 
@@ -448,7 +448,7 @@ run(version_7, late_kill, poison=True, new_schema=True, receipts=True, outage=Tr
 # ### Two limits: compression and slow work
 #
 # Install the client with `pip install "aiokafka[lz4]"`. Without that extra, it cannot read batches
-# that are compressed with lz4 or snappy (or zstd, before Python 3.14). The service would then log
+# that are compressed with lz4 or snappy. The service would then log
 # `UnsupportedCodecError` and start again, for ever.
 #
 # **`bill` must not block for long,** because aiokafka sends its heartbeats only while your code

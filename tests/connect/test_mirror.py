@@ -226,7 +226,7 @@ def play(seed):
                     await producer.flush()
                     if app.random.random() < 0.2:
                         raise KeyError
-            except (KeyError, mk.TransactionError):
+            except KeyError, mk.TransactionError:
                 pass
             await app.sleep(app.random.uniform(0, 1_000))
 

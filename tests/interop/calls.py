@@ -16,7 +16,6 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from functools import cache
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -28,10 +27,8 @@ NOON = 1_700_000_000_000
 TIMEOUT_S = 120
 VALUES = ("a", "b", "c")
 
-T = TypeVar("T")
 
-
-def until(wanted: T, ask: Callable[[], T]) -> T:
+def until[T](wanted: T, ask: Callable[[], T]) -> T:
     """Retry until the result is the expected one, because changes take time to propagate."""
     deadline = time.monotonic() + 120
     while (answer := ask()) != wanted and time.monotonic() < deadline:
@@ -39,7 +36,7 @@ def until(wanted: T, ask: Callable[[], T]) -> T:
     return answer
 
 
-async def async_until(wanted: T, ask: Callable[[], Awaitable[T]]) -> T:
+async def async_until[T](wanted: T, ask: Callable[[], Awaitable[T]]) -> T:
     deadline = time.monotonic() + 120
     while (answer := await ask()) != wanted and time.monotonic() < deadline:
         await asyncio.sleep(0.02)

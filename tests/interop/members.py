@@ -82,7 +82,7 @@ def kafka_python(address: str, topic: str, group: str) -> None:
         while True:
             try:
                 polled = consumer.poll(100)
-            except (KafkaConnectionError, NodeNotReadyError):  # possible while the broker is down
+            except KafkaConnectionError, NodeNotReadyError:  # possible while the broker is down
                 continue
             for messages in polled.values():
                 tell(messages)

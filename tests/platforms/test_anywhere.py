@@ -191,7 +191,7 @@ def test_a_busy_port_is_not_shared(option: str, address: str, tmp_path: Path) ->
 def test_the_clock_is_finer_than_a_millisecond() -> None:
     clock = Clock()
     times = sorted({clock.now() for _ in range(100_000)})
-    assert min(map(int.__sub__, times[1:], times)) < 1_000
+    assert min(map(int.__sub__, times[1:], times, strict=False)) < 1_000
 
 
 # --- consoles and pipes --------------------------------------------------------------

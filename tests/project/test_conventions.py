@@ -16,8 +16,6 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.support.garbage import parse
-
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "minikafka"
 SOURCES = sorted(PACKAGE.rglob("*.py"))
@@ -68,7 +66,7 @@ def imports(path: Path) -> Iterator[tuple[str, list[str]]]:
                 for field in ("body", "orelse", "finalbody", "handlers", "cases"):
                     yield from walk(getattr(node, field, []))
 
-    return walk(parse(path.read_text(encoding="utf-8")).body)
+    return walk(ast.parse(path.read_text(encoding="utf-8")).body)
 
 
 @pytest.mark.parametrize("command", ["ruff check", "mypy"])
@@ -101,7 +99,7 @@ def test_text_files_name_their_encoding() -> None:
         f"{path.relative_to(ROOT)}:{node.lineno}"
         for path in [*SOURCES, *ROOT.glob("notebooks/src/*.py")]
         if re.search(r"open\(|_text\(|File\(", source := path.read_text(encoding="utf-8"))
-        for node in ast.walk(parse(source))
+        for node in ast.walk(ast.parse(source))
         if isinstance(node, ast.Call)
         and getattr(node.func, "attr", getattr(node.func, "id", "")) in TEXT_CALLS
         and opens_text.match(text := ast.unparse(node))

@@ -6,8 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.support.garbage import parse
-
 PACKAGE = Path(__file__).parents[2] / "minikafka"
 
 LAYERS = """
@@ -61,7 +59,7 @@ FILES = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
 def imported_by(path):
     """The modules of the package that a file names in any import statement."""
     found = set()
-    for node in ast.walk(parse(path.read_text(encoding="utf-8"))):
+    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom):

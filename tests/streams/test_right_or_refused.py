@@ -7,7 +7,6 @@ from dataclasses import InitVar, dataclass, field
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
 from functools import cached_property
-from typing import Generic, TypeVar
 from uuid import UUID
 from zlib import crc32
 from zoneinfo import ZoneInfo
@@ -75,11 +74,8 @@ class Offset(Zone):
         return None
 
 
-T = TypeVar("T")
-
-
 @dataclass
-class Trip(Generic[T]):
+class Trip[T]:
     days: T
 
     def __post_init__(self):

@@ -82,10 +82,8 @@ def test_examples_and_sample_project_run_in_parallel(project: Project) -> None:
         (project.folder / f"test_{number}.py").write_text(example, encoding="utf-8")
     (project.folder / "conftest.py").write_text(CONFTEST)
     copy(Path(__file__).parent / "sample_project.py", project.folder / "test_sample.py")
-    # kafka-python reads its schemas in a way that Python 3.11 calls old.
-    old = ("-W", "ignore:read_text is deprecated", "-W", "ignore:open_text is deprecated")
     loop = ("-o", "asyncio_default_fixture_loop_scope=function")  # pytest-asyncio wants it said
-    done = project.run("-p", "xdist", "-n", "2", "-p", "asyncio", *loop, "-W", "error", *old)
+    done = project.run("-p", "xdist", "-n", "2", "-p", "asyncio", *loop, "-W", "error")
     assert f"{len(examples) + 3} passed" in done.stdout, done.stdout
     assert "warning" not in done.stdout
     assert len({path.read_text() for path in project.folder.glob("gw*")}) == 2

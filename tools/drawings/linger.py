@@ -37,7 +37,7 @@ def chart(width: float) -> Picture:
     picture.text(0, 12, figure.layout.yaxis.title.text, "ink-2")
     x_title = figure.layout.xaxis.title.text
     picture.text(width / 2, HEIGHT - 2, x_title, "ink-2", text_anchor="middle")
-    points = [*map(place, curve.x, curve.y)]
+    points = [*map(place, curve.x, curve.y, strict=False)]
     picture.polyline(points, stroke="write", stroke_width=2)
     for (x, y), linger_ms in zip(points, curve.text, strict=True):
         picture.circle(x, y, 4, fill="write")

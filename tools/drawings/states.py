@@ -15,11 +15,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum
-from typing import TypeVar
 
 from minikafka.viz.render.shapes import Picture
-
-S = TypeVar("S", bound=Enum)
 
 BOX_HEIGHT, LEVEL = 34, 24
 LETTER = 6.4
@@ -29,7 +26,9 @@ LINE = 19
 """The line height of the list."""
 
 
-def state_diagram(transitions: Mapping[tuple[S, S], str], width: float, label: str) -> Picture:
+def state_diagram[S: Enum](
+    transitions: Mapping[tuple[S, S], str], width: float, label: str
+) -> Picture:
     """Draw these transitions, each with its reason. `label` says what the picture shows."""
     states = list(type(next(iter(transitions))[0]))
     order = {state: place for place, state in enumerate(states)}

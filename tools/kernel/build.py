@@ -29,9 +29,9 @@ from minikafka.bench.servers import CACHE
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
 
-PYODIDE = "pyodide@314.0.6"
+PYODIDE = "pyodide@314.0.8"
 PYODIDE_SHA512 = (
-    "BKDTJyIqFxC4BExLqeRS3f5xvXZIjOt8C3zGLN/Cc7tFxSwvKVhVkchQQ2AGLOtR4YrVOIFxbV8poyDOOmWwxQ=="
+    "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
 )
 PYODIDE_PLATFORM = ("--python-version=3.14", "--platform=pyemscripten_2026_0_wasm32")
 PYODIDE_FILES = (

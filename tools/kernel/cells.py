@@ -88,7 +88,7 @@ class Kernel:
                 choose(self._widgets[message["control"]], message["value"])
             else:
                 self._widgets[message["model"]].set_state(message["changes"])
-        except (Exception, NeedsSockets):  # a reader's observer must not crash the kernel
+        except Exception, NeedsSockets:  # a reader's observer must not crash the kernel
             traceback.print_exc()
         if "control" in message:
             box = self._format(self._widgets.get(message["box"]))

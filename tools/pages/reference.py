@@ -193,7 +193,7 @@ def _signature(name: str, value: Any) -> str:
         return f"{name}(value)"
     try:
         parameters = inspect.signature(value).parameters.values()
-    except (TypeError, ValueError):  # an exception without a constructor of its own
+    except TypeError, ValueError:  # an exception without a constructor of its own
         return name
     bare = [
         each.replace(annotation=each.empty)

@@ -40,7 +40,7 @@ def instant(value: str | datetime, zone: tzinfo) -> datetime:
 
 
 def _time_of_day(text: str) -> time:
-    if text[:2] == "24":  # since 3.14, Python would turn the day's end into its beginning
+    if text[:2] == "24":  # Python would turn the day's end into its beginning
         raise ValueError(f"{text} is the end of a day")
     return time.fromisoformat(text)
 

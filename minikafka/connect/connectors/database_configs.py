@@ -72,7 +72,7 @@ def address_of(url: str) -> str | dict[str, Any]:
 def zone_of(name: str) -> tzinfo:
     try:
         return UTC if name == "UTC" else ZoneInfo(name)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise ConfigError(f"db.timezone = {name}: must be a name such as Asia/Seoul") from None
 
 

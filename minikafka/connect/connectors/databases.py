@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from itertools import islice
 from threading import Lock
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.connect.connector import Connector, Record, RetriableError, Sink, Source
 from minikafka.connect.connectors.database_configs import SqlSinkConfig, SqlSourceConfig
@@ -22,8 +22,6 @@ from minikafka.connect.connectors.truncates import objection
 from minikafka.connect.schema import DataError
 from minikafka.connect.transforms import is_change
 from minikafka.support.extras import install_hint
-
-T = TypeVar("T")
 
 SQL_IGNORED = (
     "dialect.name", "connection.attempts", "connection.backoff.ms", "quote.sql.identifiers",
@@ -57,7 +55,7 @@ class _Database(Connector):
     def open(self) -> Any:
         raise NotImplementedError
 
-    async def call(self, work: Callable[..., T], *arguments: Any) -> T:
+    async def call[T](self, work: Callable[..., T], *arguments: Any) -> T:
         def in_turn() -> T:
             with self._turn:
                 return work(*arguments)
@@ -83,7 +81,7 @@ class _Database(Connector):
 class _Reader(_Database, Source):
     """Takes batches from `database.records`, and calls it again after a pause."""
 
-    _reading: Generator[Record, None, None] | None = None
+    _reading: Generator[Record] | None = None
     _due_ms = 0.0
 
     async def take(self, count: int) -> list[Record]:

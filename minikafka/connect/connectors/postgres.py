@@ -205,7 +205,7 @@ class Capture:
             )
         return position, restart
 
-    def records(self, now_ms: float) -> Generator[Record, None, None]:
+    def records(self, now_ms: float) -> Generator[Record]:
         """Yield what has happened since the last call. The first call includes the copy."""
         if self._compared is None:
             yield from self._start()

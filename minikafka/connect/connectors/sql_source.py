@@ -118,7 +118,7 @@ class Poller(Database):
         if not self.is_sqlite:
             sa.event.listen(self.connection, "before_cursor_execute", _read_text)
 
-    def records(self, now_ms: float) -> Generator[Record, None, None]:
+    def records(self, now_ms: float) -> Generator[Record]:
         """Read this task's tables once."""
         now = datetime.fromtimestamp(now_ms / 1000, UTC)
         if not self.is_sqlite:

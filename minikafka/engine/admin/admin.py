@@ -37,7 +37,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import starmap
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.admin import answers, groups, quorum
 from minikafka.engine.admin.answers import (
@@ -81,7 +81,6 @@ from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
     OffsetAndMetadata,
-    Partition,
     TopicPartition,
     checked_offsets,
     mapping,
@@ -155,7 +154,7 @@ from minikafka.wire.messages.offset_delete import (
     OffsetDeleteRequestTopic,
 )
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
@@ -163,7 +162,6 @@ if TYPE_CHECKING:
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
 UPGRADE, SAFE_DOWNGRADE = 1, 2  # upgrade types of UpdateFeatures
 INT16_MAX = (1 << 15) - 1
-Topic = TypeVar("Topic", bound="str | CreatableTopic | CreatePartitionsTopic")
 
 LAST_DELETE_WITH_NAMES = 5  # DeleteTopics 6 has a different format, for topic ids
 LAST_COMMIT_WITH_NAMES = 9  # OffsetCommit 10 also uses topic ids
@@ -202,7 +200,7 @@ class Admin(TransactionCalls, SecurityCalls):
     # --- topics ----------------------------------------------------------------------------
     @waits
     async def create_topics(
-        self, topics: Iterable[NewTopic] | NewTopic, *, validate_only: bool = False
+        self, topics: Iterable[NewTopic | str] | NewTopic | str, *, validate_only: bool = False
     ) -> dict[str, CreatedTopic]:
         """Create topics, and return a `CreatedTopic` for each, keyed by name.
 
@@ -280,7 +278,9 @@ class Admin(TransactionCalls, SecurityCalls):
             self._node.mark_new(now, () if validate_only else counts)
 
     @waits
-    async def delete_records(self, offsets: Mapping[Partition, int]) -> dict[TopicPartition, int]:
+    async def delete_records[Partition: tuple[str, int]](
+        self, offsets: Mapping[Partition, int]
+    ) -> dict[TopicPartition, int]:
         """Delete the records before the given offset in each partition.
 
         An offset of -1 deletes all records up to the high watermark. Returns the new log start
@@ -346,7 +346,7 @@ class Admin(TransactionCalls, SecurityCalls):
         return await self._call(Group(group), body, read, at_most=LAST_FETCH_OF_ONE_GROUP)
 
     @waits
-    async def alter_consumer_group_offsets(
+    async def alter_consumer_group_offsets[Partition: tuple[str, int]](
         self, group_id: str, offsets: Mapping[Partition, int | OffsetAndMetadata]
     ) -> None:
         """Set a group's committed offsets.
@@ -474,7 +474,7 @@ class Admin(TransactionCalls, SecurityCalls):
         await self._call(CONTROLLER, body, quorum.features_updated)
 
     @waits
-    async def elect_leaders(
+    async def elect_leaders[Partition: tuple[str, int]](
         self, partitions: Iterable[Partition] | None = None, *, unclean: bool = False
     ) -> list[TopicPartition]:
         """Run a leader election for the given partitions (default: all partitions).
@@ -493,7 +493,9 @@ class Admin(TransactionCalls, SecurityCalls):
         return await self._call(CONTROLLER, body, quorum.elected)
 
     @waits
-    async def reassign_partitions(self, replicas: Mapping[Partition, Sequence[int] | None]) -> None:
+    async def reassign_partitions[Partition: tuple[str, int]](
+        self, replicas: Mapping[Partition, Sequence[int] | None]
+    ) -> None:
         """Start moving partitions to other brokers.
 
         `replicas` maps each partition to its new list of broker ids, with the preferred leader
@@ -625,18 +627,22 @@ class Admin(TransactionCalls, SecurityCalls):
         ]
         return await self._call(ANY_BROKER, DescribeClientQuotasRequest(components), answers.quotas)
 
-    async def _change(
+    async def _change[
+        Topic: str | CreatableTopic | CreatePartitionsTopic,
+        R: Message,
+        Result: answers.Changed,
+    ](
         self,
         topics: list[Topic],
         request: Callable[[list[Topic]], RequestFor[R]],
-        results: Callable[[R], list[answers.Changed]],
+        results: Callable[[R], list[Result]],
         at_most: int | None = None,
-    ) -> list[answers.Changed]:
+    ) -> list[Result]:
         """Ask the controller to change topics. Returns the result for each topic.
 
         Only throttled topics are retried (KIP-599).
         """
-        done: list[answers.Changed] = []
+        done: list[Result] = []
         names = {_name_of(topic) for topic in topics}
         with self._quietly() as now:
             deadline = self._deadline(now)
@@ -666,5 +672,5 @@ class Admin(TransactionCalls, SecurityCalls):
 
 
 # --- making requests -------------------------------------------------------------------------
-def _name_of(topic: Topic) -> str:
+def _name_of(topic: str | CreatableTopic | CreatePartitionsTopic) -> str:
     return topic if isinstance(topic, str) else topic.name

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.config import ConfigType
@@ -152,14 +152,13 @@ def _check(what: str, error_code: int, why: str | None = None) -> None:
         raise KafkaError(code, f"{what}: {why or code.description}")
 
 
-Changed = TypeVar(
-    "Changed", bound="CreatableTopicResult | DeletableTopicResult | CreatePartitionsTopicResult"
-)
-
 THROTTLED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
 
-def changed(results: list[Changed]) -> list[Changed]:
+type Changed = CreatableTopicResult | DeletableTopicResult | CreatePartitionsTopicResult
+
+
+def changed[T: Changed](results: list[T]) -> list[T]:
     """The result for each topic. Raises temporary errors that affect the whole request."""
     codes = {topic.error_code for topic in results}
     if ErrorCode.NOT_CONTROLLER in codes or codes == {THROTTLED}:
@@ -167,7 +166,7 @@ def changed(results: list[Changed]) -> list[Changed]:
     return results
 
 
-def check_all(results: list[Changed]) -> None:
+def check_all(results: Sequence[Changed]) -> None:
     for topic in results:
         _check(f"topic {topic.name}", topic.error_code, topic.error_message)
 

@@ -165,7 +165,7 @@ def checked_group_id(given: object) -> str:
 def quota_value(key: str, value: object) -> float:
     try:
         return float(value)  # type: ignore[arg-type]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TypeError(f"{key} must be a number, not {value!r}") from None
 
 

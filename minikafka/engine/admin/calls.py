@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from minikafka.engine.admin.machine import AdminConfig, AdminNode, Place
 from minikafka.engine.client.facade import Facade
 from minikafka.node import MS
-from minikafka.wire.schema import R, RequestFor
-
-T = TypeVar("T")
+from minikafka.wire.schema import Message, RequestFor
 
 
 class Calls(Facade):
@@ -26,7 +23,7 @@ class Calls(Facade):
     def _deadline(self, now: int) -> int:
         return now + self.config.default_api_timeout_ms * MS
 
-    async def _call(
+    async def _call[R: Message, T](
         self,
         broker: Place,
         body: RequestFor[R],
@@ -36,7 +33,7 @@ class Calls(Facade):
     ) -> T:
         return (await self._call_all([(broker, body, read, topics)], at_most))[0]
 
-    async def _call_all(
+    async def _call_all[R: Message, T](
         self,
         requests: Iterable[tuple[Place, RequestFor[R], Callable[[R], T], Iterable[str]]],
         at_most: int | None = None,

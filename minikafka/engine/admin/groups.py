@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from minikafka.wire.messages.offset_delete import OffsetDeleteResponse
     from minikafka.wire.messages.offset_fetch import OffsetFetchResponse, OffsetFetchResponseGroup
 
-V = TypeVar("V")
 
 CONSUMER = "consumer"
 """The protocol type that consumers use. Kafka Connect uses a different one."""
@@ -212,7 +211,7 @@ def deleted(response: DeleteGroupsResponse) -> None:
     check(result.group_id, result.error_code)
 
 
-def by_topic(partitions: Mapping[TopicPartition, V]) -> dict[str, dict[int, V]]:
+def by_topic[V](partitions: Mapping[TopicPartition, V]) -> dict[str, dict[int, V]]:
     """Requests name each topic once, followed by its partitions."""
     topics: dict[str, dict[int, V]] = {}
     for (topic, partition), value in partitions.items():

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from copy import copy
 from functools import partial
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.config import AdminConfig as AdminConfig
@@ -33,9 +33,7 @@ from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.create_topics import CreateTopicsRequest
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
-from minikafka.wire.schema import R, RequestFor
-
-T = TypeVar("T")
+from minikafka.wire.schema import Message, RequestFor
 
 NO_SUCH_TOPIC = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 FINAL_ERRORS = (
@@ -74,7 +72,7 @@ Place = int | TopicPartition | Group | TransactionalId
 """Where a request goes: a broker id, ANY_BROKER, CONTROLLER, a leader or a coordinator."""
 
 
-class _Task(Generic[R, T]):
+class _Task[R: Message, T]:
     """A request that is retried until it has a result or times out."""
 
     __slots__ = (
@@ -135,7 +133,7 @@ class AdminNode(ClientNode):
             for task in list(self._tasks):
                 self._finish(task, self.trouble.refusal)
 
-    def add(
+    def add[R: Message, T](
         self,
         broker: Place,
         body: RequestFor[R],
@@ -172,7 +170,7 @@ class AdminNode(ClientNode):
             if not task.is_in_flight:
                 self._maybe_send(now, task)
 
-    def _maybe_send(self, now: int, task: _Task[R, T]) -> None:
+    def _maybe_send[R: Message, T](self, now: int, task: _Task[R, T]) -> None:
         if task.retry_at > now:
             self.wake_at(task.retry_at)
             return
@@ -185,7 +183,7 @@ class AdminNode(ClientNode):
             then = partial(self._on_task_response, task)
             self.send(now, connection, body, then, task.at_most, longer_ms)
 
-    def _connection_for(self, now: int, task: _Task[R, T]) -> Connection | None:
+    def _connection_for[R: Message, T](self, now: int, task: _Task[R, T]) -> Connection | None:
         """The connection for a task, or None if it is not ready or the task has failed."""
         if task.broker == ANY_BROKER:
             return self.any_ready(now, task.attempts)
@@ -212,7 +210,7 @@ class AdminNode(ClientNode):
                 return None
         return self.ready(now, broker)
 
-    def _on_unknown_broker(self, task: _Task[R, T]) -> None:
+    def _on_unknown_broker[R: Message, T](self, task: _Task[R, T]) -> None:
         """The broker is unknown. Fail the task if fresh metadata does not list it either."""
         if self.metadata.updates == task.known_updates:
             self.metadata.request_update()
@@ -221,7 +219,7 @@ class AdminNode(ClientNode):
         why = f"there is no broker {task.broker}; the cluster has {known}"
         self._finish(task, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
 
-    def _coordinator_connection(
+    def _coordinator_connection[R: Message, T](
         self, now: int, task: _Task[R, T], key: Group | TransactionalId
     ) -> Connection | None:
         """Like `_connection_for`, but looks up an unreachable coordinator again, as it may be gone.
@@ -240,7 +238,7 @@ class AdminNode(ClientNode):
             self.send(now, any_broker, body, then, LAST_WITH_ONE_KEY)
         return None
 
-    def _found_coordinator(
+    def _found_coordinator[R: Message, T](
         self, task: _Task[R, T], key: str, now: int, response: FindCoordinatorResponse | KafkaError
     ) -> None:
         task.is_in_flight = False
@@ -257,7 +255,9 @@ class AdminNode(ClientNode):
             task.coordinator = response.node_id
             task.known_updates = self.metadata.updates
 
-    def _on_task_response(self, task: _Task[R, T], now: int, response: R | KafkaError) -> None:
+    def _on_task_response[R: Message, T](
+        self, task: _Task[R, T], now: int, response: R | KafkaError
+    ) -> None:
         task.is_in_flight = False
         if task.result.done:
             return
@@ -271,7 +271,7 @@ class AdminNode(ClientNode):
             self._remove(task)
             task.result.succeed(value)
 
-    def _on_error(self, now: int, task: _Task[R, T], error: KafkaError) -> None:
+    def _on_error[R: Message, T](self, now: int, task: _Task[R, T], error: KafkaError) -> None:
         is_new = any(self._new_until.get(topic, 0) > now for topic in task.topics)
         if error.code in FINAL_ERRORS and not (error.code is NO_SUCH_TOPIC and is_new):
             self._finish(task, error)
@@ -286,17 +286,17 @@ class AdminNode(ClientNode):
         else:
             self._finish(task, error)
 
-    def _finish(self, task: _Task[R, T], error: KafkaError) -> None:
+    def _finish[R: Message, T](self, task: _Task[R, T], error: KafkaError) -> None:
         self._remove(task)
         task.result.fail(error)
 
-    def _remove(self, task: _Task[R, T]) -> None:
+    def _remove[R: Message, T](self, task: _Task[R, T]) -> None:
         self._tasks.remove(task)
         for topic in task.topics.difference(*(other.topics for other in self._tasks)):
             self.metadata.forget(topic)
 
 
-def _for_old_brokers(body: RequestFor[R], connection: Connection) -> RequestFor[Any]:
+def _for_old_brokers[R: Message](body: RequestFor[R], connection: Connection) -> RequestFor[Any]:
     """Replace -1 with one partition or one replica, for brokers that do not accept -1.
 
     Do not ask for fenced brokers if the broker cannot list them.

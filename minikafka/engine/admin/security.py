@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.admin.arguments import strings
 from minikafka.engine.admin.calls import Calls
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
         DescribeUserScramCredentialsResult,
     )
 
-Result = TypeVar("Result", bound=Outcome)
 
 SALT_BYTES = 24
 
@@ -253,7 +252,7 @@ def _acl(
     )
 
 
-def _all(results: list[Result]) -> list[Result]:
+def _all[Result: Outcome](results: list[Result]) -> list[Result]:
     """Raise the first error among the results."""
     for each in results:
         succeeded("ACLs", each)

@@ -21,7 +21,6 @@ from minikafka.engine.admin.machine import ANY_BROKER, TransactionalId
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
-    Partition,
     TopicPartition,
     several,
     whole_number,
@@ -138,7 +137,7 @@ class TransactionCalls(Calls):
         )
 
     @waits
-    async def describe_producers(
+    async def describe_producers[Partition: tuple[str, int]](
         self, partitions: Iterable[Partition]
     ) -> dict[TopicPartition, list[ProducerState]]:
         """Return the idempotent and transactional producers known to each partition's leader."""
@@ -149,7 +148,7 @@ class TransactionCalls(Calls):
         return dict(zip(wanted, await self._call_all(calls), strict=True))
 
     @waits
-    async def abort_transaction(
+    async def abort_transaction[Partition: tuple[str, int]](
         self, partition: Partition, producer_id: int, producer_epoch: int, coordinator_epoch: int
     ) -> None:
         """Abort a hanging transaction in one partition.

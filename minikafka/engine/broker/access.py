@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.broker.api_table import APIS
 from minikafka.engine.broker.needs import CLUSTER, CONFIGURED, GROUP, TOPIC, TRANSACTION, Need
@@ -63,8 +63,6 @@ KEYS = (NAMES, INDEXES, ("topic_id",), ("resource_type",), ("producer_id",), ("e
 CODES = ("error_code", "partition_error_code")
 MISSING = ("base_offset", "low_watermark", "high_watermark", "producer_epoch")
 """These are -1 in a refusal, although their default is 0."""
-
-S = TypeVar("S", bound=Struct)
 
 
 class Access:
@@ -265,7 +263,7 @@ def refusal(request: Request, error: KafkaError) -> Message:
     return _refuse(response, entries, error, request.version)
 
 
-def _refuse(result: S, entries: list[Any], error: KafkaError, version: int) -> S:
+def _refuse[S: Struct](result: S, entries: list[Any], error: KafkaError, version: int) -> S:
     """Set the error in a result or, if it has no field for that, in a result for each entry."""
     cls = type(result)
     if code := _field(cls, version, CODES):

@@ -16,7 +16,7 @@ from minikafka.engine.peers import Answered
 from minikafka.node import MS
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchResponse
-from minikafka.wire.schema import R, RequestFor, Struct
+from minikafka.wire.schema import Message, RequestFor, Struct
 
 if TYPE_CHECKING:
     from minikafka.engine.broker.member import Member
@@ -38,7 +38,7 @@ class JoinProblems:
         self._since: dict[int | str, tuple[int, str]] = {}  # when it began (µs), and why
         self._reported: dict[int | str, str] = {}
 
-    def send(
+    def send[R: Message](
         self,
         now: int,
         node_id: int,

@@ -64,6 +64,7 @@ from minikafka.engine.replica.isr_changes import LANE as ISR_LANE
 from minikafka.node import MS, Channel, Closed, Message, Request, Response
 from minikafka.record.records import Record
 from minikafka.ruleset import Rules
+from minikafka.wire import schema
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
 from minikafka.wire.messages.allocate_producer_ids import (
     AllocateProducerIdsRequest,
@@ -83,7 +84,7 @@ from minikafka.wire.messages.metadata_records import (
     RegisterBrokerRecord,
 )
 from minikafka.wire.schema import Message as Body
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import RequestFor
 
 if TYPE_CHECKING:
     from minikafka.wire.messages import end_quorum_epoch
@@ -506,7 +507,9 @@ class Member(Broker):
         super().respond(now, request, response, mute_ms)
 
     # --- requests to the active controller ---
-    def _ask_active(self, now: int, body: RequestFor[R], then: Answered[R]) -> bool:
+    def _ask_active[R: schema.Message](
+        self, now: int, body: RequestFor[R], then: Answered[R]
+    ) -> bool:
         """Send a request to the active controller, or return False if none is known."""
         if self.controller_id is not None:
             self.quorum_peers.send(
@@ -592,7 +595,7 @@ class _Routes:
     def __init__(self, member: Member) -> None:
         self.member = member
 
-    def send(
+    def send[R: schema.Message](
         self,
         now: int,
         node_id: int,

@@ -13,7 +13,7 @@ from typing import Any
 
 from minikafka.engine.peers import NO_PEERS, Answered, Peers
 from minikafka.node import Channel, Node, Request
-from minikafka.wire.schema import R, RequestFor, Struct
+from minikafka.wire.schema import Message, RequestFor, Struct
 
 ITSELF = "this broker"
 """The server address in the channel of a request to itself."""
@@ -28,7 +28,7 @@ class OwnRequests:
         self.others: Peers = NO_PEERS
         self._waiting: dict[Channel, Answered[Any]] = {}
 
-    def send(
+    def send[R: Message](
         self,
         now: int,
         node_id: int,

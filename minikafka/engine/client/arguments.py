@@ -10,14 +10,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.support.numeric import plain
-
-K = TypeVar("K")
-V = TypeVar("V")
-Partition = TypeVar("Partition", bound=tuple[str, int])
-"""A TopicPartition or any pair (topic, partition)."""
 
 INT32_MAX = (1 << 31) - 1
 INT64_MAX = (1 << 63) - 1
@@ -61,7 +56,7 @@ def pairs(what: str, given: object) -> list[Any]:
     return several(what, given, ())
 
 
-def mapping(what: str, given: Mapping[K, V], example: str) -> Mapping[K, V]:
+def mapping[K, V](what: str, given: Mapping[K, V], example: str) -> Mapping[K, V]:
     """Require a dict. The error message includes `example`."""
     if not isinstance(given, Mapping):
         raise TypeError(f"{what} must be a dict such as {example}, not {given!r}")
@@ -172,7 +167,7 @@ class OffsetAndMetadata(NamedTuple):
     leader_epoch: int = -1
 
 
-def checked_offsets(
+def checked_offsets[Partition: tuple[str, int]](
     given: Mapping[Partition, int | OffsetAndMetadata],
 ) -> dict[TopicPartition, OffsetAndMetadata]:
     """Validate the offsets to commit. Raises TypeError or ValueError."""

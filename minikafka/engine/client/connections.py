@@ -64,9 +64,10 @@ from minikafka.node import (
     Response,
 )
 from minikafka.version import __version__
+from minikafka.wire import schema
 from minikafka.wire.errors import AuthenticationError, ErrorCode, KafkaError
 from minikafka.wire.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import RequestFor
 
 if TYPE_CHECKING:
     from minikafka.engine.client.login import Login
@@ -124,7 +125,9 @@ class Connection:
         lane = f" {self.lane}" if self.lane else ""
         return f"Connection({self.address}{lane}, {state}, {len(self.in_flight)} in flight)"
 
-    def version_of(self, request: RequestFor[R], at_most: int | None = None) -> int:
+    def version_of[R: schema.Message](
+        self, request: RequestFor[R], at_most: int | None = None
+    ) -> int:
         """The newest version of a request that both sides support.
 
         Raises KafkaError(UNSUPPORTED_VERSION) if there is none.
@@ -301,7 +304,7 @@ class Connections:
             if connection.channel is not None and connection.versions is None
         ]
 
-    def send(
+    def send[R: schema.Message](
         self,
         now: int,
         connection: Connection,
@@ -328,7 +331,7 @@ class Connections:
             connection, body, version, expected_at, expected_at + self._request_timeout_us, then
         )
 
-    def _send(
+    def _send[R: schema.Message](
         self,
         connection: Connection,
         body: RequestFor[R],
@@ -366,7 +369,7 @@ class Connections:
         )
         self._set_up(now, connection, body, version, partial(self._learn_versions, connection))
 
-    def _set_up(
+    def _set_up[R: schema.Message](
         self, now: int, connection: Connection, body: RequestFor[R], version: int, then: Answered[R]
     ) -> None:
         attempts = connection.attempts

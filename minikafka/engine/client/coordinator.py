@@ -22,7 +22,7 @@ from minikafka.engine.client.node import ClientNode
 from minikafka.engine.peers import Answered
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 GROUP, TRANSACTION = 0, 1
 UNKNOWN = -1
@@ -60,7 +60,7 @@ class Coordinator:
         self._find(now)
         return None
 
-    def send(
+    def send[R: Message](
         self,
         now: int,
         connection: Connection,

@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, NoReturn, Protocol, Self, TypeVar, cast
+from typing import Any, NoReturn, Protocol, Self, cast
 
 from minikafka.engine.client.arguments import milliseconds
 from minikafka.engine.client.node import ClientNode, Pending
@@ -31,8 +31,6 @@ from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import Trace
 
 FORGOTTEN_TIMEOUT_MS = 10_000
-
-T = TypeVar("T")
 
 
 class ClientHost(Host, Protocol):
@@ -199,12 +197,12 @@ class Facade(HidesInternals):
     async def _block(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         return self._host.wait(done, timeout_ms)
 
-    async def _ask(self, pending: Pending[T]) -> T:
+    async def _ask[T](self, pending: Pending[T]) -> T:
         """Wait for a result, or raise its KafkaError. The state machine enforces the deadline."""
         await self._wait(lambda: pending.done, None)
         return pending.result()
 
-    async def _outcome(self, result: T) -> T:
+    async def _outcome[T](self, result: T) -> T:
         """The result of a public method or a listener. In a program, it may have to be awaited."""
         if self._app is not None and isinstance(result, Awaitable):
             return await result  # type: ignore[no-any-return]

@@ -11,7 +11,7 @@ from minikafka.wire.errors import AuthenticationError, ErrorCode
 from minikafka.wire.messages.sasl_authenticate import SaslAuthenticateRequest
 from minikafka.wire.messages.sasl_handshake import SaslHandshakeRequest
 
-Login = Generator[Any, Any, None]
+Login = Generator[Any, Any]
 """Yields requests, and receives their responses. Raises AuthenticationError."""
 
 

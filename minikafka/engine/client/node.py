@@ -37,8 +37,6 @@ next Metadata response, one round trip later.
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
-
 from minikafka.engine.client.config import REBOOTSTRAP, ClientConfig
 from minikafka.engine.client.connections import Connection, Connections
 from minikafka.engine.client.metadata import SAME_BROKER_RETRIES, Backoff, Metadata
@@ -49,10 +47,8 @@ from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 
-T = TypeVar("T")
 
-
-class Pending(Generic[T]):
+class Pending[T]:
     """The future result of an operation. The facade waits until it is `done`."""
 
     __slots__ = ("_value", "done", "error")

@@ -24,8 +24,9 @@ from minikafka.engine.client.metadata import Backoff
 from minikafka.engine.peers import Answered
 from minikafka.engine.security.config import SecurityConfig
 from minikafka.node import MS, Message, Node
+from minikafka.wire import schema
 from minikafka.wire.errors import ErrorCode, KafkaError
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import RequestFor
 
 
 class _ImmediateFirstRetry(Backoff):
@@ -70,7 +71,7 @@ class ConnectedPeers:
         self._address_of = address_of
         self._waiting: dict[tuple[int, str], deque[_Waiting]] = {}
 
-    def send(
+    def send[R: schema.Message](
         self,
         now: int,
         node_id: int,

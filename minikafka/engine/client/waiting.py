@@ -13,27 +13,23 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial, wraps
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
-
-P = ParamSpec("P")
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
+from typing import Any, Concatenate, Protocol, cast, overload
 
 
 class Awaited:
     """Tells a type checker that this client belongs to a program."""
 
 
-class Method(Protocol[P, T_co]):
+class Method[**P, T](Protocol):
     """The type of a waiting method. Its result depends on the kind of client."""
 
     @overload
-    def __get__(self, client: Awaited, kind: Any, /) -> Callable[P, Awaitable[T_co]]: ...
+    def __get__(self, client: Awaited, kind: Any, /) -> Callable[P, Awaitable[T]]: ...
     @overload
-    def __get__(self, client: object, kind: Any, /) -> Callable[P, T_co]: ...
+    def __get__(self, client: object, kind: Any, /) -> Callable[P, T]: ...
 
 
-def waits(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Method[P, T]:
+def waits[**P, T](method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Method[P, T]:
     """Make a method that blocks or, in a program's client, returns an awaitable."""
 
     @wraps(method)
@@ -48,7 +44,7 @@ def waits(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Meth
     return cast("Method[P, T]", call)
 
 
-def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+def finish[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine of a blocking client, and return its result."""
     try:
         coroutine.send(None)

@@ -40,7 +40,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -71,7 +70,6 @@ from minikafka.wire.schema import RequestFor
 
 REBALANCE_LANE = "rebalance"
 PROTOCOL_TYPE = "consumer"
-Round = TypeVar("Round", bound="JoinGroupResponse | SyncGroupResponse")
 
 JOIN_GRACE_MS = 5_000
 """The coordinator responds to JoinGroup within max.poll.interval.ms. The client waits this much
@@ -178,7 +176,7 @@ class ClassicMembership(Membership):
         super()._on(event)
 
     # --- joining: JoinGroup and SyncGroup --------------------------------------------------
-    def _send(
+    def _send[Round: JoinGroupResponse | SyncGroupResponse](
         self,
         now: int,
         connection: Connection,

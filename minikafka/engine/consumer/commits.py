@@ -30,7 +30,7 @@ Sources: `ConsumerCoordinator`, `CommitRequestManager`, KIP-447, KIP-709.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.metadata import LEAST_PAUSE_US
@@ -56,7 +56,7 @@ from minikafka.wire.messages.offset_fetch import (
     OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions,
 )
-from minikafka.wire.schema import M, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 LAST_VERSION_WITH_NAMES = 9  # since version 10, topics are identified by id, as in Fetch 13
 NOT_A_MEMBER = (
@@ -77,8 +77,6 @@ STABLE_ONLY = 7  # the first version that can wait for transactional offset comm
 Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 Found = dict[TopicPartition, OffsetAndMetadata | None]
 Fetched = OffsetFetchResponsePartition | OffsetFetchResponsePartitions
-Result = TypeVar("Result", bound=OffsetCommitResponsePartition | Fetched)
-"""One partition's part of a response."""
 
 
 class _Task(NamedTuple):
@@ -90,7 +88,7 @@ class _Task(NamedTuple):
     removals: int  # how often the group had removed this member before
 
 
-class _Tasks(Generic[M, Result]):
+class _Tasks[M: Message, Result: OffsetCommitResponsePartition | Fetched]:
     """Coordinator tasks of one kind. A subclass builds the request and reads the response."""
 
     def __init__(self, node: FetcherNode, member: GroupMember) -> None:
@@ -212,7 +210,9 @@ class _Tasks(Generic[M, Result]):
         self._attempts = self._attempts + 1 if retries else 0
 
 
-def _code(whole: int, result: Result | None) -> ErrorCode:
+def _code[Result: OffsetCommitResponsePartition | Fetched](
+    whole: int, result: Result | None
+) -> ErrorCode:
     """The error for one partition. A top-level error in the response takes precedence."""
     if whole != ErrorCode.NONE:
         return ErrorCode.of(whole)

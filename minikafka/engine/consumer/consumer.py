@@ -29,7 +29,7 @@ from functools import partial
 from itertools import groupby
 from math import inf
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from minikafka.engine.client.arguments import (
     INT32_MAX,
@@ -76,7 +76,6 @@ NOTHING_TO_READ = (
 )
 _NOT_SUBSCRIBED = "nothing is assigned; call subscribe('my-topic') first, to join the group"
 
-T = TypeVar("T")
 Offsets = Mapping[tuple[str, int], int | OffsetAndMetadata]
 Deserializer = Callable[[bytes], Any]
 Listener = Callable[[list[TopicPartition]], object]
@@ -613,7 +612,7 @@ class Consumer(Lookups):
         if not done():
             self._maybe_raise_wakeup()
 
-    async def _ask(self, lookup: Pending[T]) -> T:
+    async def _ask[T](self, lookup: Pending[T]) -> T:
         await self._wait_or_wake(lambda: lookup.done, None)
         return lookup.result()
 

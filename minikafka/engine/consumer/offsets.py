@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -37,7 +37,7 @@ from minikafka.wire.messages.offset_for_leader_epoch import (
     OffsetForLeaderPartition,
     OffsetForLeaderTopic,
 )
-from minikafka.wire.schema import M, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 CONSUMER = -1  # a follower sends its broker id instead
 
@@ -47,9 +47,6 @@ TEMPORARY_ERRORS = (
     ErrorCode.UNKNOWN_SERVER_ERROR,
 )
 """Temporary partition errors that are not marked as retriable."""
-
-Result = TypeVar("Result", bound=ListOffsetsPartitionResponse | EpochEndOffset)
-"""One partition's part of a response."""
 
 
 class OffsetAndTimestamp(NamedTuple):
@@ -125,7 +122,7 @@ class Lookup:
         self.missing: KafkaError | None = None  # set when that deadline passes
 
 
-class Lookups(Generic[M, Result]):
+class Lookups[M: Message, Result: ListOffsetsPartitionResponse | EpochEndOffset]:
     """The pending lookups of one kind. A subclass builds the request and reads the response."""
 
     def __init__(self, node: ClientNode) -> None:

@@ -6,19 +6,14 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from random import Random
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from minikafka.engine.metadata.image import MetadataImage
 from minikafka.engine.timers import Timers
 from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import KafkaError
 
-S = TypeVar("S")
-C = TypeVar("C")
-"""The type of a coordinator's configs."""
-
-T = TypeVar("T")
-Reply = Callable[[int, T | KafkaError], None]
+type Reply[T] = Callable[[int, T | KafkaError], None]
 """Called once, with `now` and a result or a KafkaError."""
 
 
@@ -28,7 +23,7 @@ class Emit(Protocol):
     def __call__(self, kind: str, **fields: Any) -> None: ...
 
 
-def attempt(operation: Callable[[S], T], shard: S) -> T | KafkaError:
+def attempt[S, T](operation: Callable[[S], T], shard: S) -> T | KafkaError:
     """The result of an operation, or its KafkaError."""
     try:
         return operation(shard)
@@ -36,7 +31,7 @@ def attempt(operation: Callable[[S], T], shard: S) -> T | KafkaError:
         return error
 
 
-class CoordinatorContext(Generic[C]):
+class CoordinatorContext[C]:
     """The base class of `Coordinator`. It knows nothing about shards."""
 
     def __init__(

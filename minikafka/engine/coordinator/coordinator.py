@@ -14,9 +14,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
-from minikafka.engine.coordinator.context import C, CoordinatorContext, Emit, Reply, T, attempt
+from minikafka.engine.coordinator.context import CoordinatorContext, Emit, Reply, attempt
 from minikafka.engine.replica.partition import Partition
 from minikafka.engine.timers import Timers
 from minikafka.node import MS
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from minikafka.engine.coordinator.shard import ShardBase
     from minikafka.engine.metadata.image import MetadataImage
 
-S = TypeVar("S", bound="ShardBase[Any, Any]")
 GAP_CHECK_MS = 500
 
 
@@ -41,7 +40,7 @@ def java_hash(text: str) -> int:
     return number - (1 << 32) if number >> 31 else number
 
 
-class Coordinator(CoordinatorContext[C], Generic[C, S]):
+class Coordinator[C, S: ShardBase[Any, Any]](CoordinatorContext[C]):
     """The shards that this broker leads."""
 
     def __init__(
@@ -135,7 +134,7 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
             raise KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         return shard
 
-    def execute(
+    def execute[T](
         self, now: int, key: str | int, operation: Callable[[S], T | None], reply: Reply[T]
     ) -> None:
         """Call `operation` with a shard, and `reply` with its result or its KafkaError.
@@ -151,7 +150,7 @@ class Coordinator(CoordinatorContext[C], Generic[C, S]):
             shard.respond(now, reply, result)
 
 
-def gather(
+def gather[T](
     count: int, now: int, reply: Callable[[int, list[T]], None]
 ) -> list[Callable[[int, T], None]]:
     """Return `count` replies. Once all have been called, `reply` gets their results in order."""

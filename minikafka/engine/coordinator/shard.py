@@ -14,9 +14,9 @@ group/shard.py and transaction/shard.py add the records and the state.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
-from minikafka.engine.coordinator.context import C, CoordinatorContext, Reply, T
+from minikafka.engine.coordinator.context import CoordinatorContext, Reply
 from minikafka.engine.replica.decisions import Decisions
 from minikafka.engine.replica.partition import ACKS_ALL, Partition
 from minikafka.node import MS
@@ -24,9 +24,6 @@ from minikafka.record.batch import BatchHeader, batches
 from minikafka.record.errors import RecordError
 from minikafka.record.records import Record, decode
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame
-
-R = TypeVar("R")
-"""The type of a shard's records."""
 
 SLICE_BYTES = 32 << 10
 """The amount loaded per turn: about 300 records, which take a few milliseconds."""
@@ -49,7 +46,7 @@ class UnknownType(Exception):
     """An unsupported record type. The argument is the type number."""
 
 
-class ShardLog(Generic[R]):
+class ShardLog[R]:
     """A partition as a DecisionLog. `build` turns records and a timestamp into a batch."""
 
     def __init__(
@@ -80,7 +77,7 @@ class ShardLog(Generic[R]):
         return appended.base_offset
 
 
-class ShardBase(Generic[C, R]):
+class ShardBase[C, R]:
     """See the module docstring."""
 
     SKIPPED: ClassVar[str]
@@ -212,7 +209,7 @@ class ShardBase(Generic[C, R]):
             return False
         return True
 
-    def respond(self, now: int, reply: Reply[T], result: T | KafkaError) -> None:
+    def respond[T](self, now: int, reply: Reply[T], result: T | KafkaError) -> None:
         """Call `reply` with the result as soon as everything written so far is committed."""
         if self.decisions.is_settled and not isinstance(result, KafkaError):
             reply(now, result)

@@ -59,7 +59,7 @@ def fsync(number: int) -> None:
         try:
             fcntl.fcntl(number, fcntl.F_FULLFSYNC)
             return
-        except (OSError, AttributeError):  # not every file system has it
+        except OSError, AttributeError:  # not every file system has it
             pass
     os.fsync(number)
 

@@ -98,7 +98,7 @@ class CommitQueue:
                 records += commit.records
             shard.write(records, now)
             self._emit(commits)
-        except (OSError, RuleError):
+        except OSError, RuleError:
             raise  # a failed disk or rule ends the broker
         except Exception as error:
             if len(commits) > 1:

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
-from minikafka.engine.coordinator.context import Emit, Reply, T
+from minikafka.engine.coordinator.context import Emit, Reply
 from minikafka.engine.coordinator.coordinator import Coordinator, gather
 from minikafka.engine.coordinator.coordinator import java_hash as java_hash
 from minikafka.engine.group.commits import CommitQueue
@@ -28,9 +28,6 @@ if TYPE_CHECKING:
     from minikafka.trace import Trace
 
 TOPIC = "__consumer_offsets"
-
-Key = TypeVar("Key", bound=str | int)
-"""A group id, or a partition of the offsets topic."""
 
 
 class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
@@ -73,7 +70,7 @@ class GroupCoordinator(Coordinator[CoordinatorConfig, "Shard"]):
             for key in shard.offsets.end_transaction(producer_id, is_commit):
                 shard.report_offset(key)
 
-    def execute_all(
+    def execute_all[Key: str | int, T](
         self,
         now: int,
         keys: Sequence[Key],

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from minikafka.engine.coordinator.context import CoordinatorContext, Reply, T, attempt
+from minikafka.engine.coordinator.context import CoordinatorContext, Reply, attempt
 from minikafka.engine.coordinator.shard import ShardBase, ShardLog
 from minikafka.engine.group.classic import CONSUMER, ClassicGroup, Client
 from minikafka.engine.group.classic_states import State
@@ -93,7 +93,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
     def commit_timeout_ms(self) -> int:
         return self.config.offsets_commit_timeout_ms
 
-    def read(self, now: int, operation: Callable[[Shard], T], reply: Reply[T]) -> None:
+    def read[T](self, now: int, operation: Callable[[Shard], T], reply: Reply[T]) -> None:
         """Call `reply` with the result of an operation that writes nothing."""
         result = attempt(operation, self)
 
@@ -109,7 +109,7 @@ class Shard(ShardBase[CoordinatorConfig, GroupRecord]):
 
         self.decisions.propose([], now, then, now + READ_WAIT_MS * MS)
 
-    def _read_at(
+    def _read_at[T](
         self, end_offset: int, operation: Callable[[Shard], T], reply: Reply[T], now: int
     ) -> None:
         """Load this shard up to `end_offset`, one slice per turn, and then run the operation."""

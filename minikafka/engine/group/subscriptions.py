@@ -45,7 +45,7 @@ class Search:
         self.found: list[str] | None = None
         self.slices = self._run(regex, list(filter(may_describe, self.names)))
 
-    def _run(self, regex: str, names: list[str]) -> Generator[None, None, None]:
+    def _run(self, regex: str, names: list[str]) -> Generator[None]:
         try:
             self.found = sorted((yield from compile_regex(regex).select(names)))
         except KafkaError:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext
 from pathlib import Path
-from typing import IO, Generic, TypeVar
+from typing import IO
 
 from minikafka.engine.launch.child import start_child
 from minikafka.engine.launch.node_config import HOST, properties
@@ -145,10 +145,7 @@ def stop_together(nodes: Iterable[AttachedNode], timeout_s: float) -> list[Attac
     return late
 
 
-Server = TypeVar("Server", bound=ServerProcess)
-
-
-class LocalCluster(Generic[Server]):
+class LocalCluster[Server: ServerProcess]:
     """Brokers on free ports. All of them, or the first `controllers`, are also controllers.
 
     Each of the `kinds` creates a node from its directory, client port and server.properties.

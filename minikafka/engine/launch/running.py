@@ -14,18 +14,16 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.engine.program import App, Program, Servers, name_of
 from minikafka.engine.runtime.tcp import PROGRAM_THREAD, Driver, Sockets
-
-T = TypeVar("T")
 
 SHARE_S = 0.005
 """How long a program may make calls that need no waiting, before other tasks get a turn."""
 
 
-def run(program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
+def run[T](program: Program[T], bootstrap_servers: Servers, *, name: str | None = None) -> T:
     """Run a program against a real cluster, and return its result.
 
         async def send_one(app):
@@ -55,7 +53,7 @@ def _has_running_loop() -> bool:
     return True
 
 
-async def run_async(
+async def run_async[T](
     program: Program[T], bootstrap_servers: Servers, *, name: str | None = None
 ) -> T:
     """Run a program like `run`, but in the current asyncio event loop.
@@ -129,7 +127,7 @@ class _Runner(Sockets):
             if timer is not None:
                 timer.cancel()
 
-    async def blocking(self, work: Callable[[], T]) -> T:
+    async def blocking[T](self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
 
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> Callable[[], object]:
@@ -139,7 +137,7 @@ class _Runner(Sockets):
     def on_child_error(self, child: object, error: Exception) -> None:
         pass
 
-    def run_asyncio(self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
+    def run_asyncio[T](self, main: Callable[[str], Awaitable[T]], servers: str) -> Awaitable[T]:
         return main(servers)
 
     async def share(self) -> None:

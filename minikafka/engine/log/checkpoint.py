@@ -41,7 +41,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Mapping
 from itertools import pairwise
-from typing import TypeVar
 
 from minikafka.files import Files
 from minikafka.wire.types import ZERO_UUID, is_uuid, uuid_text
@@ -64,10 +63,8 @@ TopicPartition = tuple[str, int]
 Emit = Callable[..., None] | None
 """`Node.emit`, which receives the log's events; None if they are not needed."""
 
-T = TypeVar("T")
 
-
-def read_checked(
+def read_checked[T](
     files: Files, path: str, parse: Callable[[bytes], T], emit: Emit = None
 ) -> T | None:
     """Parse a file. Returns None if it is missing. If `parse` raises ValueError, reports the damage

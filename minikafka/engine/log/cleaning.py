@@ -120,7 +120,7 @@ class Cleaning:
             for file in copy.files:
                 self.log.files.remove(file.path)
 
-    def _run(self) -> Generator[int, None, None]:
+    def _run(self) -> Generator[int]:
         yield from self._await_flush()
         yield from self._scan_headers()
         yield from self._map_keys()

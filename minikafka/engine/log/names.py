@@ -117,7 +117,7 @@ def _list_directory(files: Files, name: str) -> list[str] | None:
     """The names in a directory; None if `name` is not a directory."""
     try:
         return files.list(name)
-    except (NotADirectoryError, FileNotFoundError):
+    except NotADirectoryError, FileNotFoundError:
         return None
 
 

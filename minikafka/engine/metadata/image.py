@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from operator import attrgetter
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from minikafka.wire.messages.metadata_records import (
     NO_LEADER_CHANGE,
@@ -77,8 +77,6 @@ MIGRATING, UNASSIGNED, LOST = (bytes(15) + bytes([number]) for number in range(3
 QuotaEntity = tuple[tuple[str, str | None], ...]
 """The target of a quota: pairs of type (`user`, `client-id` or `ip`) and name, sorted by type. The
 name None is the default for entities without their own quota."""
-
-M = TypeVar("M", bound=Message)
 
 
 class PartitionImage(NamedTuple):
@@ -177,7 +175,7 @@ def quota_entity(named: Iterable[tuple[str, str | None]]) -> QuotaEntity:
     return tuple(sorted(dict(named).items()))
 
 
-def changed(message: M, **changes: Any) -> M:
+def changed[M: Message](message: M, **changes: Any) -> M:
     """A copy of a message with some fields replaced."""
     values = {field.name: getattr(message, field.name) for field in message.FIELDS}
     return type(message)(**{**values, **changes})

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, Generic, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 
 from minikafka.engine.client.arguments import OffsetAndMetadata, TopicPartition
 from minikafka.engine.client.connections import Connection
@@ -64,22 +64,21 @@ CallName = Literal[
 ]
 
 
-StepResponse = TypeVar(
-    "StepResponse",
-    bound=InitProducerIdResponse
+type StepResponse = (
+    InitProducerIdResponse
     | add_partitions_to_txn.AddPartitionsToTxnResponse
     | AddOffsetsToTxnResponse
     | txn_offset_commit.TxnOffsetCommitResponse
-    | EndTxnResponse,
+    | EndTxnResponse
 )
 
 
-class Step(NamedTuple, Generic[StepResponse]):
+class Step[R: StepResponse](NamedTuple):
     """A request for a coordinator. `then` gets its successful response."""
 
     coordinator: Coordinator
-    body: RequestFor[StepResponse]
-    then: Callable[[StepResponse], None]
+    body: RequestFor[R]
+    then: Callable[[R], None]
 
 
 class TransactionalSender(SenderNode):
@@ -316,7 +315,7 @@ class TransactionalSender(SenderNode):
         is_abort = self._running == "abort_transaction"
         return is_abort and any(queue.in_flight for queue in self._queues.values())
 
-    def _ask(self, now: int, step: Step[StepResponse]) -> None:
+    def _ask[R: StepResponse](self, now: int, step: Step[R]) -> None:
         if now < self._not_before:
             self.wake_at(self._not_before)
         elif (connection := step.coordinator.ready(now, LANE)) is not None:
@@ -334,9 +333,7 @@ class TransactionalSender(SenderNode):
         self._is_old = connection.features.get("transaction.version", 0) < 2
         self.produce_at_most = OLD_VERSIONS["Produce"] if self._is_old else None
 
-    def _on_step(
-        self, step: Step[StepResponse], now: int, response: StepResponse | KafkaError
-    ) -> None:
+    def _on_step[R: StepResponse](self, step: Step[R], now: int, response: R | KafkaError) -> None:
         self._is_asking = False
         if not self._steps or self._steps[0] is not step:
             return  # the transaction has failed or is being aborted

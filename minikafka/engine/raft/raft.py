@@ -45,7 +45,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 from types import ModuleType
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.raft.config import QuorumConfig
@@ -79,8 +79,6 @@ if TYPE_CHECKING:
         vote,
     )
 
-
-P = TypeVar("P")
 
 TRANSITIONS: dict[tuple[Role, Role], str] = {
     (Role.UNATTACHED, Role.FOLLOWER): "a leader is found",
@@ -571,13 +569,13 @@ class Raft(State):
         return request.RESPONSE(topics=[topic], node_endpoints=self._endpoints())
 
 
-class Topic(Protocol[P]):
+class Topic[P](Protocol):
     """A topic in a quorum request."""
 
     partitions: list[P]
 
 
-def _partition_of(topics: Sequence[Topic[P]]) -> P:
+def _partition_of[P](topics: Sequence[Topic[P]]) -> P:
     """The metadata partition's entry in a request. Raises KafkaError unless it is the only one."""
     names = "topic_id", "topic_name", "name", "topic"
     for topic in topics:

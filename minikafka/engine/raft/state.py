@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from random import Random
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.peers import Answered, Peers
@@ -29,7 +29,7 @@ from minikafka.ruleset import RuleSet
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages import fetch
 from minikafka.wire.messages.common import LeaderEndpoint, LeaderIdAndEpoch, NodeEndpoint
-from minikafka.wire.schema import Message, R, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 if TYPE_CHECKING:
     from minikafka.wire.messages import begin_quorum_epoch, end_quorum_epoch, fetch_snapshot, vote
@@ -64,8 +64,7 @@ ELECTIONS = "quorum"
 DISK_POLL_US = 1000
 """How often a node checks whether a flush has finished."""
 
-T = TypeVar("T")
-Then = Callable[[int, int, T | KafkaError], object]
+type Then[T] = Callable[[int, int, T | KafkaError], object]
 """Called with `now`, the other node's id, and the partition in its response or a KafkaError."""
 
 
@@ -330,7 +329,7 @@ class State(ABC):
         request.cluster_id = self.context.cluster_id
         self.send(now, node_id, request, on_response, lane)
 
-    def send(
+    def send[R: Message](
         self,
         now: int,
         node_id: int,

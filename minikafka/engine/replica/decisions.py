@@ -26,21 +26,16 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from minikafka.engine.timers import Timer, Timers
 from minikafka.wire.errors import ErrorCode, KafkaError
-
-R = TypeVar("R")
-"""The type of the log's records."""
-
-R_in = TypeVar("R_in", contravariant=True)
 
 Then = Callable[[int, KafkaError | None], None]
 """Called once, with `now` and None when all records are committed, or with an error."""
 
 
-class DecisionLog(Protocol[R_in]):
+class DecisionLog[R](Protocol):
     """A log that stores decisions. Invariant: high_watermark <= log_end_offset."""
 
     @property
@@ -49,7 +44,7 @@ class DecisionLog(Protocol[R_in]):
     @property
     def high_watermark(self) -> int: ...
 
-    def append(self, records: Sequence[R_in], now: int) -> int:
+    def append(self, records: Sequence[R], now: int) -> int:
         """Write the records as one batch; returns the offset of the first.
 
         Raises KafkaError, and writes nothing, when they cannot be written.
@@ -57,7 +52,7 @@ class DecisionLog(Protocol[R_in]):
         ...
 
 
-class _Proposal(Generic[R]):
+class _Proposal[R]:
     """Records waiting to be committed. `then` is None once it has been called."""
 
     __slots__ = ("base_offset", "end_offset", "records", "then", "timer")
@@ -70,7 +65,7 @@ class _Proposal(Generic[R]):
         self.timer: Timer | None = None
 
 
-class Decisions(Generic[R]):
+class Decisions[R]:
     """Tracks one log's decisions, from `propose` to the response.
 
     `apply` applies a record, with its offset, to the leader's state as soon as it is appended.

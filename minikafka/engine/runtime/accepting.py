@@ -189,6 +189,6 @@ def own_name() -> str:
     """This machine's fully qualified name, or 127.0.0.1 if the name does not resolve."""
     try:
         found = socket.getaddrinfo(socket.gethostname(), None, flags=socket.AI_CANONNAME)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return "127.0.0.1"
     return found[0][3] or socket.gethostname()

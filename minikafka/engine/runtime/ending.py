@@ -81,12 +81,12 @@ def _end() -> None:
                 client.begin_end()
             except RuleError as error:  # no call of the program has raised it
                 _warn(str(error))
-    except (KeyboardInterrupt, SystemExit):
+    except KeyboardInterrupt, SystemExit:
         deadline = monotonic()
     for client in list(_clients):
         try:
             warning = client.end(max(0.0, deadline - monotonic()) * 1_000)
-        except (KeyboardInterrupt, SystemExit):  # a second signal: the user does not want to wait
+        except KeyboardInterrupt, SystemExit:  # a second signal: the user does not want to wait
             deadline = monotonic()
             warning = client.end(0)
         except RuleError as error:

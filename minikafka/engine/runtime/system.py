@@ -212,8 +212,7 @@ _time: Any = BuiltinImporter.create_module(ModuleSpec("time", None))
 references to them. A client's timers would then stop, or jump by decades."""
 BuiltinImporter.exec_module(_time)
 
-monotonic_ns: Callable[[], int] = _time.perf_counter_ns if IS_WINDOWS else _time.monotonic_ns
-"""Before Python 3.13, Windows's `monotonic` advances in steps of 15.6 ms."""
+monotonic_ns: Callable[[], int] = _time.monotonic_ns
 
 LONGEST_WAIT_S = 0.1 if IS_WINDOWS else 3600.0
 """On Windows, Ctrl-C does not interrupt the wait for a lock, so long waits are divided."""

@@ -19,7 +19,7 @@ from minikafka.wire.messages.metadata_records import UserScramCredentialRecord
 
 NONCE_BYTES = 18
 
-Client = Generator[bytes, bytes, None]
+Client = Generator[bytes, bytes]
 Server = Generator[bytes, bytes, tuple[str, bytes]]
 RandomBytes = Callable[[int], bytes]
 

@@ -66,7 +66,7 @@ def credential(
     return Credential(user, MECHANISMS[mechanism], salt, stored_key, server_key, iterations)
 
 
-def client(mechanism: str, user: str, password: str, nonce: str) -> Generator[bytes, bytes, None]:
+def client(mechanism: str, user: str, password: str, nonce: str) -> Generator[bytes, bytes]:
     """Yields the client's messages, and receives the broker's. Raises AuthenticationError."""
     name = _hash(mechanism)
     first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={nonce}"

@@ -13,7 +13,7 @@ next one. See Kafka's AddPartitionsToTxnManager and TransactionMarkerChannelMana
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from minikafka.engine.coordinator.context import CoordinatorContext
 from minikafka.engine.peers import Peers
@@ -33,7 +33,7 @@ from minikafka.wire.messages.write_txn_markers import (
     WriteTxnMarkersRequest,
     WriteTxnMarkersResponse,
 )
-from minikafka.wire.schema import M, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
 TIMEOUT_MS = 5_000
 RETRY_MS = 20
@@ -41,10 +41,9 @@ RETRY_MS = 20
 Errors = dict[TopicPartition, int]
 """The error code for each partition. One without an entry got no answer."""
 Then = Callable[[int, Errors], None]
-Item = TypeVar("Item")
 
 
-class Queues(Generic[Item, M]):
+class Queues[Item, M: Message]:
     """Sends one kind of request. Each `then` is called with the `Errors` for its item."""
 
     LANE: str

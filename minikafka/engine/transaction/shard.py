@@ -26,7 +26,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from minikafka.engine.coordinator.context import Reply, T, attempt
+from minikafka.engine.coordinator.context import Reply, attempt
 from minikafka.engine.coordinator.shard import ShardBase, ShardLog
 from minikafka.engine.transaction.config import TransactionConfig
 from minikafka.engine.transaction.records import TopicPartition, Transaction, decode_record
@@ -217,7 +217,7 @@ class Shard(ShardBase[TransactionConfig, Transaction]):
             return False  # that end raised no epoch, so the next epoch belongs to a successor
         return (producer_id, epoch + is_raised) == (old.producer_id, old.epoch)
 
-    def when_marked(
+    def when_marked[T](
         self, transactional_id: str, operation: Callable[[int], T], reply: Reply[T], now: int
     ) -> None:
         """Respond with the result of an operation, after the markers that are being written."""

@@ -25,7 +25,7 @@ from collections import Counter
 from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from minikafka.engine import alarms
 from minikafka.engine.admin import groups, quorum
@@ -58,11 +58,8 @@ from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequestGroup,
     OffsetFetchResponse,
 )
-from minikafka.wire.schema import R, RequestFor
+from minikafka.wire.schema import Message, RequestFor
 
-K = TypeVar("K")
-V = TypeVar("V")
-Described = TypeVar("Described", DescribeGroupsResponse, ConsumerGroupDescribeResponse)
 Key = tuple[str, int]
 """A topic and a partition index."""
 
@@ -93,7 +90,7 @@ class Placement(NamedTuple):
     isr: list[int]
 
 
-class Answers(Generic[K, V]):
+class Answers[K, V]:
     """The latest answer for each key, and when it arrived."""
 
     def __init__(self) -> None:
@@ -181,7 +178,7 @@ class Observer(ClientNode):
         connection = self.connections.ready(now, self.addresses[broker], lane)
         return connection is not None and not connection.in_flight
 
-    def _ask(
+    def _ask[R: Message](
         self,
         now: int,
         broker: int,
@@ -332,7 +329,7 @@ class Observer(ClientNode):
                 self.groups.keep(self.groups.latest.keys() - gone)
                 self.commits.keep(self.groups.latest)
 
-    def _on_described(
+    def _on_described[Described: (DescribeGroupsResponse, ConsumerGroupDescribeResponse)](
         self,
         read: Callable[[Described], groups.ConsumerGroupDescription | None],
         now: int,

@@ -103,7 +103,7 @@ def cases(seed: int) -> Iterator[Case]:
         channel = Channel("fuzz", "broker")
         try:
             parts = encode_request(Request(channel, body, version, number & 0xFFFF, "fuzz"))
-        except (ValueError, KeyError):  # this version cannot encode the value
+        except ValueError, KeyError:  # this version cannot encode the value
             continue
         frame = b"".join(bytes(part) for part in parts)  # type: ignore[arg-type]
         for how in (None, *random.choices(MANGLERS, k=8)):

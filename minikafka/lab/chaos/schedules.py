@@ -25,9 +25,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
-from typing import NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import NamedTuple
 
 TOPIC, COMPACTED, SCRATCH = "orders", "prices", "scratch"
 """The topics. Only `scratch` is created again, grown, or given an unclean election."""
@@ -564,7 +562,7 @@ def _argument(random: Random, kind: str, setup: Setup) -> str:
     return str(random.choice(choices[kind]))
 
 
-def shrink(faults: Sequence[T], still_fails: Callable[[Sequence[T]], bool]) -> list[T]:
+def shrink[T](faults: Sequence[T], still_fails: Callable[[Sequence[T]], bool]) -> list[T]:
     """Remove the faults, or the settings, that are not needed to make a schedule fail."""
     left = list(faults)
     size = len(left)

@@ -154,7 +154,7 @@ def _write(target: Path, data: bytes) -> None:
 def _read_checksums(folder: Path) -> dict[str, str]:
     try:
         found = json.loads((folder / CHECKSUMS).read_bytes())
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return {}
     return found if isinstance(found, dict) else {}
 
@@ -176,6 +176,6 @@ def _checksum(data: bytes) -> str:
         cells = [(cell["cell_type"], "".join(cell["source"])) for cell in json.loads(data)["cells"]]
         cells = [(kind, text.rstrip().replace("\r", "")) for kind, text in cells if text.strip()]
         data = json.dumps(cells).encode() if cells else b""
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         pass
     return hashlib.sha256(data).hexdigest() if data.strip(b" \r\n\0") else ""

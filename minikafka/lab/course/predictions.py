@@ -84,7 +84,7 @@ def question_of(name: str) -> dict[str, Any]:
     chapter, _, key = str(name).partition(".")
     try:
         return dict(tomllib.loads((QUESTIONS / f"{chapter}.toml").read_text("utf-8"))[key])
-    except (OSError, KeyError):
+    except OSError, KeyError:
         raise ValueError(f"the course has no question {name!r}; use predict for your own") from None
 
 

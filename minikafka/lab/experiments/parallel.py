@@ -27,15 +27,12 @@ from itertools import islice
 from pickle import dumps, loads
 from signal import SIG_IGN, SIGINT, signal
 from types import CodeType, FunctionType, ModuleType
-from typing import Any, TypeVar
+from typing import Any
 from uuid import uuid4
 
 from minikafka.lab.experiments.worker_check import Differs, fingerprints, guarded
 from minikafka.support.extras import install_hint
 from minikafka.support.numeric import plain as plain
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 MAX_PENDING = 256
 """How many runs an executor has at a time."""
@@ -53,7 +50,7 @@ def seeds_of(seeds: int | Iterable[int]) -> Sequence[int]:
 
 
 @contextmanager
-def fan_out(
+def fan_out[T, R](
     function: Callable[[T], R],
     items: Sequence[T],
     workers: int | Executor | None,
@@ -82,13 +79,13 @@ def fan_out(
             pool.shutdown(kill_workers=True)
 
 
-def _there_or_here(
+def _there_or_here[T, R](
     executor: Executor,
     function: Callable[[T], R],
     items: Sequence[T],
     own: Iterable[object],
     cancels: bool = True,
-) -> Generator[R, None, None]:
+) -> Generator[R]:
     done = 0
     try:
         for result in results_of(executor, function, items, own, cancels):
@@ -150,7 +147,7 @@ def _call(packed: bytes, expected: bytes, cells: bytes, item: object) -> Any:
         return loads(packed)[0](item)
 
 
-def results_of(
+def results_of[T, R](
     executor: Executor,
     function: Callable[[T], R],
     items: Iterable[T],

@@ -207,7 +207,7 @@ class _Describer(Pickler):
             for key, member in vars(value).items()
             if type(member) is FunctionType or not key.startswith(("__", "_abc_"))
         }
-        members.pop("__annotate_func__", None)  # Python 3.14 makes it from the annotations
+        members.pop("__annotate_func__", None)  # Python makes it from the annotations
         return [value.__bases__, members]
 
 

@@ -29,7 +29,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache, partial
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.node import MS
 from minikafka.record.batch import batches
@@ -55,7 +55,6 @@ __all__ = [
     "Timeline", "cluster_of", "in_order", "records_of",
 ]  # fmt: skip
 
-T = TypeVar("T")
 Key = tuple[str, int]
 """The key of a partition: its topic's name and its index."""
 Number = tuple[int, int, int]
@@ -64,7 +63,7 @@ Number = tuple[int, int, int]
 _uuid_text = lru_cache(uuid_text)
 
 
-class ByName(dict[str, T]):
+class ByName[T](dict[str, T]):
     """A dict that returns an empty value for a missing name.
 
     Only `add` stores that value, because a history is shared, so reading must not change it.

@@ -14,13 +14,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from operator import attrgetter
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from minikafka.record.batch import batches
 from minikafka.record.records import Record, decode
 from minikafka.trace import NO_CAUSE
 
-T = TypeVar("T")
 _base_of = attrgetter("batch.base")
 _end_of = attrgetter("batch.end")
 
@@ -30,7 +29,7 @@ ABSENT = -1
 """The value that stands for no offset: of a missing log, position or committed offset."""
 
 
-class Timeline(Generic[T]):
+class Timeline[T]:
     """A value that changes during a run. Iterating gives each change's moment and new value."""
 
     def __init__(self, initial: T) -> None:

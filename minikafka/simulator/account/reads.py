@@ -269,7 +269,7 @@ def offsets_in(key: Key, result: Any, position: int) -> tuple[list[int], int]:
     try:
         fetched = Fetched(tp, position, result.records, check_crcs=False, aborted=aborted)
         records = fetched.take(sys.maxsize)
-    except (KafkaError, RecordError):
+    except KafkaError, RecordError:
         return [], position
     return [record.offset for record in records], fetched.position
 

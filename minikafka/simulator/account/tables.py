@@ -91,7 +91,9 @@ def lines_of(heads: Sequence[Sequence[str]], columns: Sequence[Sequence[str]]) -
 
 def _aligned(columns: Sequence[Sequence[str]]) -> list[str]:
     widths = [max(map(_width_of, column)) for column in columns]
-    return ["  ".join(map(_padded, line, widths)) for line in zip(*columns, strict=True)]
+    return [
+        "  ".join(map(_padded, line, widths, strict=False)) for line in zip(*columns, strict=True)
+    ]
 
 
 def _padded(text: str, width: int) -> str:

@@ -68,7 +68,7 @@ def _without_names(text: str) -> str:
     try:
         fields = json.loads(text, parse_float=Decimal)
         values = list(_values_in(fields))
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         return text
     if not any(isinstance(each, str) for each in values):
         return text

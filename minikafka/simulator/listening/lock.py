@@ -14,12 +14,9 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from minikafka.simulator.interrupts import Interrupt
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 
 LOCK: Any = threading.RLock()
 _QUEUE = threading.RLock()  # the garbage collector may close a widget while a thread queues
@@ -50,7 +47,7 @@ def unlocked() -> Iterator[None]:
             LOCK._acquire_restore(state)
 
 
-def exclusively(function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
+def exclusively[T](function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
     """Call a function at the present time, while no event runs."""
     if not listeners or LOCK._is_owned():
         return function(*arguments, **keywords)
@@ -65,7 +62,7 @@ def exclusively(function: Callable[..., T], /, *arguments: Any, **keywords: Any)
                 listener._wake()
 
 
-def exclusive(function: F) -> F:
+def exclusive[F: Callable[..., Any]](function: F) -> F:
     """`exclusively`, as a decorator."""
 
     @wraps(function)

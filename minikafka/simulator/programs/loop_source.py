@@ -15,7 +15,6 @@ from functools import lru_cache
 from traceback import walk_stack
 from types import CodeType, FrameType
 
-from minikafka.support.garbage import parse
 from minikafka.support.origins import package_of
 
 ONLY_WAITS = re.compile(
@@ -71,7 +70,7 @@ def _loop_at(code: CodeType, line: int) -> str:
     """The code of the innermost loop that repeats a line, without its comments."""
     found = ""
     with suppress(SyntaxError, ValueError):
-        for node in ast.walk(parse("".join(linecache.getlines(code.co_filename)))):
+        for node in ast.walk(ast.parse("".join(linecache.getlines(code.co_filename)))):
             if isinstance(node, ast.While | ast.For):
                 first = node.lineno + isinstance(node, ast.For)  # the head of a `for` runs once
                 if code.co_firstlineno <= first <= line <= (node.end_lineno or 0):

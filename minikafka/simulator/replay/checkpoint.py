@@ -23,15 +23,13 @@ from collections.abc import Iterator
 from random import Random
 from struct import Struct
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, Generic, TypeVar
+from typing import Any
 from weakref import ref
 
 from minikafka.node import Channel, Closed, Request, Response
 from minikafka.ruleset import RuleSet
 from minikafka.simulator.replay.recording import Call, Callback
 from minikafka.trace import Event, Trace
-
-T = TypeVar("T")
 
 _MESSAGES = (Request, Response, Closed)
 _VALUES = {int, float, bool, str, type(None)}
@@ -44,7 +42,7 @@ class CannotCopy(Exception):
     """The simulation has state that a checkpoint cannot hold."""
 
 
-class Checkpoint(Generic[T]):
+class Checkpoint[T]:
     """The current value of `state`, which refers to a simulator with this trace."""
 
     def __init__(self, state: T, trace: Trace) -> None:
@@ -101,7 +99,7 @@ class _Pickler(pickle.Pickler):
         self.used[id(value)] = value
         return id(value)
 
-    def _share(self, value: T) -> T:
+    def _share[T](self, value: T) -> T:
         self.used[id(value)] = value
         self._unchanging.add(id(value))
         return value

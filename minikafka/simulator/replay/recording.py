@@ -17,11 +17,9 @@ import operator
 from collections.abc import Callable, Iterator
 from functools import cache, partial, wraps
 from types import FunctionType, GeneratorType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from minikafka.simulator.listening.lock import exclusively
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 MOST_CALLS = 20_000
 """A longer recording is discarded, which limits its cost in time and memory."""
@@ -159,7 +157,7 @@ class Recording:
         return client
 
 
-def recorded(method: F) -> F:
+def recorded[F: Callable[..., Any]](method: F) -> F:
     """Record calls to this method in its object's `recording`, or keep them from a listener."""
 
     @wraps(method)

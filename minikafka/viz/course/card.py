@@ -38,7 +38,7 @@ class Card(VBox):  # type: ignore[misc]
             "<details><summary>The answer, and why</summary>",
             f"<p><b>The answer: {_with_code(question.actual)}.</b></p>",
             *(f"<p>{_with_code(each)}</p>" for each in paragraphs),
-            *map(_saved, self._shown, self.children[1:]),
+            *map(_saved, self._shown, self.children[1:], strict=False),
         ]
         return '<div class="mk-saved">' + "\n".join(lines) + "</details></blockquote></div>"
 

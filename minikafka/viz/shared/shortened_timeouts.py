@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 SHORTENED = "Shortened here:"
 KAFKA_MS = {
@@ -35,7 +33,7 @@ def shortened(configs: Mapping[str, Any]) -> str:
     return f"{SHORTENED} {', '.join(parts)}." if parts else ""
 
 
-def shortens(configs: Mapping[str, Any]) -> Callable[[T], T]:
+def shortens[T](configs: Mapping[str, Any]) -> Callable[[T], T]:
     """Mark a built-in story, so that each theatre of it names these timeouts."""
 
     def mark(story: T) -> T:

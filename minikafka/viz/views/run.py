@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from numbers import Real
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.engine.client.arguments import whole_number
 from minikafka.node import MS
@@ -21,7 +21,6 @@ from minikafka.viz.render.shapes import number
 from minikafka.viz.shared.colour_assignment import Colours
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
 
-T = TypeVar("T")
 Texts = list[str | None]  # a record's key and value, as short texts
 moment_of = attrgetter("moment")  # sorts deeds, changes and reads
 
@@ -147,7 +146,7 @@ def first_moment(changes: Iterable[tuple[int, object]], default: int = NOT_YET) 
     return default
 
 
-def first_few(wanted: Iterable[T], most: int) -> list[T]:
+def first_few[T](wanted: Iterable[T], most: int) -> list[T]:
     """The first `most` different items of `wanted`, in their order."""
     different = list(dict.fromkeys(wanted))
     return different[:most]

@@ -6,16 +6,12 @@ The field that contains such a struct has its own versions, so the struct needs 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 from minikafka.wire.schema import Struct
 from minikafka.wire.types import int16, int32, string, uint16
 
-T = TypeVar("T")
-P = TypeVar("P")
 
-
-def by_topic(partitions: Iterable[tuple[T, P]]) -> list[tuple[T, list[P]]]:
+def by_topic[T, P](partitions: Iterable[tuple[T, P]]) -> list[tuple[T, list[P]]]:
     """Each topic once, with its partitions. Messages list them like this."""
     topics: dict[T, list[P]] = {}
     for topic, partition in partitions:

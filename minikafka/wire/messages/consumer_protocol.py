@@ -14,13 +14,9 @@ them (KIP-792), v3 its rack (KIP-881).
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.schema import Message, Struct, decode, encode
 from minikafka.wire.types import array, bytes_, int32, joined, string
-
-M = TypeVar("M", bound=Message)
 
 
 class TopicPartitions(Struct):
@@ -53,7 +49,7 @@ def pack(message: Message) -> bytes:
     return newest.to_bytes(2, "big") + joined(encode(message, newest))
 
 
-def unpack(cls: type[M], data: bytes) -> M:
+def unpack[M: Message](cls: type[M], data: bytes) -> M:
     """Read a message of any version. Unknown fields from newer versions are skipped.
 
     Raises MalformedFrame if it cannot be read.

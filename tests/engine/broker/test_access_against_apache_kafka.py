@@ -221,7 +221,7 @@ def is_answered(server, listener, case):
     with peer.socket:
         try:
             peer.ask(case.request(version, server.ids), version)
-        except (AssertionError, ConnectionError):  # the server has closed the connection
+        except AssertionError, ConnectionError:  # the server has closed the connection
             return False
     return True
 

@@ -14,7 +14,7 @@ is valid in the version that the client chose.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from minikafka.engine.client.node import ClientNode
 from minikafka.node import MS, Channel, Closed, Request, Response
@@ -33,7 +33,6 @@ from minikafka.wire.schema import decode, encode
 from minikafka.wire.types import ZERO_UUID
 
 START = 1_700_000_000_000 * MS
-T = TypeVar("T")
 
 
 @dataclass
@@ -138,13 +137,13 @@ class Bench:
         self.turn()
 
     # --- messages --------------------------------------------------------------------
-    def take(self, kind: type[T]) -> list[Request]:
+    def take[T](self, kind: type[T]) -> list[Request]:
         """The requests of this kind that were sent and not taken yet."""
         taken = [request for request in self.sent if isinstance(request.body, kind)]
         self.sent = [request for request in self.sent if not isinstance(request.body, kind)]
         return taken
 
-    def take_one(self, kind: type[T]) -> Request:
+    def take_one[T](self, kind: type[T]) -> Request:
         (request,) = self.take(kind)
         return request
 

@@ -50,7 +50,7 @@ def parse_credential(text: str, salt: bytes) -> UserScramCredentialRecord:
             salted = scram.salted_password(found[1], given["password"], salt, iterations)
         else:
             salted = b64decode(given["saltedpassword"], validate=True)
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         raise ConfigError(
             "--add-scram must be SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with "
             f"512; iterations=N may be from {scram.MIN_ITERATIONS} to {scram.MAX_ITERATIONS}"

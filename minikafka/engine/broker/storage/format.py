@@ -108,7 +108,7 @@ def initial_voters(text: str, cluster_id: str, listener: str) -> VoterSet:
             if not parts[1].isdecimal():
                 address, directory_id = parts[0], uuid_from_text(parts[1])
             endpoint = Listener(listener, *Endpoint.parse(address))
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             raise ConfigError(f"{INITIAL} {each}: must be ID@HOST:PORT, …") from None
         voters.append(Voter(int(number), directory_id, (endpoint,)))
     return VoterSet(voters)

@@ -95,7 +95,7 @@ def own_functions() -> dict[str, str]:
     for name in filter(stored.__contains__, TASKS.values()):
         try:
             compile(stored[name], name, "exec")
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             continue
         file, ours = find(name)
         nodes = ast.parse(stored[name]).body

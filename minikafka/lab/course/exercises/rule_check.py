@@ -78,7 +78,7 @@ class Calls:
             try:
                 with budget(MAX_EVENTS):
                     story({self.name: lambda *values: next(answers, self.usual(*values))})
-            except (BrokenPromise, OverBudget, RuleError, KafkaError, AssertionError):
+            except BrokenPromise, OverBudget, RuleError, KafkaError, AssertionError:
                 return True
             return False
 

@@ -88,7 +88,7 @@ def show_case(name: str) -> Diagram:
     lesson, _, key = name.partition(".")
     try:
         case = tomllib.loads((CASES / f"{lesson}.toml").read_text(encoding="utf-8"))[key]
-    except (FileNotFoundError, KeyError):
+    except FileNotFoundError, KeyError:
         raise ValueError(f"there is no case {name!r}") from None
     lane = WIDTH / len(case["nodes"])
     places = {node: lane * (column + 0.5) for column, node in enumerate(case["nodes"])}

@@ -47,7 +47,9 @@ def _table(head: str, rows: Iterable[Sequence[object]]) -> str:
 
     lines = [head.split(), *([*map(text, row)] for row in rows)]
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
+    return "\n".join(
+        "  ".join(map(str.ljust, line, widths, strict=False)).rstrip() for line in lines
+    )
 
 
 def _lag(system: System) -> str:

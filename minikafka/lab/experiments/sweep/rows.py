@@ -136,7 +136,7 @@ class Rows(list[Row]):
         traces, crosses = [], []
         for number, (values, rows) in enumerate(self._groups(others).items()):
             trace = Rows(rows)._curve(first, of, against) if against else Rows(rows)._box(first, of)
-            trace.name = ", ".join(map("{} = {}".format, others, values))
+            trace.name = ", ".join(map("{} = {}".format, others, values, strict=False))
             trace.marker = {"color": LIGHT[IDEAS[number % len(IDEAS)]], "symbol": number % 20}
             traces.append(trace)
             if self._failed:

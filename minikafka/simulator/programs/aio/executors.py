@@ -20,9 +20,9 @@ class Workers:
         self._loop = loop
         self._free_count = getattr(executor, "_max_workers", inf)
         self._jobs: deque[tuple[Callable[[], Any], asyncio.Future[Any]]] = deque()
-        if hasattr(executor, "_create_worker_context"):  # since Python 3.14
+        if hasattr(executor, "_create_worker_context"):  # a pool of threads
             executor._create_worker_context().initialize()
-        elif getattr(executor, "_initializer", None):
+        elif getattr(executor, "_initializer", None):  # a pool of processes
             executor._initializer(*executor._initargs)
 
     def submit(self, job: Callable[[], Any]) -> asyncio.Future[Any]:

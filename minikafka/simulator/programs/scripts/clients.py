@@ -3,8 +3,7 @@
 The socket module itself stays as it is, so that any other use of the network is refused.
 
 kafka-python 2.0.6, 2.1.5, 2.2.15, 2.3.3, 3.0.0, 3.0.12 and 3.0.13 work. So does its main branch
-before 3.1 (a3b3836f), always with its selector backend. The import hook of 2.0.2 and older fails in
-a search's workers, and on Python 3.12 or newer.
+before 3.1 (a3b3836f), always with its selector backend. Python cannot import 2.0.2 or older.
 
 The consumer of 3.0.12 can raise `KafkaConnectionError` while its only broker is down. A script then
 restarts, although the search has killed only that broker.
@@ -159,8 +158,8 @@ def _import_kafka_python() -> None:
     six = Path(spec.origin).parent / "vendor/six.py"
     if six.exists() and b"find_spec" not in six.read_bytes():
         raise ImportError(
-            "mk.script cannot use kafka-python 2.0.2 or older, whose import hook fails in a "
-            "search's workers and on Python 3.12 or newer; install kafka-python 2.0.6 or newer"
+            "mk.script cannot use kafka-python 2.0.2 or older, whose import hook fails on "
+            "this Python; install kafka-python 2.0.6 or newer"
         )
     import_module("kafka")
     # Version 3.1 imports its network code when a client is created, too late for our changes.

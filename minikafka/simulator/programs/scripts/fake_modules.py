@@ -23,7 +23,6 @@ from typing import Any
 
 from minikafka.simulator.programs.scripts.threads import current_strand
 from minikafka.simulator.programs.sqlite_locks import has_transaction
-from minikafka.support.garbage import parse
 from minikafka.support.origins import SCRIPT_MARK, is_users, variables_of
 
 CONSTANTS = str, bytes, int, float, bool, tuple, type(None)
@@ -31,7 +30,7 @@ CONSTANTS = str, bytes, int, float, bool, tuple, type(None)
 
 @lru_cache(maxsize=1_000)
 def compile_with_steps(source: bytes, file: str) -> CodeType:
-    tree = parse(source, file)
+    tree = ast.parse(source, file)
     nodes = [*ast.walk(tree)]
     managers = {node.context_expr for node in nodes if isinstance(node, ast.withitem)}
     for node in nodes:

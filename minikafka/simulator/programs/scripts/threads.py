@@ -33,7 +33,6 @@ from minikafka.simulator.programs.aio.patches import Patch
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger
 from minikafka.simulator.programs.deaths import is_kafka_error
 from minikafka.simulator.programs.sqlite_locks import opener
-from minikafka.support.garbage import parse
 
 SWITCHES_AT_ONCE, LONGEST_REST_S = 200, 0.25
 """After so many switches at one instant, the threads rest. So a busy loop cannot stop the clock."""
@@ -264,7 +263,7 @@ def _lines_that_catch_all(source: str) -> set[int]:
     """The lines inside each `try` that has a bare `except`, or one for BaseException."""
     lines: set[int] = set()
     with suppress(SyntaxError):  # the file has changed since it was imported
-        for node in ast.walk(parse(source)):
+        for node in ast.walk(ast.parse(source)):
             if isinstance(node, ast.Try) and any(map(_catches_all, node.handlers)):
                 lines.update(range(node.lineno, node.handlers[0].lineno))
     return lines

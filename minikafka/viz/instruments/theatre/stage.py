@@ -48,7 +48,7 @@ class Fork(NamedTuple):
     def played(cls, sides: Sequence[Forks], acts: Acts) -> Fork:
         sims = [side.play(acts) for side in sides]
         decisions = [side.decisions[acts] for side in sides]
-        return cls.of(sims, [*map(detailed_scene, sims, decisions)])
+        return cls.of(sims, [*map(detailed_scene, sims, decisions, strict=False)])
 
     @classmethod
     def of(cls, sims: Sequence[Simulator], scenes: Sequence[Scene]) -> Fork:

@@ -185,7 +185,7 @@ class Story:
             way = []
             for point in points:
                 old, shown = shown, self._picture(point.at.moment)
-                rows = list(map(_news_of, old["rows"], shown["rows"]))
+                rows = list(map(_news_of, old["rows"], shown["rows"], strict=False))
                 way.append(_movement(point) | _news_of(old, shown) | {"rows": rows})
             yield Step(
                 moment=point.at.moment,

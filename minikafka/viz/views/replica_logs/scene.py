@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import groupby, permutations
 from operator import itemgetter
-from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, TypeVar, cast, get_args
+from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict, cast, get_args
 
 from minikafka.record.batch import batches, read_header
 from minikafka.simulator.account.history import Copy, Log, Timeline
@@ -37,8 +37,7 @@ MOST_NAMED = 3
 CUTTING = ("truncate", "recovered", "leads", "follows", "append", "high_watermark")
 """The events at which a log can lose its last batches. A tiny broker reports no "recovered"."""
 
-T = TypeVar("T")
-Rows = list[tuple[int, T]]
+type Rows[T] = list[tuple[int, T]]
 Fault = tuple[int, str, str] | tuple[int, str, str, str]  # when, what, and a node or a link's two
 Fetch = tuple[int, int | None, str, str, int]  # left, arrived, follower, leader, offset
 Stranded = tuple[int, str, str, int, int]  # left, leader, follower, first offset, end offset
@@ -284,7 +283,7 @@ class Excerpt:
         self.times[moment] = self.history.time_of(moment)
         return moment
 
-    def _rows(self, changes: Iterable[tuple[int, T]], since: int = -1) -> Rows[T]:
+    def _rows[T](self, changes: Iterable[tuple[int, T]], since: int = -1) -> Rows[T]:
         return [
             (self._timed(moment), value)
             for moment, value in changes

@@ -15,7 +15,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from itertools import accumulate, pairwise
 from operator import attrgetter
-from typing import Any, NotRequired, TypedDict, TypeVar
+from typing import Any, NotRequired, TypedDict
 
 from minikafka.engine.log.config import UNLIMITED, LogConfig
 from minikafka.record.batch import read_header
@@ -25,7 +25,6 @@ from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
 from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_text, texts_of
 from minikafka.viz.views.segments.configs import configs_of
 
-T = TypeVar("T")
 MOST_FILES = 4
 FEW_FILES = 3
 """How many files get a row if the log has more than `MOST_FILES`. The ruler then shows all."""
@@ -496,7 +495,7 @@ def walk(file: File, start: int, offset: int) -> Search:
     )
 
 
-def sample(values: list[T], most: int, final_count: int = 0) -> list[T]:
+def sample[T](values: list[T], most: int, final_count: int = 0) -> list[T]:
     """At most `most` evenly spaced values of a list, which may yet grow to `final_count`."""
     return values[:: max(len(values), final_count) // most + 1]
 

@@ -176,7 +176,7 @@ class Shop:
             "unacknowledged": sent - acknowledged,
             "failed": len(self.failed),
             "waiting": len({*range(sent)} - self.failed - self.acknowledged.keys()),
-            "late_arrivals": sum(map(int.__gt__, self.called, self.arrived)),
+            "late_arrivals": sum(map(int.__gt__, self.called, self.arrived, strict=False)),
             "missed_arrivals": len(self.arrived) - sent,
             "records_per_s": round(acknowledged / (self.sim.now - self.arrived[0]) * 1e6, 1),
             **{f"p{it}_ms": self.percentile(self.acknowledged, it) for it in (50, 95, 99)},
