@@ -7,11 +7,13 @@ from kio.schema.errors import ErrorCode as KioErrorCode
 
 from minikafka.wire.errors import ErrorCode, KafkaError, MalformedFrame, UnsupportedVersion
 
+FIRST_AFTER_KAFKA_4_3 = 134
+
 
 def test_numbers_names_and_retriable_are_kafkas():
     ours = {int(code): (code.name, code.retriable) for code in ErrorCode}
     theirs = {int(code): (code.name.upper(), code.retriable) for code in KioErrorCode}
-    assert ours == theirs
+    assert ours == {code: each for code, each in theirs.items() if code < FIRST_AFTER_KAFKA_4_3}
 
 
 def test_every_code_says_in_a_sentence_what_went_wrong():

@@ -259,7 +259,7 @@ def test_the_command_reads_a_real_broker_and_its_snapshot_works_without_it(
         assert call("rehearse", "-b", broker.address, "--save", path).code == 0
         assert call("rehearse", "-b", broker.address, "--topics", "order").code == 2
     assert live.code == 1
-    assert "The times follow minikafka's rules." in live.output
+    assert "The times are those of Java clients with the default request.timeout.ms." in live.output
     assert "replication.factor: orders-0 has only one replica" in live.output
     assert call("rehearse", path) == live
     [row] = map(json.loads, call("rehearse", path, "--json").output.splitlines())
