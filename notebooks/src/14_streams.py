@@ -153,7 +153,7 @@ count_and_kill(program, 8, "repartition", title="The same kill, with exactly_onc
 # This time, the line's offset was committed together with its words, so nobody reads the line
 # again. Frequent commits alone would only make the mistake rarer, but the transaction makes it
 # impossible. If a kill comes before the commit, the first six words are aborted, and only those of
-# the second process are counted. (To see that, kill it after `3.22` seconds.)
+# the second process are counted. (To see that, kill it after `3.337` seconds.)
 #
 # ## Windowing and event time: when is a record too late?
 #

@@ -44,9 +44,9 @@ def words_of(drawing):
     [
         ("10", "A tombstone for jam", r"log: 4 jam=∅, .*\ntable: tea=.7, bun=.3"),
         ("10", "A tombstone for jam", "The tombstone at offset 4 deletes jam"),
-        ("11", "def exhibit", "13 records are lost(?s:.*)its disk lost 14 records"),
-        ("11", "def almost", "“tea 1” is lost"),
-        ("11", "found.acts", r"slow down .*\n1.773 s: kill broker-1\n"),
+        ("11", "def exhibit", "30 records are lost(?s:.*)its disk lost 31 records"),
+        ("11", "def almost", "“tea 16” is lost"),
+        ("11", "found.acts", r"isolate broker-3\n.*: let \d+ ms pass\n"),
         ("12", "def at_least_once", "2 records are equal to earlier ones"),
         (
             "12",
@@ -74,9 +74,9 @@ def words_of(drawing):
         ("15", "run(version_5", "20 of 20.*\nNo harm"),
         ("15", "def send_again", "the database is down.* bob-2 after bob-3"),
         ("15", "def version_6", "Crashes: 0.*\nNo harm"),
-        ("15", "4.1 s: restart", r"bill: 10\.\d s"),
-        ("15", "def deploy", r"bill: (0\.\d|1\.0) s.\nNo harm"),
-        ("15", "group_instance_id", r"bill: 1\.[0-3] s.\nNo harm"),
+        ("15", "4.1 s: restart", r"bill: 9\.[5-9] s"),
+        ("15", "def deploy", r"bill: 0\.[0-3] s.\nNo harm"),
+        ("15", "group_instance_id", r"bill: 0\.[0-3] s.\nNo harm"),
         ("15", "new_schema=True, receipts", "20 of 20. Dead letters: 2. Crashes: 0.*\nNo harm"),
         ("20", "second.close()", "refused “soup”: too few replicas"),
         ("21", '"A login with PLAIN"', "read: user alice; password green-tea; topic orders"),
@@ -227,7 +227,7 @@ def test_a_table_may_be_a_dict_or_have_any_rows(table, words):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("after_s", "aborted"), [(3.2, 0), (3.22, 6)], ids=["unsent", "aborted"])
+@pytest.mark.parametrize(("after_s", "aborted"), [(3.2, 0), (3.337, 6)], ids=["unsent", "aborted"])
 def test_an_early_kill_in_chapter_14_draws_only_what_is_in_the_topic(after_s, aborted):
     names = variables("14")
     program = names["word_count"].program("count", processing_guarantee="exactly_once_v2")

@@ -42,13 +42,13 @@ def test_stays_in_sync_for_ever_blocks_the_producer():
 def test_joins_isr_too_early_elects_an_incomplete_replica():
     def story(rules):
         shop = Shop(rules, replica_fetch_max_bytes=1)
-        shop.broker(2).kill()
+        shop.broker(2).close()
         shop.write(*(b"%d" % number for number in range(100)))
         shop.sim.network.set_link("broker-1", "broker-2", Link(latency_us=50_000))
         shop.broker(2).restart()
         shop.sim.run(1_500)
         shop.broker(1).kill()
-        shop.sim.run(3_000)
+        shop.sim.run(11_000)
         return shop.lost()
 
     assert story({}) == []
@@ -68,13 +68,13 @@ def logs_after_three_leaders(rules):
         shop.broker(other).kill()
         if not shop.broker(leader).alive:
             shop.broker(leader).restart()
-        shop.sim.run(3_000)
+        shop.sim.run(11_000)
         shop.write(value, enable_idempotence=False)
     shop.broker(2).restart()
-    shop.sim.run(3_000)
+    shop.sim.run(11_000)
     at_leader = shop.read()
     shop.broker(1).kill()
-    shop.sim.run(3_000)
+    shop.sim.run(11_000)
     return at_leader, shop.read()
 
 

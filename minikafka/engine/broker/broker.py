@@ -582,11 +582,16 @@ class Broker(Node):
             check_case(self.controller, topic.name)
         return records
 
+    def automatic_topic(self, name: str) -> NewTopic:
+        """The topic that `create_topic` would create."""
+        return automatic_topic(self.static, name, self.quorum.is_alone and self.broker_count == 1)
+
     def create_topic(self, now: int, name: str, client: Channel | None = None) -> None:
         """Auto-create a topic for a client, or for this broker. Failures are logged."""
-        why = shortage(self, name)
+        topic = self.automatic_topic(name)
+        why = shortage(topic, self.broker_count)
         if why is None:
-            self._create_topic(now, automatic_topic(self, name), client)
+            self._create_topic(now, topic, client)
         elif name not in self._refused_topics:  # clients retry repeatedly
             self._refused_topics.add(name)
             self.emit("topic_not_created", topic=name, reason=why)

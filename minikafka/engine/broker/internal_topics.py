@@ -17,12 +17,8 @@ is its own controller uses 1. Kafka's default is always 3, but its sample config
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.controller.controller import NewTopic
-
-if TYPE_CHECKING:
-    from minikafka.engine.broker.broker import Broker
 
 FACTORS = {
     "__consumer_offsets": "offsets.topic.replication.factor",
@@ -32,9 +28,12 @@ FACTORS = {
 """The config for each topic's number of replicas."""
 
 
-def automatic_topic(broker: Broker, name: str) -> NewTopic:
-    """The topic to create when a client asks for a name that does not exist yet."""
-    config = broker.static
+def automatic_topic(config: BrokerConfig, name: str, is_alone: bool) -> NewTopic:
+    """The topic to create when a client asks for a name that does not exist yet.
+
+    `is_alone` says that this broker is the whole cluster. Even then, an explicit replication
+    factor is not lowered, because other brokers may be about to register.
+    """
     match name:
         case "__consumer_offsets":
             partitions = config.offsets_topic_num_partitions
@@ -63,25 +62,17 @@ def automatic_topic(broker: Broker, name: str) -> NewTopic:
             }
         case _:
             return NewTopic(name)
-    return NewTopic(name, partitions, _replication_factor(broker, name), configs=configs)
+    factor = getattr(config, FACTORS[name].replace(".", "_"))
+    if is_alone and FACTORS[name] not in config.given:
+        factor = 1
+    return NewTopic(name, partitions, factor, configs=configs)
 
 
-def shortage(broker: Broker, name: str) -> str | None:
-    """Why there are too few brokers to create this topic, or None if there are enough."""
-    if name not in FACTORS:
-        return None
-    needed = _replication_factor(broker, name)
-    if needed <= broker.broker_count:
+def shortage(topic: NewTopic, broker_count: int) -> str | None:
+    """Why there are too few brokers to create an internal topic, or None if there are enough."""
+    if topic.name not in FACTORS or topic.replication_factor <= broker_count:
         return None
     return (
-        f"{name} cannot be created, because {FACTORS[name]} is {needed}"
-        f" and the number of registered brokers is {broker.broker_count}"
+        f"{topic.name} cannot be created, because {FACTORS[topic.name]} is"
+        f" {topic.replication_factor} and the number of registered brokers is {broker_count}"
     )
-
-
-def _replication_factor(broker: Broker, name: str) -> int:
-    """An explicit value is never lowered, because other brokers may be about to register."""
-    is_alone = broker.quorum.is_alone and broker.broker_count == 1
-    if is_alone and FACTORS[name] not in broker.static.given:
-        return 1
-    return int(getattr(broker.static, FACTORS[name].replace(".", "_")))

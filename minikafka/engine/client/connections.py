@@ -276,11 +276,13 @@ class Connections:
             return least_busy[rotation % len(least_busy)]
         if any(connection.channel is not None for connection in candidates):
             return None
-        backed_off = [connection for connection in candidates if connection.not_before <= now]
-        if backed_off:
-            self._maybe_connect(now, self.node.random.choice(backed_off))
-        elif candidates:
-            self.wake_at(min(connection.not_before for connection in candidates))
+        # Like Java's clients, prefer another broker to one that has just been silent.
+        earliest = min((connection.not_before for connection in candidates), default=None)
+        if earliest is not None and earliest <= now:
+            rested = [each for each in candidates if each.not_before == earliest]
+            self._maybe_connect(now, self.node.random.choice(rested))
+        elif earliest is not None:
+            self.wake_at(earliest)
         return None
 
     def cannot_reach(self, now: int, addresses: Sequence[str]) -> bool:

@@ -216,7 +216,8 @@ def test_an_invariant_catches(
 ) -> None:
     faults = [Fault.parse(line) for line in story.strip().splitlines()]
     monkeypatch.setattr(f"minikafka.{place}", bug)
-    wrong = Chaos(seed, faults).outcome()
+    quick = {"cluster.fast.failover.enable": "true", "trusts.killed.logs": "true"}
+    wrong = Chaos(seed, faults, setup=quick if bug is DeniesLosses else None).outcome()
     assert wrong is not None and wrong.partition(":")[0] == invariant, wrong
 
 

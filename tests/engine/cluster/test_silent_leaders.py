@@ -92,7 +92,7 @@ def test_a_consumer_joins_its_group_with_the_next_coordinator() -> None:
     consumer.poll(1_000)  # a new group waits 3 s for more members
     quiet.pause(quiet.leader("__consumer_offsets"))
     assert not consumer.poll(300_000)
-    assert [record.value for record in consumer.poll(15_000)] == [b"before"]
+    assert [record.value for record in consumer.poll(40_000)] == [b"before"]
 
 
 def test_an_administrator_is_answered_by_another_broker() -> None:

@@ -83,7 +83,7 @@ def test_it_shows_the_members_of_both_kinds_of_group_and_only_reads():
             [["orders", 1, 0]],
         ]
     hosts[1].kill()
-    sim.run(5_000)
+    sim.run(20_000)
     sent = [each.what for each in sim.trace.of("sent") if each.node == "minikafka-watch"]
     bodies = [each.body for each in sent if isinstance(each, Request)]
     assert {body.NAME for body in bodies} == READING
@@ -143,7 +143,7 @@ def test_the_brokers_and_the_watcher_count_the_same_failure():
         producer.send("orders", b"tea", partition=0).result()
     sim.admin().alter_consumer_group_offsets("billing", {("orders", 0): 2})
     hosts[1].kill()
-    sim.run(8_000)
+    sim.run(20_000)
     wanted = {
         "UnderReplicatedPartitions": 9,
         "UnderMinIsrPartitionCount": 3,
@@ -206,9 +206,9 @@ def test_the_theatre_has_the_alarms_of_each_moment():
     strict = mk.NewTopic("strict", 3, 3, {"min.insync.replicas": "3"})
     sim, hosts, watcher = watched(mk.NewTopic("notes", 3, 1), strict)
     seen = []
-    for act in (hosts[1].kill, hosts[1].restart):
+    for act in (hosts[1].close, hosts[1].restart):
         act()
-        sim.run(8_000)
+        sim.run(20_000)
         seen.append((sim.trace.now, watcher.view()["alarms"]))
     rows = add_details(scene(sim.trace), sim.trace).alarms
     assert not any(rows[0][1].values())

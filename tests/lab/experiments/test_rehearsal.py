@@ -38,7 +38,8 @@ def test_a_sound_cluster_pauses_until_its_clients_give_up_on_the_silent_machines
     result = rehearse(SOUND)
     assert not result.findings
     assert len(result.cases) == 9
-    assert all(29_000 < case.outcomes["orders"].no_writes_ms < 32_000 for case in result.cases)
+    pauses_s = [round(case.outcomes["orders"].no_writes_ms / 1_000) for case in result.cases]
+    assert {*pauses_s} <= {9, 12, 30} and max(pauses_s) == 30  # a follower costs only its session
 
 
 def test_each_planted_weakness_is_named_with_its_setting(planted):
@@ -160,7 +161,7 @@ def test_a_partition_that_is_being_moved_is_copied_with_its_target():
     real = mk.Simulator(trace=False)
     hosts, admin = real.cluster(4), real.admin()
     admin.create_topics([mk.NewTopic("a", replicas=[[1], [2]])])
-    hosts[3].kill()
+    hosts[3].close()
     admin.reassign_partitions({("a", 0): [4]})
     real.run(1_000)
     snapshot = Snapshot.of(admin)
@@ -209,7 +210,7 @@ def test_what_cannot_be_copied_is_named():
     hosts = real.cluster(3, controllers=1)
     real.admin().create_topics([mk.NewTopic("a", 3, 3), mk.NewTopic("b")])
     hosts[2].kill()
-    real.run(5_000)
+    real.run(11_000)
     notes = "\n".join(mk.Simulator().cluster_like(real.admin(), topics=["a"]).not_copied)
     for part in (
         "brokers [3] are down",

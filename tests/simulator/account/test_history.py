@@ -17,7 +17,7 @@ from minikafka.simulator.account.totals import Tally
 def test_each_log_has_the_records_that_a_consumer_reads(seed, is_transactional):
     """Several batches of a transaction wait while their leader asks the coordinator."""
     sim, random = mk.Simulator(seed=seed), Random(seed)
-    brokers = sim.cluster(3)
+    brokers = sim.cluster(3, log_flush_interval_messages=1)  # all three may lose power at once
     sim.admin().create_topics([NewTopic("orders", 1, 3)])
     producer = sim.producer(linger_ms=0, transactional_id="shop" if is_transactional else None)
     if is_transactional:

@@ -437,10 +437,10 @@ def test_a_slow_static_member_is_not_replaced_by_itself(protocol):
     Cook(sim, "Ann", protocol, group_instance_id="a")
     bob = Cook(sim, "Bob", protocol, group_instance_id="b", max_poll_interval_ms=7_000)
     sim.run(15_000)
-    bob.sleep_ms = 9_000
+    bob.sleep_ms = 13_000
     sim.run(1_000)
     bob.sleep_ms = 0
-    sim.run(20_000)
+    sim.run(25_000)
     view = Groups(sim)
     assert "Bob did not poll within max.poll.interval.ms." in view.text()
     assert "replaced" not in str([step["sentence"] for step in steps_of(view)])

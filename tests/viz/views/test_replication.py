@@ -236,7 +236,7 @@ def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     till = mk.Producer(f"{leading}:9092", world=sim, request_timeout_ms=100)
     for index in range(3):
         till.send("orders", b"cake", partition=index)
-    sim.run(500)
+    sim.run(1_000)
     texts = [Replication(sim, topic="orders", partition=index).text() for index in range(3)]
     assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
 

@@ -62,7 +62,8 @@ def coordinator_of(broker: Broker, channel: Channel, key: str, name: str = TOPIC
     """The leader of the partition that holds this key, in the topic with this name."""
     topic = broker.image.topics.get(name)
     if topic is None:
-        return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, key, shortage(broker, name))
+        why = shortage(broker.automatic_topic(name), broker.broker_count)
+        return refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE, key, why)
     partition = topic.partitions[broker.coordinators[name].partition_of(key)]
     leader = broker.endpoints(channel).get(partition.leader)
     if leader is None:

@@ -185,8 +185,8 @@ def _create_menu(cafe: Cafe, node: int) -> str:
 def _require_menu(cafe: Cafe, promise: str, stale: str) -> None:
     """Wait for an election. The controller that lacks the topic must not win."""
     seen = len(_winners(cafe))
-    for _ in range(Cafe.PATIENCE_MS // 100):
-        cafe.sim.run(100)
+    for _ in range(Cafe.PATIENCE_MS // 10):
+        cafe.sim.run(10)  # before a follower notices the harm, which would end the story
         for term, winner in _winners(cafe)[seen:]:
             if winner == stale:
                 raise cafe.harm(f"{promise} and is gone: {stale} leads term {term} without it")

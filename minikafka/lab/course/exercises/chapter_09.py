@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from minikafka import viz
@@ -169,7 +170,7 @@ def _expel(rules: Replaced, acts: list[GroupAct], length_s: int, **configs: int)
     session_ms = configs["session_timeout_ms"]
     for event in trace.of("member_left"):
         member, at_ms = event.what["member"][0], event.time // MS - WARM_UP_MS
-        if member not in killed:
+        if at_ms < killed.get(member, inf):
             raise harm(f"{member} is alive and has done nothing wrong, but is expelled")
         silence_ms = at_ms - killed.pop(member)
         if silence_ms < session_ms - HEARTBEAT_MS:

@@ -162,7 +162,7 @@ class Cafe:
     harm. Without dedicated `controllers`, the story is about their election, so that is drawn.
     """
 
-    PATIENCE_MS = 20_000
+    PATIENCE_MS = 45_000  # the shop waits 30 s for a broker that has lost power
     FAILOVER_MS = 11_000
 
     def __init__(

@@ -152,7 +152,7 @@ def test_a_control_does_what_the_text_says(
         ("08", '"The leader dies', "run(5)", "run(50)", "broker 2 took over"),
         ("07", "Node 1 has missed", "", "", "node 1 was reconnected"),
         ("07", "Node 1 has missed", "", "", "your log is behind"),
-        ("08", '"The leader dies', "", "", "over after 8."),
+        ("08", '"The leader dies', "", "", "over after 9."),
         ("08", '"The leader dies', "shop()", "shop(broker_session_timeout_ms=3_000)", "after 2."),
         ("02", "def power_failure", "({})", '({"flush.messages": 1})', "offsets 0–7 in"),
         ("05", "Billing waits", "wait_ms=500", "wait_ms=50", "with 26 fetches"),

@@ -62,10 +62,10 @@ def test_settings(copies: int, least: int, acks: Any, hint: str) -> None:
 def test_losing_one(acks: Any, acts: list[str], hint: str) -> None:
     def shop(sim: Simulator) -> None:
         sim.cluster(brokers=3, broker_session_timeout_ms=3_000)
-        sim.admin().create_topics([NewTopic("orders", 1, 3)])
+        sim.admin().create_topics([NewTopic("orders", replicas=[[3, 1, 2]])])
         till = sim.producer(acks=acks)
         sim.arrivals(0.004, lambda: till.send("orders", b"tea"))
-        sim.run(6_000)
+        sim.run(11_000)
 
     verdict = check("06.3", play(shop, 7, map(Act.parse, acts)))
     assert not verdict.is_accepted and hint in verdict.why

@@ -49,11 +49,11 @@ def test_one_vote(answer: Any, hint: str) -> None:
 @pytest.mark.parametrize(
     ("exercise", "seed", "acts", "hint"),
     [
-        ("07.2", 7, ["5000k2"], "the leader has not changed"),
-        ("07.2", 7, ["5000k1"], "must run out together"),
+        ("07.2", 7, ["5000k1"], "the leader has not changed"),
+        ("07.2", 7, ["5000k2"], "must run out together"),
         ("07.3", 7, ["5000k1"], "has had one leader"),
         ("07.3", 7, ["5000k3"], "one change, to broker-1"),
-        ("07.3", 7, ["5000k3", "7000k1"], "one change, to broker-1"),
+        ("07.3", 7, ["5000k3", "19000k1"], "one change, to broker-1"),
     ],
 )
 def test_goals(exercise: str, seed: int, acts: list[str], hint: str) -> None:

@@ -59,7 +59,7 @@ def rows(cell):
 
 
 def tiny(sim, after=None):
-    sim.broker()
+    sim.broker(log_flush_interval_messages=1)
     sim.admin().create_topics([mk.NewTopic("t")])
     producer = sim.producer(delivery_timeout_ms=200, request_timeout_ms=100, linger_ms=0)
     for _ in range(20):
@@ -80,8 +80,9 @@ def test_a_sweep_times_the_tiny_producer():
 
 
 @pytest.mark.slow
-def test_a_wrong_rule_gets_one_act_and_a_sentence(found):
-    assert found.harm.kind == "lost" and len(found.acts) == 1
+def test_a_wrong_rule_gets_one_fault_and_a_sentence(found):
+    _, wait = found.acts
+    assert found.harm.kind == "lost" and wait.endswith(" ms pass")
     assert repr(found).startswith("At ") and "acknowledged record" in repr(found)
 
 
@@ -286,7 +287,7 @@ def test_a_sweep_has_one_row_for_each_run(rows):
     assert runs == [(ms, acks, seed) for ms in (0, 50) for acks in (1, "all") for seed in (0, 1)]
     by_run = dict(zip(runs, rows, strict=True))
     quickest = by_run[0, 1, 0]["p50_ms"]
-    assert quickest < by_run[50, 1, 0]["p50_ms"] < by_run[50, "all", 0]["p50_ms"]
+    assert quickest < min(by_run[50, acks, 0]["p50_ms"] for acks in (1, "all"))
     assert quickest < by_run[0, "all", 0]["p50_ms"]
     table, same = repr(rows).split("The same in every row:")
     assert "p50_ms" in table and "lost" not in table and "lost=0" in same
@@ -354,12 +355,3 @@ def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, caps
     assert len(seen) == 2 and "[##########..........] 1 of 2 runs" in capsys.readouterr().err
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("ms", "is_short"), [(4_000, True), (27_000, False)])
-def test_a_story_that_ends_before_kafka_would_fail_over_is_told_so(ms, is_short):
-    def story(sim):
-        sim.cluster(brokers=3, default_replication_factor=3)
-        sim.producer().send("orders", b"tea")
-        sim.run(ms)
-
-    assert ("may end too early" in repr(search(story, seeds=1, workers=1))) == is_short

@@ -129,7 +129,7 @@ def test_an_act_on_a_leader_has_words_and_a_token(words):
 def test_an_act_hits_whoever_leads_at_its_time(replicas):
     acts = [*KILL, "2.5 s: kill the leader of orders-0"]
     acts += ["3 s: restart the former leader of orders-0"]
-    sim = play(partial(shop, replicas=replicas), 7, acts)
+    sim = play(partial(shop, replicas=replicas, is_fast=True), 7, acts)
     killed = [event.node for event in sim.trace.of("killed")]
     assert killed == [f"broker-{node}" for node in replicas[:2]]
     assert all(host.alive for host in sim.broker_hosts())

@@ -48,9 +48,8 @@ def test_twenty_seeds_find_the_window(library, version):
     settings = {"library": library, "version": version}
     found = search(billing, settings, seeds=20, workers=1, network="one rack")
     assert found.harm.kind == HARMS[version] and not found.doubt, found
-    assert " at step " in found.acts[0] and re.search(
-        r"was killed .*at line \d+: `await ", repr(found)
-    )
+    is_killed = " at step " in found.acts[0]  # or else it was isolated until its group removed it
+    assert is_killed == bool(re.search(r"was killed .*at line \d+: `await ", repr(found))), found
     failed = in_new_process(f"{found.pytest()}\ntest_no_harm()", hash_seed=3)
     assert f"AssertionError: {found.harm.brief}" in failed.stderr
 

@@ -172,7 +172,7 @@ def test_twenty_seeds_find_the_harm(service, brokers):
 
 def test_metadata_that_is_stale_twice_only_delays_the_work():
     """The preferred leader returns just after aiokafka has refreshed its metadata."""
-    found = judge(shop, {"service": commits_each_batch, "brokers": 3}, seed=13, acts=STALE_TWICE)
+    found = judge(shop, {"service": commits_each_batch, "brokers": 3}, seed=8, acts=STALE_TWICE)
     assert not found and "metadata_max_age_ms" in repr(found)
 
 

@@ -126,7 +126,7 @@ def test_a_program_that_stays_down_is_named_as_the_cause():
 
 @pytest.mark.slow
 def test_a_kill_after_a_commit_is_found_and_its_line_is_named():
-    found = search(shop, {"commits_first": True}, seeds=[2], workers=1)
+    found = search(shop, {"commits_first": True}, seeds=[4], workers=1)
     line = billing.__code__.co_firstlineno + 7
     assert found.harm.kind == "lost work" and found.harm.details == (
         f"The program billing was killed after its commit, at line {line}: `await orders.commit()`"

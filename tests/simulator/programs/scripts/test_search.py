@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
     ("name", "kind", "words"),
     [
         ("commit_first", "lost work", "killed after its commit, at line 13: `consumer.commit()`"),
-        ("work_first", "repeated work", "before its next commit, at line 14: `consumer.commit()`"),
+        ("work_first", "repeated work", "with CommitFailedError"),
         ("commit_in_batch", "lost work", "never done"),
         ("no_flush", "lost work", "never done"),
         ("no_flush_no_linger", "lost work", "was dropped. Check that it flushes"),
@@ -162,7 +162,7 @@ def test_a_producer_with_acks_1_loses_acknowledged_records(tmp_path):
     def story(sim):
         sim.cluster(brokers=3, default_replication_factor=3, min_insync_replicas=2)
         sim.process(mk.script(path))
-        sim.run(12_000)
+        sim.run(25_000)
 
     with pytest.raises(AssertionError, match="acknowledged records are lost"):
         verify(story, acts=["5 s: isolate the leader of orders-0"])

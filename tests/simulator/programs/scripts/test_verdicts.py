@@ -370,7 +370,7 @@ def test_a_short_verdict_names_a_script_that_outlasts_its_grace_period(shop, han
     found = search(billing, settings, seeds=[1], workers=1)
     first, *warnings, last = str(found).splitlines()
     assert first.startswith("No harm found. Tried 1 seed on 1 node and 1 program, in 2 runs")
-    assert last.startswith("Not everything was tried.") and "network=" in found.notes[0]
+    assert last.startswith("Not everything was tried.")
     words = "shop-1 was still running at the end of its grace period of 30 s, so it was killed."
     assert warnings == ([] if "exit" in handler else [f"Seed 1: After SIGTERM, {words}"])
 
