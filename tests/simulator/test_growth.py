@@ -146,8 +146,8 @@ def test_scheduled_calls_add_a_broker_each():
     assert brokers_of(sim) == [1, 2, 3]
 
 
-def scaling_out(sim, acks="all"):
-    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2)
+def scaling_out(sim, acks="all", **configs):
+    sim.cluster(brokers=2, controllers=1, min_insync_replicas=2, **configs)
     admin = sim.admin()
     admin.create_topics([mk.NewTopic("orders", replicas=[[1, 2]])])
     shop = sim.producer(acks=acks)
@@ -177,7 +177,7 @@ def test_an_act_isolates_a_broker_from_a_later_one_too_until_its_repair():
 @pytest.mark.slow
 def test_a_fork_adds_the_broker_again_and_repeats_the_calls_to_it():
     sim = mk.Simulator(seed=7)
-    scaling_out(sim).pause()
+    scaling_out(sim, fast_failover_enable=True).pause()
     sim.run(100)
     theatre = Theatre(sim)
     theatre.play(["500 ms: kill broker-1", "700 ms: repair broker-1"])

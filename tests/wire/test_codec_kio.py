@@ -45,6 +45,11 @@ EVERY_VERSION = [
     for version in range(message.VERSIONS.min, message.VERSIONS.max + 1)
 ]
 
+RENAMED_AFTER_KAFKA_4_3 = {
+    "generation_id": "generation_id_or_member_epoch",
+    "acceptable_recovery_lag": "acceptable_recovery_lag_legacy",
+}
+
 BITS = {"b": 8, "h": 16, "i": 32, "q": 64}
 NUMBERS = {
     code: st.integers(-(1 << bits - 1), (1 << bits - 1) - 1) for code, bits in BITS.items()
@@ -119,9 +124,8 @@ def plain(value):
 
 def theirs_for(name, their_names):
     """kio's name for a field: without the unit, or with an underscore if Python uses the name."""
-    return next(
-        (each for each in (name, name.removesuffix("_ms"), f"{name}_") if each in their_names), name
-    )
+    names = name, name.removesuffix("_ms"), f"{name}_", RENAMED_AFTER_KAFKA_4_3.get(name)
+    return next((each for each in names if each in their_names), name)
 
 
 def assert_same(ours, theirs, version):

@@ -113,8 +113,8 @@ def paused_follower(resumes):
 def refused(recovers=False):
     sim, till, _, *followers = started(topic={"min.insync.replicas": 2})
     for each in followers:
-        each.close()
-    sim.run(1_000)
+        each.kill()
+    sim.run(10_000)
     till.send("orders", b"cake")
     sim.run(3_000)
     if recovers:

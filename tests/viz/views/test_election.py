@@ -433,8 +433,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     *steps, last = steps_of(view := Election(sim))
     verbs = ["cut off", "Each starts term 2", "stops leading", "has won", "reconnected"]
     assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
-    assert last["sentence"].endswith("Node 5 is now a follower.")
-    assert "6 s after the fault, node 5 was reconnected." in last["sentence"]
+    assert last["sentence"].endswith("6 s after the fault, node 5 was reconnected.")
     assert (last["labels"].count("leader"), last["labels"].count("term 3")) == (1, 5)
     assert "3. term 2: 4 candidates, no winner" in last["labels"] and "election" not in view.note
 

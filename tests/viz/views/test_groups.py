@@ -638,7 +638,7 @@ def test_a_coordinator_that_is_cut_off_removes_nobody():
     sim = mk.Simulator(seed=1)
     brokers = sim.cluster(brokers=3, offsets_topic_num_partitions=1)
     sim.admin().create_topics([mk.NewTopic("meals", 1, 3)])
-    Cook(sim, "Ann", session_timeout_ms=20_000)
+    Cook(sim, "Ann", session_timeout_ms=20_000, request_timeout_ms=5_000)
     sim.run(8_000)
     old = sim.trace.of("member_joined")[0].node
     for other in {"Ann", *(broker.name for broker in brokers)} - {old}:

@@ -320,7 +320,8 @@ def test_messages_that_are_in_flight_together_are_drawn_together(seed):
     leader.kill()
     sim.run(8_000)
     messages, most = list(messages_in(sim)), 0
-    for frame in frames_of(Election(sim), every_ms=300)[:-1]:
+    *frames, last = frames_of(Election(sim), every_ms=300)
+    for frame in (each for each in frames if each["sentence"] != last["sentence"]):
         flying = {
             way: colour for sent, end, way, colour in sorted(messages) if sent < frame["time"] < end
         }

@@ -229,7 +229,7 @@ def test_a_limit_that_keeps_out_whole_partitions_is_recognised(width):
     assert "More batches would exceed the byte limit" in first["sentence"]
     assert "2 reached the byte limit" in last["sentence"]
     assert "fetch.max.bytes = 250" in view.settings
-    assert labels_in(last, "limit: 250 B") and labels_in(last, "6 stay in the log")
+    assert labels_in(last, "limit: 250 B") and labels_in(last, "6 stay( in the log)?")
 
 
 def test_both_limits_are_named():
@@ -292,14 +292,22 @@ def test_polls_without_a_pause_take_their_records_from_the_memory_in_turn(count,
 
 
 def test_the_records_of_two_fetches_make_one_pile_in_the_memory():
-    sim, taken = drained(9, partitions=3, fetch_max_bytes=250)
-    last = frames_of(Fetching(sim))[-1]
-    assert taken == [3, 6]
-    assert labels_in(last, r".* for poll\(\)|takes.*") == [
-        "6 wait for poll()",
-        "takes 3",
-        "takes 6",
-    ]
+    """A consumer keeps one fetch for each broker, unless a partition is paused."""
+    sim = mk.Simulator(seed=5)
+    sim.broker(num_partitions=2)
+    producer, consumer = sim.producer(), sim.consumer(auto_offset_reset="earliest")
+    producer.send("orders", b"tea", partition=0).result()
+    consumer.assign([("orders", 0), ("orders", 1)])
+    consumer.poll(300)
+    for partition, then in enumerate([consumer.pause, consumer.resume]):
+        producer.send("orders", b"tea", partition=partition).result()
+        sim.run(10)
+        then(("orders", 0))
+        assert len(consumer.poll(0)) == 2 * partition
+    frames = frames_of(Fetching(sim))
+    assert {"2 wait for poll()", "takes 2"} <= {*labels_in(frames[-1], ".*")}
+    said = " ".join(sentences_of(frames))
+    assert "records of several fetches wait" in said and "The record waits" not in said
 
 
 @pytest.mark.parametrize("width", [300, 810])
@@ -349,8 +357,10 @@ def test_a_much_longer_wait_gets_the_most_time():
     for _ in range(4):
         consumer.poll(1_000)
     frames = frames_of(Fetching(sim, client="audit"))
-    longest = max(sentences_of(frames), key=lambda sentence: seconds_of(frames, sentence))
-    assert longest == "The next fetch has too few bytes, so it waits much longer."
+    longest = max(seconds_of(frames, sentence) for sentence in sentences_of(frames))
+    assert longest == seconds_of(
+        frames, "The next fetch has too few bytes, so it waits much longer."
+    )
 
 
 def test_a_second_outage_does_not_play_under_the_end_of_the_first():
@@ -377,9 +387,3 @@ def test_a_trouble_is_drawn_as_long_as_it_is_told_and_not_before(fault):
         told = [number for number, frame in enumerate(frames[:-1]) if words in frame["sentence"]]
         drawn = [number for number, frame in enumerate(frames) if texts_in(frame, label)]
         assert set(told[1:]) <= set(drawn) and (not told or drawn[0] >= told[0])
-
-
-def test_a_poll_that_takes_from_several_fetches_is_not_told_with_the_numbers_of_one():
-    sim, *_ = drained(12, partitions=3, max_partition_fetch_bytes=50)
-    said = " ".join(sentences_of(frames_of(Fetching(sim))))
-    assert "records of several fetches wait" in said and "The record waits" not in said

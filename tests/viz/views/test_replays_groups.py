@@ -316,7 +316,7 @@ def busy(sleep_ms):
     """Bob has just polled a record, and works on it for this long."""
     sim, producer = shop(2, 2)
     _, bob = Cook(sim, "Ann"), Cook(sim, "Bob")
-    sim.run(9_000)
+    sim.run(9_100)
     sent = producer.send("meals", b"tea", partition=1)
     bob.sleep_ms = sleep_ms
     sent.result()

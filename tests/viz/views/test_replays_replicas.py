@@ -171,7 +171,7 @@ def test_the_high_watermark_does_not_step_back_at_a_takeover():
 def test_a_record_with_acks_0_is_not_said_to_be_lost_before_it_is_sent(view):
     sim, till, leader, *_ = replicated.started(acks=0)
     leader.kill()
-    sim.run(2_000)
+    sim.run(11_000)
     leader.restart()
     sim.run(1_000)
     till.send("orders", b"cake")

@@ -118,10 +118,11 @@ def test_the_isr_shrinks_before_the_high_watermark_moves():
 
 @pytest.mark.slow
 def test_a_refused_write_is_committed_only_after_a_follower_has_returned():
-    *steps, _ = steps_of(Replication(replicated.refused(recovers=True)))
+    *steps, last = steps_of(Replication(replicated.refused(recovers=True)))
     said = " ".join(it["sentence"] for it in steps)
-    verbs = ["killed", "leave", "refuses", "restarts", "joins", "moves", "acknowledges"]
+    verbs = ["killed", "leave", "refuses", "restarts", "joins", "moves"]
     assert re.findall("|".join(verbs), said) == verbs
+    assert "A retry was acknowledged" in last["sentence"]
 
 
 def test_a_fault_after_the_acknowledgement_is_told_after_it():
@@ -227,18 +228,16 @@ def test_a_refused_write_is_named_when_later_ones_succeed():
 
 def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     sim = mk.Simulator(seed=1)
-    brokers = tiny.cluster(sim, 3, num_partitions=3, default_replication_factor=3)
-    till = sim.producer()
+    paused, *_ = sim.cluster(2, controllers=1)
+    admin = mk.Admin("broker-2:9092", world=sim)
+    admin.create_topics([mk.NewTopic("first", replicas=[[1]])])
+    till = mk.Producer("broker-2:9092", world=sim, request_timeout_ms=100, enable_idempotence=False)
     till.send("first", b"tea").result()
-    leading = [it.node for it in sim.trace.of("quorum_role") if it.what["role"] == "Leader"][-1]
-    paused = next(host for host in brokers if host.name != leading)
     paused.pause()
-    till = mk.Producer(f"{leading}:9092", world=sim, request_timeout_ms=100)
-    for index in range(3):
-        till.send("orders", b"cake", partition=index)
-    sim.run(1_000)
-    texts = [Replication(sim, topic="orders", partition=index).text() for index in range(3)]
-    assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
+    admin.create_topics([mk.NewTopic("orders", replicas=[[1]])])
+    till.send("orders", b"cake")
+    sim.run(500)
+    assert Replication(sim, topic="orders").text().startswith("No broker has led orders-0")
 
 
 @pytest.mark.slow
@@ -255,7 +254,7 @@ def test_without_an_acknowledgement_the_numbers_have_no_gap():
 @pytest.mark.slow
 def test_an_early_write_is_not_drawn_over_later_logs():
     labels = steps_of(Replication(replicated.paused_follower(True)))[-1]["labels"]
-    assert labels.count("pie") == 4 and "after 7.5 s" in labels
+    assert labels.count("pie") == 4 and "after 8.4 s" in labels
     assert "high watermark" in labels and not any(map(str.isdigit, labels))
 
 

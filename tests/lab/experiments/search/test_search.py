@@ -61,9 +61,12 @@ def rows(cell):
 def tiny(sim, after=None):
     sim.broker(log_flush_interval_messages=1)
     sim.admin().create_topics([mk.NewTopic("t")])
-    producer = sim.producer(delivery_timeout_ms=200, request_timeout_ms=100, linger_ms=0)
+    producer = sim.producer(
+        delivery_timeout_ms=200, request_timeout_ms=100, linger_ms=0, max_block_ms=100
+    )
     for _ in range(20):
         producer.send("t", b"tea").result()
+        sim.run(200)
     if after:
         after(sim)
 
@@ -353,5 +356,3 @@ def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, caps
     monkeypatch.setattr(sys, "platform", "emscripten")
     sweep(tiny, {"after": [seen.append]}, seeds=2, workers=2)
     assert len(seen) == 2 and "[##########..........] 1 of 2 runs" in capsys.readouterr().err
-
-
