@@ -246,3 +246,12 @@ def test_a_mistake_is_explained(broker: RunningBroker, message: str) -> None:
 def test_the_result_of_an_interrupted_command_is_skipped(broker: RunningBroker) -> None:
     testing._write(broker._process, '[-1, "end_session", ["missing", null]]')
     assert broker.break_connections(client_id="missing") == 0
+
+
+def test_a_stopped_cluster_does_not_wait_for_its_old_sessions_to_end():
+    with run_cluster(broker_session_timeout_ms=10 * TIMEOUT_S * 1_000) as cluster:
+        topic = cluster.topic()
+        cluster.stop()
+        cluster.restart()
+        with mk.Producer(cluster.bootstrap_servers) as producer:
+            assert producer.send(topic, b"tea").result().offset == 0

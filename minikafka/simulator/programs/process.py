@@ -35,7 +35,7 @@ from minikafka.node import MS, NEVER, Node
 from minikafka.ruleset import RuleError
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.listening.lock import refuse_beside_listener
-from minikafka.simulator.programs.aio import PATCHING
+from minikafka.simulator.programs.aio import PATCHING, cancellation
 from minikafka.simulator.programs.deaths import Death, is_in_users_code
 from minikafka.simulator.programs.sleep_warning import SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
@@ -287,10 +287,6 @@ class _Wait:
             raise
 
 
-class _Cancelled(BaseException):
-    """Ends a program or a child, as asyncio's CancelledError does on sockets."""
-
-
 class _Strand:
     """The program or one of its children (`App.spawn`), and what it waits for."""
 
@@ -299,6 +295,7 @@ class _Strand:
         self.coroutine = coroutine  # the first step creates the program's own
         self.is_child = coroutine is not None
         self.has_started = self.must_cancel = False
+        self.ends_with: tuple[type[BaseException], ...] = (StopIteration,)
 
 
 class _Run:
@@ -469,7 +466,9 @@ class _Run:
         for strand in self._strands:
             if strand.must_cancel and strand.has_started:
                 strand.must_cancel = False
-                return strand, _Cancelled()
+                error = cancellation()
+                strand.ends_with = StopIteration, type(error)
+                return strand, error
             try:
                 if (answer := strand.wait.done()) or self._sim.now >= strand.wait.deadline:
                     return strand, answer
@@ -493,7 +492,7 @@ class _Run:
                 wait = (resume or strand.coroutine.send)(answer)
             while type(wait) is not _Wait:
                 wait = strand.coroutine.throw(RuntimeError(FOREIGN_AWAIT))
-        except (StopIteration, _Cancelled) as end:
+        except strand.ends_with as end:
             if not strand.is_child:
                 self._end(getattr(end, "value", None), None)
         except BaseException as error:

@@ -215,3 +215,10 @@ def test_the_theatre_has_the_alarms_of_each_moment():
     assert [*seen[0][1].values()][:3] == [1, 3, 3]
     for time, values in seen:
         assert [shown for at, shown in rows if at <= time][-1].items() <= values.items()
+
+
+def test_it_does_not_wait_30_s_for_the_paused_broker_that_it_has_asked():
+    sim, hosts, watcher = watched()
+    hosts[1].pause()
+    sim.run(20_000)
+    assert watcher.view()["alarms"]["UnderReplicatedPartitions"] == 3

@@ -243,3 +243,24 @@ def test_a_story_may_end_before_a_supervisor_has_restarted_its_program():
     verify(shop, {"run_ms": 500})
     with pytest.raises(AssertionError, match="fails with KafkaError"):  # again and again
         verify(shop, {"run_ms": 2_500})
+
+
+def test_stop_cancels_a_program_whose_consumer_then_leaves_its_group(sim):
+    ended = []
+
+    async def program(app):
+        consumer = app.consumer(**GROUP)
+        consumer.subscribe("orders")
+        try:
+            while True:
+                await consumer.poll(1_000)
+        except asyncio.CancelledError:
+            ended.append("cancelled")
+            raise
+
+    process = sim.process(program)
+    sim.run(2_000)
+    assert sim.admin().describe_consumer_groups("g")["g"].members
+    process.stop()
+    sim.run(1_000)
+    assert ended == ["cancelled"] and not sim.admin().describe_consumer_groups("g")["g"].members

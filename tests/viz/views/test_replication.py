@@ -228,16 +228,17 @@ def test_a_refused_write_is_named_when_later_ones_succeed():
 
 def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     sim = mk.Simulator(seed=1)
-    paused, *_ = sim.cluster(2, controllers=1)
-    admin = mk.Admin("broker-2:9092", world=sim)
-    admin.create_topics([mk.NewTopic("first", replicas=[[1]])])
-    till = mk.Producer("broker-2:9092", world=sim, request_timeout_ms=100, enable_idempotence=False)
-    till.send("first", b"tea").result()
-    paused.pause()
-    admin.create_topics([mk.NewTopic("orders", replicas=[[1]])])
-    till.send("orders", b"cake")
-    sim.run(500)
-    assert Replication(sim, topic="orders").text().startswith("No broker has led orders-0")
+    brokers = tiny.cluster(sim, 3, num_partitions=3, default_replication_factor=3)
+    till = sim.producer()
+    for index in range(3):  # a record leaves only over an open connection
+        till.send("first", b"tea", partition=index).result()
+    leading = [it.node for it in sim.trace.of("quorum_role") if it.what["role"] == "Leader"][-1]
+    next(host for host in brokers if host.name != leading).pause()
+    for index in range(3):
+        till.send("orders", b"cake", partition=index)
+    sim.run(20)
+    texts = [Replication(sim, topic="orders", partition=index).text() for index in range(3)]
+    assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
 
 
 @pytest.mark.slow

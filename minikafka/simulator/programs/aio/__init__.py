@@ -15,3 +15,10 @@ import threading
 
 PATCHING = threading.RLock()
 """Held while something global is replaced. Two threads would restore each other's replacement."""
+
+
+def cancellation() -> BaseException:
+    """The error that cancels a program, which is the same as on sockets."""
+    from asyncio import CancelledError  # asyncio takes long to import, and most runs need none
+
+    return CancelledError()
