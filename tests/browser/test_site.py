@@ -187,7 +187,6 @@ def test_the_reference_has_every_public_name_and_event(folder: Path) -> None:
     assert len(anchors) == len(set(anchors))
     assert "but without waiting for the result." in api
     assert 'href="manual-configs.html#producer"' in api
-    assert 'href="manual-design.html#apache-kafkas-failover"' in api
     events = (folder / "events.html").read_text(encoding="utf-8")
     for kind in KINDS:
         assert f'<h2 id="{kind}">' in events

@@ -155,7 +155,7 @@ def test_the_theatre_shows_the_alarms(browser):
     from minikafka.viz.render.page import page
 
     opened = browser.new_page()
-    opened.set_content(page(Theatre("failover", acts=["5 s: kill broker-3"], at_ms=7_000)))
+    opened.set_content(page(Theatre("failover", acts=["5 s: kill broker-3"], at_ms=18_000)))
     opened.get_by_role("button", name="more").click()
     opened.get_by_text("Alarms: 1 raised").click()
     assert opened.locator(".mk-raised dt").inner_text() == "UnderReplicatedPartitions"
