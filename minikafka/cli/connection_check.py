@@ -6,11 +6,11 @@ request, which every Kafka broker supports:
 
     connection refused, or unknown host name      an immediate error
     a response that is not from a Kafka broker    an immediate error
-    no response yet                               a notice after 1 s, an error after 30 s
+    no response yet                               a notice after 1 s, an error after 5 s
 
-In the last case the command waits, because a broker that loads a large log at startup accepts
-connections long before it responds. With TLS, `reach` only connects, and the client reports
-everything else.
+In the last case the broker may be paused. Or it may be loading a large log at startup, because it
+accepts connections before that. With TLS, `reach` only connects, and the client reports everything
+else.
 
 `administer` creates a command's admin client, and suggests corrections for mistyped names:
 
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from minikafka.engine.client.arguments import TopicPartition
 
 NOTICE_AFTER_S = 1.0
-GIVE_UP_AFTER_S = 30.0
+GIVE_UP_AFTER_S = 5.0
 CHANGE_TIMEOUT_MS = 30_000
 """A change, such as creating many partitions, may take longer than `TOOL_TIMEOUTS` allow."""
 OFFSETS = "__consumer_offsets"
@@ -70,6 +70,8 @@ def reach(cluster: Server, option: str = "-b") -> None:
             if isinstance(error, ConnectionRefusedError):
                 start = command_line(["minikafka", "broker", "--listen", server, "--data", "DIR"])
                 hint = f"start one with `{start}` or specify another with {option}"
+            elif isinstance(error, TimeoutError):
+                hint = f"if it is still starting, try again, or else specify another with {option}"
             continue
         if uses_tls or response[4:] == _CORRELATION_ID:
             return

@@ -57,23 +57,24 @@ class Ending(NamedTuple):
 
     opening: Story
     ms: int
+    aftermath_ms: int  # how long it continues after a fault
 
 
 ENDINGS: WeakKeyDictionary[Story, Ending] = WeakKeyDictionary()
 """The stories that can fork from a checkpoint (forks.py)."""
 AFTERMATH_MS = 16_000
-"""Such a story continues this long after a fault: enough for an election and a failover."""
+"""Enough time for an election and a failover."""
 LONGEST_MS = 90_000
 
 
-def end_of(sim: Simulator, planned_us: int) -> int:
+def end_of(sim: Simulator, planned_us: int, aftermath_ms: int) -> int:
     """When a story in `ENDINGS` ends, in µs, given the faults so far."""
     faults = sim.trace.of("killed", "crashed", "paused", "cut", "stopped") if sim.trace else []
-    needed_us = faults[-1].time + AFTERMATH_MS * MS if faults else 0
+    needed_us = faults[-1].time + aftermath_ms * MS if faults else 0
     return max(planned_us, min(needed_us, LONGEST_MS * MS))
 
 
-def then_runs(ms: int) -> Callable[[Story], Story]:
+def then_runs(ms: int, aftermath_ms: int = AFTERMATH_MS) -> Callable[[Story], Story]:
     """A decorator that lets `ms` or more pass after a story, and enters it in `ENDINGS`."""
 
     def decorate(opening: Story) -> Story:
@@ -81,10 +82,10 @@ def then_runs(ms: int) -> Callable[[Story], Story]:
         def story(sim: Simulator) -> None:
             opening(sim)
             planned_us = sim.now + ms * MS
-            while (left_us := end_of(sim, planned_us) - sim.now) > 0:
+            while (left_us := end_of(sim, planned_us, aftermath_ms) - sim.now) > 0:
                 sim.run(ms_of(left_us))
 
-        ENDINGS[story] = Ending(opening, ms)
+        ENDINGS[story] = Ending(opening, ms, aftermath_ms)
         return story
 
     return decorate
@@ -101,7 +102,12 @@ def failover(sim: Simulator) -> None:
     sim.cluster(brokers=3, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
     sim.admin().create_topics([NewTopic("orders", replicas=[[3, 1, 2], [1, 2, 3]])])
     shop = sim.producer(request_timeout_ms=3_000, **SHOP)
-    billing = sim.consumer(client_id="billing", group_id="billing", auto_offset_reset="earliest")
+    billing = sim.consumer(
+        client_id="billing",
+        group_id="billing",
+        auto_offset_reset="earliest",
+        request_timeout_ms=3_000,
+    )
     billing.subscribe("orders")
     sold = iter(range(1 << 30))
     sim.arrivals(0.006, lambda: shop.send("orders", b"tea", key=b"%d" % (next(sold) % 5)))
@@ -113,7 +119,7 @@ def failover(sim: Simulator) -> None:
     read()
 
 
-@then_runs(20_000)
+@then_runs(20_000, aftermath_ms=33_000)  # its clients wait 30 s for a silent broker
 def kafka_failover(sim: Simulator) -> None:
     """The shop with one partition, and with no timeout shortened."""
     sim.cluster(brokers=3)

@@ -342,7 +342,8 @@ check("20.3", keep)
 #
 # It is better to find a topic like `ledger` before a broker dies. `SHOP` describes six brokers in
 # three [racks](glossary.ipynb#rack), and `rehearse(SHOP)` lets each broker and each rack fail in a
-# simulated copy. A ✓ means that a topic works again after a short pause. Find
+# simulated copy. A ✓ means that a topic works again after a pause. That pause can be 30 s, because
+# clients wait for `request.timeout.ms` before they give up on a machine that has lost power. Find
 # the weak topic, and look at `SHOP.nodes` and `SHOP.topics` to see why it is weak. Then fix it
 # with `SHOP.with_topic(name, replicas=[[…], …])`, which lists the brokers of each partition.
 

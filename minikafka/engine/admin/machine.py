@@ -89,6 +89,7 @@ class _Task[R: Message, T]:
         "result",
         "retry_at",
         "topics",
+        "was_listed",
     )
 
     def __init__(
@@ -107,6 +108,7 @@ class _Task[R: Message, T]:
         self.at_most = at_most
         self.result: Pending[T] = Pending()
         self.is_in_flight = False
+        self.was_listed = False  # whether the metadata has had its broker
         self.attempts = 0
         self.retry_at = 0
         self.last_error = ""  # the reason for the last retry
@@ -208,6 +210,7 @@ class AdminNode(ClientNode):
             if task.broker >= 0 and broker not in metadata.brokers:
                 self._on_unknown_broker(task)
                 return None
+            task.was_listed = True
         return self.ready(now, broker)
 
     def _on_unknown_broker[R: Message, T](self, task: _Task[R, T]) -> None:
@@ -217,6 +220,8 @@ class AdminNode(ClientNode):
             return
         known = ", ".join(map(str, sorted(self.metadata.brokers)))
         why = f"there is no broker {task.broker}; the cluster has {known}"
+        if task.was_listed:
+            why = f"broker {task.broker} does not respond, and the cluster now has only {known}"
         self._finish(task, KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, why))
 
     def _coordinator_connection[R: Message, T](

@@ -300,6 +300,8 @@ class Member(Broker):
             if was_replaced or (self._is_serving and self.directories.is_watching):
                 self.directories.assign(now)
             self.registration.on_metadata(now)
+            if self.quorum.is_alone and not self.registration.is_fenced:
+                self.timers.at(now, self.registration.on_metadata)  # it commits before it applies
             self._maybe_serve(now)
         if self.controller_registration is not None:
             self.controller_registration.advance(now)

@@ -150,6 +150,7 @@ class Registration:
         self._on_left: Callable[[int], None] = lambda now: None
         self._was_unfenced = False
         self._is_busy = False  # a request is in flight
+        self._sent_offset = -1  # the metadata offset in that request
         self._gone_since = 0  # µs; when the controller began to refuse connections
         self._next: Timer | None = None
 
@@ -186,7 +187,7 @@ class Registration:
                 current_metadata_offset=self.metadata.metadata_offset,
                 want_shut_down=self.is_leaving,
             )
-        self._is_busy = True
+        self._is_busy, self._sent_offset = True, self.metadata.metadata_offset
         self.peers.send(now, controller, body, self._on_response, LANE, self.timeout_ms)
 
     def on_metadata(self, now: int) -> None:
@@ -270,3 +271,5 @@ class Registration:
             if not response.is_fenced and not self._was_unfenced:
                 self._was_unfenced = True
                 self.on_unfenced(now)
+            elif not response.is_fenced and self._sent_offset < self.metadata.metadata_offset:
+                self.on_metadata(now)  # it could not send while this request was in flight

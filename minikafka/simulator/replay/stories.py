@@ -233,7 +233,8 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
     """A repair restarts a program, unless it has finished by itself."""
     if (process := sim.processes.get(act.program)) is None:
         return
-    match act.what:
+    has_no_signals = act.what == "stop" and not process._uses_asyncio  # so SIGTERM kills it
+    match "kill" if has_no_signals else act.what:
         case "kill" if act.step:
             process.kill_at_step(act.step)
         case "kill":

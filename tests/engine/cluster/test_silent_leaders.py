@@ -120,3 +120,12 @@ def test_a_broker_that_is_slow_but_there_is_waited_for(acks: object) -> None:
     leader.resume()
     assert future.result(1_000).offset == 2
     assert quiet.leader() is leader
+
+
+def test_an_admin_call_names_the_broker_that_does_not_respond() -> None:
+    quiet = Quiet()
+    admin = quiet.sim.admin(request_timeout_ms=5_000)
+    admin.describe_cluster()
+    quiet.pause(quiet.hosts[2])
+    with pytest.raises(mk.KafkaError, match="broker 3 does not respond"):
+        admin.list_consumer_groups()

@@ -234,3 +234,14 @@ def test_fast_failover_replaces_a_killed_controller_at_once(seed: int) -> None:
     others = [host for host in hosts if host is not controller]
     controller.kill()
     assert sim.run_until(lambda: any(host.node.is_controller for host in others), 500)
+
+
+def test_a_stop_does_not_wait_for_the_next_heartbeat_of_the_only_voter():
+    sim = mk.Simulator(seed=1)
+    sim.cluster(1)
+    added = sim.add_broker()
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[added.node_id, 1]])])
+    sim.run(100)
+    began = sim.now
+    added.close()
+    assert sim.now - began < 200_000

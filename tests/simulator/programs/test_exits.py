@@ -264,3 +264,22 @@ def test_stop_cancels_a_program_whose_consumer_then_leaves_its_group(sim):
     process.stop()
     sim.run(1_000)
     assert ended == ["cancelled"] and not sim.admin().describe_consumer_groups("g")["g"].members
+
+
+def test_sigterm_is_no_cancellation():
+    ended = []
+
+    async def program(app):
+        try:
+            await app.sleep(60_000)
+        except asyncio.CancelledError:
+            ended.append("cancelled")
+            raise
+
+    def story(sim):
+        sim.broker()
+        process = sim.process(program, "billing")
+        sim.run(2_000)
+        assert not process.alive and not ended
+
+    verify(story, acts=["1 s: send SIGTERM to billing"])

@@ -57,7 +57,7 @@ def test_random_forks_from_checkpoints(story: Any, seed: int, monkeypatch: Any) 
     monkeypatch.setattr(forks, "CHECKPOINT_EVENTS", 400)
     starts = []
 
-    @then_runs(ENDINGS[story].ms)
+    @then_runs(*ENDINGS[story][1:])
     def counted(sim: mk.Simulator) -> None:
         starts.append(sim)
         ENDINGS[story].opening(sim)

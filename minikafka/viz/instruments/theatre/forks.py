@@ -63,7 +63,7 @@ class _World(Simulator):
     is_finished = False
     _must_repeat = True
     runs_until: int | None = None
-    planned_end: int | None = None  # of a story in `ENDINGS`
+    planned_end: tuple[int, int] | None = None  # of a story in `ENDINGS`, and its aftermath
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
         """Schedule a call before all other events at that time, as `replay.play` does at time 0."""
@@ -161,8 +161,8 @@ class Forks:
                     world.playback.repeat([call])
             elif world.now < self._end:
                 world.runs_until = self._end
-            elif world.planned_end and world.now < end_of(world, world.planned_end):
-                world.runs_until = end_of(world, world.planned_end)
+            elif world.planned_end and world.now < (end := end_of(world, *world.planned_end)):
+                world.runs_until = end
             else:
                 return False
         return True
@@ -185,9 +185,9 @@ def _without_tracebacks() -> Iterator[None]:
 def _open(story: Story, world: _World) -> None:
     """Play a story as far as it cannot be copied."""
     if isinstance(story, FunctionType) and story in ENDINGS:
-        opening, ms = ENDINGS[story]
+        opening, ms, aftermath_ms = ENDINGS[story]
         opening(world)
-        world.planned_end = world.now + ms * MS
+        world.planned_end = world.now + ms * MS, aftermath_ms
     else:
         story(world)
 
