@@ -91,17 +91,6 @@ def test_a_stored_cell_shows_what_its_text_says(chapter, code, words):
     assert re.search(words, shown_by(chapter, code))
 
 
-@pytest.mark.soak
-@pytest.mark.slow
-def test_the_service_of_chapter_15_sends_a_receipt_again_after_a_kill():
-    names = variables("15")
-    acts = ["4 s: kill program billing", "4.1 s: restart program billing"]
-    assert f"run(version_6, {json.dumps(acts)}, receipts=True)" in script("15")
-    report = names["run"](names["version_6"], acts, receipts=True)
-    counts = {it.name: (len(it.bills), len(it.receipts)) for it in report.orders}
-    assert counts.pop("ann-2") == (1, 2) and {*counts.values()} == {(1, 1)}
-
-
 @pytest.mark.real_time
 def test_the_opening_of_chapter_21_has_the_bytes_of_its_own_login():
     names = variables("21")

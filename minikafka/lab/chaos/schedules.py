@@ -404,11 +404,11 @@ def _slow_sync(random: Random, setup: Setup) -> Iterator[Fault]:
     setup |= _draw(random, "brokers=3 controllers=1|3 protocols=classic static=false tail.ms=3000")
     setup |= {"topics": f"{TOPIC},{SCRATCH}", "subscription": f"{TOPIC},{SCRATCH},later"}
     setup["cluster.replica.lag.time.max.ms"] = "30000"
-    yield Fault(1_000, "leave", "consumer-1")
+    yield Fault(3_000, "leave", "consumer-1")
     for broker in "broker-1", "broker-2":  # one of them may be the coordinator itself
-        yield Fault(2_000, "cut", "@coordinator", broker, 3_000)
-    yield Fault(2_100, "join", "consumer-1", "classic")
-    at_ms = random.randint(2_500, 3_500)
+        yield Fault(4_000, "cut", "@coordinator", broker, 3_000)
+    yield Fault(4_100, "join", "consumer-1", "classic")
+    at_ms = random.randint(4_500, 5_500)
     yield Fault(at_ms, "grow", SCRATCH)
     yield Fault(at_ms + 200, "create", "later")
 

@@ -282,4 +282,4 @@ def test_sigterm_is_no_cancellation():
         sim.run(2_000)
         assert not process.alive and not ended
 
-    verify(story, acts=["1 s: send SIGTERM to billing"])
+    verify(story, acts=["1 s: send SIGTERM to program billing"])
