@@ -108,11 +108,26 @@ def explained(sim: Simulator, harm: Harm) -> Harm:
         sentences += [*skips(sim).values(), *_deaths(sim)]
     if harm.kind in ("repeated work", "unfinished work") and not skips(sim):
         sentences += _without_group(sim)
-    sentences += [*_crashes(sim, harm), failed_login(sim)]
+    sentences += [*_crashes(sim, harm), failed_login(sim), _unclean_stops(sim, harm)]
     for event in sim.trace.of("topic_widened"):
         sentences.append(f"The topic had {event.what['partitions']} partitions in this run.")
         sentences.append(how_to_keep_one(sim))
     return harm._replace(details="\n".join(dict.fromkeys(filter(None, sentences))))
+
+
+def _unclean_stops(sim: Simulator, harm: Harm) -> str:
+    """A sentence if the loss may be one that no client can prevent (docs/design.md)."""
+    assert sim.trace is not None
+    brokers = {host.name for host in sim.broker_hosts()}
+    without_power, killed = (
+        brokers & {each.node for each in sim.trace.of(kind)} for kind in ("crashed", "killed")
+    )
+    if harm.kind != "lost" or not without_power or not killed - without_power:
+        return ""
+    return (
+        "One broker lost power, and another was killed. Apache Kafka can lose records in that case "
+        "too. To rule out this cause, start the cluster with log_flush_interval_messages=1."
+    )
 
 
 def how_to_keep_one(sim: Simulator) -> str:

@@ -356,3 +356,18 @@ def test_a_browser_runs_serially_and_a_terminal_shows_progress(monkeypatch, caps
     monkeypatch.setattr(sys, "platform", "emscripten")
     sweep(tiny, {"after": [seen.append]}, seeds=2, workers=2)
     assert len(seen) == 2 and "[##########..........] 1 of 2 runs" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_a_loss_that_kafka_also_has_is_named_with_its_remedy():
+    def story(sim, **configs):
+        sim.cluster(3, controllers=1, min_insync_replicas=2, **configs)
+        sim.admin().create_topics([mk.NewTopic("t", replicas=[[1, 2, 3]])])
+        sim.producer().send("t", b"tea").result()
+        sim.run(45_000)
+
+    acts = ["2 s: kill broker-2", "3 s: kill broker-3", "15 s: power off broker-1"]
+    acts += ["16 s: repair broker-1", "26 s: repair broker-2", "27 s: repair broker-3"]
+    with pytest.raises(AssertionError, match="Apache Kafka can lose records in that case"):
+        verify(story, acts=acts)
+    verify(story, {"log_flush_interval_messages": 1}, acts=acts)

@@ -140,7 +140,8 @@ SERVICES = {"aiokafka": with_aiokafka, "FastStream": with_faststream, "ours": wi
 
 def billing(sim, library, version):
     internal = {"offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
-    sim.cluster(3, min_insync_replicas=2, group_initial_rebalance_delay_ms=0, **internal)
+    safe = {"min_insync_replicas": 2, "log_flush_interval_messages": 1}
+    sim.cluster(3, group_initial_rebalance_delay_ms=0, **safe, **internal)
     sim.admin().create_topics([mk.NewTopic(name, 2, 3) for name in ("orders", "bills")])
     billed, shop, orders = [], sim.producer(), [b"%d" % number for number in range(20)]
     service = partial(SERVICES[library], version, billed)

@@ -140,12 +140,13 @@ STALE_TWICE = (
 )
 
 
-def shop(sim, service, brokers):
-    """One broker must flush, or a power failure loses records whatever the service does."""
+def shop(sim, service, brokers, flush_after=1):
+    """The brokers must flush, or a power failure can lose records whatever the service does."""
+    configs = {"offsets_topic_num_partitions": 1, "log_flush_interval_messages": flush_after}
     if brokers == 1:
-        sim.broker(offsets_topic_num_partitions=1, log_flush_interval_messages=1)
+        sim.broker(**configs)
     else:
-        sim.cluster(brokers, offsets_topic_num_partitions=1, min_insync_replicas=2)
+        sim.cluster(brokers, min_insync_replicas=2, **configs)
     sim.admin().create_topics([mk.NewTopic("orders", replication_factor=brokers)])
     db, till = [], sim.producer()
     program = partial(service, db)
@@ -172,7 +173,8 @@ def test_twenty_seeds_find_the_harm(service, brokers):
 
 def test_metadata_that_is_stale_twice_only_delays_the_work():
     """The preferred leader returns just after aiokafka has refreshed its metadata."""
-    found = judge(shop, {"service": commits_each_batch, "brokers": 3}, seed=8, acts=STALE_TWICE)
+    settings = {"service": commits_each_batch, "brokers": 3, "flush_after": 1_000}
+    found = judge(shop, settings, seed=8, acts=STALE_TWICE)
     assert not found and "metadata_max_age_ms" in repr(found)
 
 
