@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
         ("no_flush", "lost work", "never done"),
         ("no_flush_no_linger", "lost work", "was dropped. Check that it flushes"),
         ("no_flush_auto", "lost work", "was dropped. Check that it flushes"),
-        ("batch_auto", "lost work", "killed after its commit"),
+        ("batch_auto", "lost work", "never done"),
         ("timer_auto", "lost work", "delay message"),
     ],
 )
