@@ -72,7 +72,7 @@ def words_of(drawing):
         ("15", "run(version_4", "20 of 20.*\nNo harm"),
         ("15", "def hasty", "ann-1 bob-1 no receipt cho-1 dev-1"),
         ("15", "run(version_5", "20 of 20.*\nNo harm"),
-        ("15", "def send_again", "the database is down.* bob-2 after bob-3"),
+        ("15", "def send_again", "the database is down.* dev-2 after dev-3"),
         ("15", "def version_6", "Crashes: 0.*\nNo harm"),
         ("15", "4.1 s: restart", r"bill: 9\.[5-9] s"),
         ("15", "def deploy", r"bill: 0\.[0-3] s.\nNo harm"),
