@@ -206,7 +206,8 @@ def test_a_run_without_kafka_pays_for_six_small_files() -> None:
 
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_broker_comes_back_with_its_address_and_records(brokers: int) -> None:
-    with run_cluster(brokers) as kafka, mk.Producer(str(kafka)) as producer:
+    keeps_metadata = {"metadata_recovery_strategy": "none"}  # or `send` blocks without a broker
+    with run_cluster(brokers) as kafka, mk.Producer(str(kafka), **keeps_metadata) as producer:
         topic, group, addresses = kafka.topic(), kafka.group(), str(kafka).split(",")
         fault = kafka.lose_response("Produce")
         producer.send(topic, b"0").result()

@@ -60,7 +60,7 @@ def test_a_service_is_cut_as_a_whole_under_any_of_its_names(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", ["kill", "crash", "close"])
+@pytest.mark.parametrize("fault", ["kill", "close"])
 def test_a_broker_refuses_connections_until_it_serves_again(fault):
     sim = mk.Simulator()
     broker, _, controller = sim.cluster(brokers=2, controllers=1, fast_failover_enable=True)
@@ -164,3 +164,17 @@ def test_a_refused_member_gets_no_other_explanation():
             billing.poll(PATIENCE_MS)
     (wait,) = (it for it in account_of(sim.trace).waits.at_end(sim) if it.group == "g")
     assert "INVALID_SESSION_TIMEOUT" in wait.sentence
+
+
+@pytest.mark.slow
+def test_a_broker_without_power_is_silent_until_it_restarts():
+    sim = mk.Simulator()
+    broker = sim.broker()
+    with sim.listen() as kafka, connect(addresses(kafka)[1]) as wire:
+        broker.crash()
+        wire.socket.settimeout(0.5)
+        with pytest.raises(TimeoutError):
+            wire.works()
+        wire.socket.settimeout(PATIENCE_MS / 1_000)
+        broker.restart()
+        assert wire.receive() is None

@@ -274,7 +274,7 @@ def test_buttons_zoom_too(two: Opened) -> None:
         two.page.get_by_role("button", name="Zoom in").click()
     two.drawn()
     assert "‹ log start" in two.text()
-    two.page.get_by_role("button", name="Show all files").click()
+    two.page.get_by_role("button", name="Zoom to fit all files").click()
     two.drawn()
     assert two.text() == far
 

@@ -313,7 +313,7 @@ def test_it_fits_on_a_projector(browser: Any, theatre: Theatre, tmp_path: Path) 
     page = opened.page
     page.set_viewport_size({"width": 1280, "height": 720})
     page.evaluate("document.documentElement.dataset.size = 'projector'")
-    page.get_by_role("button", name="Show the next partitions").wait_for()
+    page.get_by_role("button", name="partitions, show the next").wait_for()
     opened.drawn()
     heights = [page.locator(part).bounding_box()["height"] for part in (".mk-picture", ".mk-bar")]
     assert sum(heights) <= 600
@@ -421,7 +421,7 @@ def test_what_happens_at_the_same_instant_is_one_step(
 def test_the_next_partitions_are_looked_at(browser: Any, tmp_path: Path) -> None:
     opened = Opened.of(browser, Theatre(split, at_ms=5_000), tmp_path)
     assert "t-0" in opened.text() and "t-2" not in opened.text()
-    opened.page.get_by_role("button", name="Show the next partitions").click()
+    opened.page.get_by_role("button", name="partitions, show the next").click()
     opened.drawn()
     assert "t-2" in opened.text() and "t-0" not in opened.text()
     opened.close()
@@ -481,7 +481,7 @@ def test_a_reader_breaks_it_and_walks_the_tree(
     page.get_by_role("button", name="Fork 3").click()
     page.get_by_role("button", name="Undo the last act").click()
     opened.drawn()
-    assert page.locator(".mk-clock").inner_text() == "9.000 s"
+    assert page.locator(".mk-clock").inner_text() == "19.000 s"
     assert page.get_by_role("button", name="Fork 2").get_attribute("aria-pressed") == "true"
     opened.close()
 

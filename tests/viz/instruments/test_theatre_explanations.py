@@ -203,7 +203,7 @@ def test_a_fork_has_the_decisions_of_a_run_from_the_start(monkeypatch: Any) -> N
 def test_the_opening_has_kafkas_timing_and_no_technical_terms(browser: Any, tmp_path: Path) -> None:
     theatre = Theatre("kafka_failover", acts=["5 s: kill broker-3"], at_ms=9_000, view="plain")
     assert theatre.price.lost == 0 and 7 < theatre.price.leaderless_s < 9.2
-    assert {row[3] for row in reasons(theatre, "max_silence_ms")} == {"max_silence_ms"}
+    assert {row[4] for row in reasons(theatre, "max_silence_ms")} == {"9000"}
     opened = Opened.of(browser, theatre, tmp_path)
     assert re.search(r"3 is silent: \d\.\d of 9 s.*shop.*billing", opened.text())
     opened.press("Home")

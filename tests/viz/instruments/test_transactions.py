@@ -45,7 +45,7 @@ def story(sim: mk.Simulator) -> None:
 
 @pytest.fixture(scope="module")
 def theatre() -> Theatre:
-    return Theatre(story, at_ms=4_500)
+    return Theatre(story, at_ms=4_300)
 
 
 @pytest.mark.slow
@@ -90,9 +90,9 @@ def test_the_reader_breaks_a_program(theatre: Theatre, browser: Any, tmp_path: P
         opened.page.get_by_role("button", name=f"Choose program {name}").click()
         opened.widget.press(key)
         theatre.request = {"id": letter, "act": opened.page.evaluate(RESPOND), "preview": True}
-        assert theatre.request["act"].startswith(f"4500{letter}@")
+        assert theatre.request["act"].startswith(f"4300{letter}@")
         (scene,) = json.loads(theatre.response["preview"])
-        assert 4_500_000 in [time for time, *_ in scene["programs"][name]]
+        assert 4_300_000 in [time for time, *_ in scene["programs"][name]]
     opened.page.locator(".mk-picture text", has_text=NAME).click(force=True)
     assert opened.page.locator(".mk-menu b").inner_text() == NAME
     assert not opened.wrong

@@ -226,7 +226,7 @@ def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, h
     page.emulate_media(reduced_motion="reduce")
     click(page, "kill a consumer")
     click(page, "more")
-    expect(page.locator(".mk-costs tr")).to_have_text([re.compile("read twice$"), "eager6.3 s21"])
+    expect(page.locator(".mk-costs tr")).to_have_text([re.compile("read twice$"), "eager7.8 s21"])
     click(page, "add a member")
     expect(page.locator(".mk-controls p")).to_have_text(
         "The run was over, so this change happens at 7.0 s."

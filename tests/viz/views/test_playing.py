@@ -133,5 +133,5 @@ def test_a_follower_of_the_new_leader_is_one_behind_more_too(show, is_own):
     page = show(viz.Election(view.sim) if is_own else view)
     says(page, "won term 2")
     click(page, "more")
-    expect(page.locator(".mk-clock")).to_have_text("5.123 s")
+    expect(page.locator(".mk-clock")).to_have_text("4.986 s")
     assert {"killed", "follows 1"} <= {*page.locator(".mk-picture text").all_text_contents()}

@@ -16,6 +16,7 @@ from minikafka import viz
 from minikafka.lab import predict
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.widgets.base import Widget
+from tests.networks import DISTANT
 from tests.viz.conftest import told
 from tests.viz.opened import Opened
 
@@ -159,7 +160,9 @@ def test_the_opening_counts_orders_in_plain_words(browser: Any, tmp_path: Path) 
 
 
 def test_an_election_has_one_name_for_each_node(browser: Any, tmp_path: Path) -> None:
-    theatre = viz.Theatre("failover", acts=["5 s: kill node-1"], view="raft", title="Votes")
+    theatre = viz.Theatre(
+        "failover", acts=["5 s: kill node-1"], view="raft", title="Votes", network=DISTANT
+    )
     (story,) = theatre.stories[-1:]
     won = max(time for time, _, text in story["beats"] if "leads the quorum" in text)
     theatre.at_ms = won // 1_000 - 2

@@ -276,7 +276,7 @@ class LogStrip extends Player {
       "span",
       { class: "mk-zoom", role: "group", "aria-label": "Zoom" },
       button("−", () => this.zoom(2), { label: "Zoom out" }),
-      button("fit", () => this.fit(), { label: "Show all files" }),
+      button("fit", () => this.fit(), { label: "Zoom to fit all files" }),
       button("+", () => this.zoom(0.5), { label: "Zoom in" }),
     );
   }

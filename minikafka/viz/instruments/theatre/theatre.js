@@ -89,11 +89,8 @@ class Theatre extends ForkingStage {
     const { scene, layout } = this.views[0],
       count = partitionNames(scene).length;
     if (!layout || !layout.shown.length || layout.shown.length === count) return [];
-    return [
-      keyButton(`${layout.shown.length} of ${count} partitions ›`, "g", () => this.nextPartitions(), {
-        label: "Show the next partitions",
-      }),
-    ];
+    const words = `${layout.shown.length} of ${count} partitions`;
+    return [keyButton(`${words} ›`, "g", () => this.nextPartitions(), { label: `${words}, show the next` })];
   }
 
   nextPartitions() {

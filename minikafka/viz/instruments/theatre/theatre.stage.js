@@ -766,7 +766,7 @@ export class Stage extends Player {
     this.replace(
       this.buttons,
       ...parts,
-      view ? keyButton(`view: ${view} ›`, "v", () => this.nextView(), { label: "Show the next view" }) : "",
+      view ? keyButton(`view: ${view} ›`, "v", () => this.nextView(), { label: `view: ${view}, show the next` }) : "",
       ...this.moreButtons(),
     );
     this.hint.textContent =

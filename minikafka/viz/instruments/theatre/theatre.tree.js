@@ -127,12 +127,13 @@ export class ForkingStage extends Stage {
       this.savePosition();
     });
     patch(svg, picture.shapes);
-    const names = forks.map(({ at_ms, words }, i) =>
-      button(i ? `${clockText(at_ms * 1000)} · ${this.named(words)}` : "the original run", () => this.goFork(i), {
-        label: i ? `Fork ${i}: ${this.named(words)}` : "The original run",
+    const names = forks.map(({ at_ms, words }, i) => {
+      const name = i ? `${this.named(words)} at ${clockText(at_ms * 1000)}` : "the original run";
+      return button(name, () => this.goFork(i), {
+        label: i ? `Fork ${i}: ${name}` : "The original run",
         "aria-pressed": `${i === fork}`,
-      }),
-    );
+      });
+    });
     this.forkHead = element("i");
     this.replace(this.forks, element("div", { class: "mk-tree" }, svg, this.forkHead), element("div", {}, ...names));
     this.showPlace();
