@@ -138,9 +138,9 @@ async def with_our_clients(version, billed, app):
 SERVICES = {"aiokafka": with_aiokafka, "FastStream": with_faststream, "ours": with_our_clients}
 
 
-def billing(sim, library, version):
+def billing(sim, library, version, flush_after=1):
     internal = {"offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
-    safe = {"min_insync_replicas": 2, "log_flush_interval_messages": 1}
+    safe = {"min_insync_replicas": 2, "log_flush_interval_messages": flush_after}
     sim.cluster(3, group_initial_rebalance_delay_ms=0, **safe, **internal)
     sim.admin().create_topics([mk.NewTopic(name, 2, 3) for name in ("orders", "bills")])
     billed, shop, orders = [], sim.producer(), [b"%d" % number for number in range(20)]

@@ -67,7 +67,7 @@ def test_a_right_service_comes_to_no_harm(library, version, seeds):
 
 
 def test_nothing_is_repeated_after_a_former_leader_has_reset_aiokafkas_offset():
-    story = partial(billing, library="aiokafka", version="transactional")
+    story = partial(billing, library="aiokafka", version="transactional", flush_after=1_000)
     acts = "2.954 s: power off broker-1", "3.07 s: repair broker-1"
     trace = play(story, 398, acts, network="one region").trace
     answers = [line for line in trace.lines() if "FetchResponse" in line and "billing" in line]
