@@ -59,3 +59,15 @@ class Interrupts:
 
     def _record(self, number: int, frame: FrameType | None) -> None:
         self._missed[number] = frame
+
+
+def holding[T](lock: Any, function: Callable[[], T]) -> T:
+    """Call a function with a lock. On Python 3.14, Ctrl-C can make `with` alone keep the lock."""
+    depth = lock._recursion_count()
+    try:
+        with lock:
+            return function()
+    except BaseException:
+        if lock._recursion_count() > depth:
+            lock.release()
+        raise

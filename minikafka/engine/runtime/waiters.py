@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from minikafka.engine.runtime.interrupts import holding
 from minikafka.engine.runtime.system import LONGEST_WAIT_S, monotonic
 
 INHERITED_WAIT_S = 0.002
@@ -26,13 +27,16 @@ class Waiters:
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         """Block until `done()`, which is called with the lock. Returns False after the timeout."""
         deadline = None if timeout_ms is None else monotonic() + timeout_ms / 1000
+
+        def is_done() -> bool:
+            self.waiting.append(waiter)  # first, because a signal handler may run a turn
+            return done()
+
         while True:
             waiter = threading.Lock()
             waiter.acquire()
-            with self._lock:
-                self.waiting.append(waiter)  # first, because a signal handler may run a turn
-                if done():
-                    return True
+            if holding(self._lock, is_done):
+                return True
             if deadline is None:
                 self._sleep(waiter, LONGEST_WAIT_S)
             elif (left_s := deadline - monotonic()) > 0:

@@ -13,9 +13,10 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, cast
 
+from minikafka.engine.runtime.interrupts import holding
 from minikafka.simulator.interrupts import Interrupt
 
 LOCK: Any = threading.RLock()
@@ -31,8 +32,7 @@ def is_beside(sim: Any) -> bool:
 
 def wait_for_turn() -> None:
     """Python's locks are not fair, so a thread that calls in a loop would starve the others."""
-    with _QUEUE, LOCK:
-        pass
+    holding(_QUEUE, partial(holding, LOCK, lambda: None))
 
 
 @contextmanager
@@ -51,8 +51,8 @@ def exclusively[T](function: Callable[..., T], /, *arguments: Any, **keywords: A
     """Call a function at the present time, while no event runs."""
     if not listeners or LOCK._is_owned():
         return function(*arguments, **keywords)
-    wait_for_turn()
-    with LOCK:
+
+    def call() -> T:
         try:
             for listener in listeners:
                 listener._set_clock()
@@ -60,6 +60,9 @@ def exclusively[T](function: Callable[..., T], /, *arguments: Any, **keywords: A
         finally:
             for listener in listeners:
                 listener._wake()
+
+    wait_for_turn()
+    return holding(LOCK, call)
 
 
 def exclusive[F: Callable[..., Any]](function: F) -> F:

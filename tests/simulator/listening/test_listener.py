@@ -520,3 +520,18 @@ def test_what_cannot_listen_says_why(sim, monkeypatch):
     with pytest.raises(RuntimeError, match="needs sockets"):
         sim.listen()
     assert not sim.recording.problem
+
+
+@pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs a timer that sends a signal")
+@without_collections()
+def test_an_interrupt_at_any_moment_leaves_no_lock_taken():
+    before = signal.signal(signal.SIGVTALRM, signal.default_int_handler)
+    try:
+        for _ in range(50):
+            with pytest.raises(KeyboardInterrupt):
+                signal.setitimer(signal.ITIMER_VIRTUAL, 0.001)
+                while True:
+                    lock.wait_for_turn()
+            assert not lock.LOCK._is_owned() and not lock._QUEUE._is_owned()
+    finally:
+        signal.signal(signal.SIGVTALRM, before)
