@@ -8,6 +8,7 @@ import pytest
 import minikafka as mk
 from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.bench.servers import Unavailable
+from minikafka.cli.connection_check import ask
 from minikafka.engine.launch import processes
 from minikafka.engine.launch.ports import free_ports
 from minikafka.engine.launch.processes import PortTaken
@@ -100,11 +101,24 @@ def test_a_restart_keeps_its_port_and_its_data(tmp_path):
             assert producer.send("orders", b"tea").result().offset == 1
 
 
+def assert_all_serve(cluster):
+    for address in cluster.address.split(","):
+        assert ask(address, timeout_s=3)  # a node that has not joined does not respond
+        with mk.Admin(address) as admin:
+            assert admin.describe_cluster().brokers.keys() == {1, 2, 3}
+
+
 def test_a_node_of_the_chapters_cluster_restarts_without_a_majority():
     with closing(RealCluster()) as cluster:
         cluster.stop(3)
         cluster.kill(1, 2)
         cluster.start(1)
         cluster.start()
-        with mk.Admin(cluster.address) as admin:
-            assert {2, 3} <= admin.describe_cluster().brokers.keys()
+        assert_all_serve(cluster)
+
+
+def test_the_start_of_a_killed_node_waits_until_its_old_session_has_expired():
+    with closing(RealCluster()) as cluster:
+        cluster.kill(2)
+        cluster.start(2)
+        assert_all_serve(cluster)

@@ -31,7 +31,7 @@ class RealCluster:
         weakref.finalize(self, self._cluster.kill)  # a cell may run again
         self._cluster.start()
         self.address = self._cluster.address
-        self._await_unfenced({1, 2, 3})
+        self._await_joined()
 
     def _stopped(self) -> tuple[int, ...]:
         return tuple(id for id, node in self._cluster.nodes.items() if node.process is None)
@@ -39,23 +39,32 @@ class RealCluster:
     def start(self, *nodes: int) -> None:
         """Start the given nodes, or all stopped nodes by default, and wait until they are ready.
 
-        A given node that is already running is killed and restarted.
+        A given node that is already running is killed and restarted. A killed node cannot rejoin
+        the cluster until its old session has expired, which takes about 9 s.
         """
         nodes = nodes or self._stopped()
         if nodes:
             self.kill(*nodes)
             self._cluster.start(nodes)
         if len(self._stopped()) < 2:  # without a majority, no controller can unfence a broker
-            self._await_unfenced(set(nodes))
+            self._await_joined()
 
-    def _await_unfenced(self, nodes: set[int]) -> None:
-        """A node listens before it has joined the cluster, but it cannot lead until then."""
-        with Admin(self.address) as admin:
-            for _ in range(1_200):
-                if nodes <= admin.describe_cluster().brokers.keys():
-                    return
-                time.sleep(0.05)
-        raise RuntimeError(f"the nodes {sorted(nodes)} have not joined the cluster after a minute")
+    def _await_joined(self) -> None:
+        """Wait until every running node serves clients, and lists all the running nodes.
+
+        One node's list proves nothing, because it includes a killed broker until that broker's
+        session expires. A node responds only after it has joined, so the first round waits for all
+        new processes. The second round waits until every node has learned about them.
+        """
+        addresses = dict(enumerate(self.address.split(","), 1))
+        running = sorted(addresses.keys() - self._stopped())
+        deadline = time.monotonic() + 60
+        for node in running * 2:
+            with Admin(addresses[node]) as admin:
+                while missing := sorted(running - admin.describe_cluster().brokers.keys()):
+                    if time.monotonic() > deadline:
+                        raise RuntimeError(f"the nodes {missing} have not joined after a minute")
+                    time.sleep(0.05)
 
     def stop(self, node: int) -> None:
         """Shut down a node cleanly, as SIGTERM would."""
