@@ -245,3 +245,16 @@ def test_a_stop_does_not_wait_for_the_next_heartbeat_of_the_only_voter():
     began = sim.now
     added.close()
     assert sim.now - began < 200_000
+
+
+def test_a_broker_reports_new_leaders_that_it_learned_during_a_heartbeat():
+    """Otherwise the stopping broker waits 2 s for the other broker's next heartbeat."""
+    sim = mk.Simulator(seed=1)
+    leaver, other, controller = sim.cluster(2, controllers=1)
+    sim.admin().create_topics([mk.NewTopic("t", partitions=2, replication_factor=2)])
+    sim.run(500)
+    sim.network.set_link(other, controller, mk.Link(latency_us=100_000))
+    assert sim.run_until(lambda: other.node.registration._is_busy)
+    began = sim.now
+    leaver.close()
+    assert sim.now - began < 500_000
