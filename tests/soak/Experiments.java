@@ -20,7 +20,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The last two stories of experiments.ipynb and a rolling deploy, with Kafka's own clients and their defaults. */
+/** The last two stories of experiments.ipynb, a rolling deploy and a stuck member, with Kafka's own clients and their defaults. */
 public class Experiments {
     static final Map<String, Map<String, Object>> PROTOCOLS = Map.of(
         "eager", Map.of(),
@@ -183,9 +183,28 @@ public class Experiments {
         return null;
     }
 
+    /** One of two members stops polling. Prints how long the other one waits for its partition. */
+    static Void stuck(String group, String protocol) throws Exception {
+        var random = new Random();
+        var isStuck = new AtomicBoolean();
+        Thread.sleep(random.nextInt(20_000));  // so that the groups do not all start at once
+        THREADS.submit(() -> {
+            var consumer = subscribed(group, protocol, "stuck");
+            while (!isStuck.get()) consumer.poll(Duration.ofMillis(200));
+        });
+        Thread.sleep(random.nextInt(5_000));
+        var other = subscribed(group, protocol, "other");
+        long stuckMs = System.currentTimeMillis() + random.nextInt(15_000, 20_000);
+        while (System.currentTimeMillis() < stuckMs) other.poll(Duration.ofMillis(200));
+        isStuck.set(true);
+        while (other.assignment().size() < 2) other.poll(Duration.ofMillis(200));
+        System.out.println("took over " + group + " " + (System.currentTimeMillis() - stuckMs));
+        return null;
+    }
+
     /**
      * Takes an address, and then either request.timeout.ms, or the slow member's ms and groups such
-     * as eager_0, or "deploy" and such groups.
+     * as eager_0, or "deploy" or "stuck" and such groups.
      */
     public static void main(String[] arguments) throws Exception {
         CONFIGS.put("bootstrap.servers", arguments[0]);
@@ -194,12 +213,15 @@ public class Experiments {
                 CONFIGS.put("request.timeout.ms", arguments[1]);
                 failover();
             } else {
+                if (arguments[1].equals("stuck")) CONFIGS.put("max.poll.interval.ms", "6000");
                 var runs = new ArrayList<Callable<Void>>();
                 for (var group : List.of(arguments).subList(2, arguments.length)) {
                     var protocol = group.split("_")[0];
-                    runs.add(() -> arguments[1].equals("deploy")
-                        ? deploy(group, protocol)
-                        : rebalance(group, protocol, Integer.parseInt(arguments[1])));
+                    runs.add(() -> switch (arguments[1]) {
+                        case "deploy" -> deploy(group, protocol);
+                        case "stuck" -> stuck(group, protocol);
+                        default -> rebalance(group, protocol, Integer.parseInt(arguments[1]));
+                    });
                 }
                 for (var run : THREADS.invokeAll(runs)) run.get();
             }

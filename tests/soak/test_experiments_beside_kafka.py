@@ -1,8 +1,8 @@
 """The failover and the rebalance of experiments.ipynb, on Apache Kafka with its Java clients.
 
 Each test asserts the point of a chart. With `-s`, it prints the figures for the notebook's tables.
-A leader that is killed, hangs or loses power, and a rolling deploy, are compared with the
-simulator.
+A leader that is killed, hangs or loses power, a rolling deploy, and a member that stops polling are
+compared with the simulator.
 """
 
 import random
@@ -191,3 +191,39 @@ def test_a_rolling_deploy_of_a_busy_group_costs_the_same_as_in_the_simulator(tmp
     for there, here in zip(medians[::2], medians[1::2], strict=True):
         assert here[0] == pytest.approx(there[0], rel=0.25, abs=2)
         assert here[1] == pytest.approx(there[1], rel=0.5, abs=10)
+
+
+def simulated_takeover_s(seed, protocol):
+    """`stuck` of the Java program."""
+    consumers, stuck = {}, set()
+
+    async def member(app):
+        configs = {"max_poll_interval_ms": 6_000, **PROTOCOLS[protocol]}
+        consumer = consumers[app.name] = app.consumer(group_id="billing", **configs)
+        consumer.subscribe("orders")
+        while app.name not in stuck:
+            await consumer.poll(200)
+        await app.sleep(60_000)
+
+    sim, dice = mk.Simulator(seed, trace=False), random.Random(seed)
+    sim.cluster(brokers=1)
+    sim.admin().create_topics([mk.NewTopic("orders", 2)])
+    sim.process(member, "stuck")
+    sim.run(dice.uniform(0, 5_000))
+    sim.process(member, "other")
+    sim.run(dice.uniform(15_000, 20_000))
+    stuck.add("stuck")
+    began_us = sim.now
+    assert sim.run_until(lambda: len(consumers["other"].assignment()) == 2, 30_000)
+    return (sim.now - began_us) / 1e6
+
+
+def test_a_stuck_member_loses_its_partition_as_late_as_in_the_simulator(tmp_path):
+    """Single runs differ by up to two heartbeats, so only the medians are compared."""
+    output = run_groups(tmp_path, "stuck", partitions=2)
+    for protocol in PROTOCOLS:
+        theirs = [int(ms) / 1_000 for ms in re.findall(rf"took over {protocol}_\d+ (\d+)", output)]
+        ours = [simulated_takeover_s(seed, protocol) for seed in range(RUNS)]
+        print(f"\n{protocol}: Apache Kafka {summary(theirs)}, here {summary(ours)}")
+        assert len(theirs) == RUNS
+        assert median(ours) == pytest.approx(median(theirs), abs=3)
