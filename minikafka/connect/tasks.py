@@ -4,8 +4,9 @@
     sink      poll ─► convert ─► transform ─► put ┄┄► flush ─► commit the offsets
 
 Offsets always come last. A crash therefore repeats records, and never skips one. After a
-RetriableError, or while Kafka is unavailable, a task starts again from its stored offsets. Any
-other exception fails it. See Kafka's `WorkerSourceTask` and `WorkerSinkTask`.
+RetriableError, or while Kafka is unavailable, a task starts again from its stored offsets. A
+sink whose commit is refused goes on, and commits later. Any other exception fails the task. See
+Kafka's `WorkerSourceTask` and `WorkerSinkTask`.
 
 Differs: in Kafka, the tasks of a sink are members of the group `connect-NAME`. Here they commit
 to that group, but divide the partitions by their numbers, so that no rebalance delays them.
@@ -25,6 +26,7 @@ from minikafka.connect.plugins import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.settings import login_of
 from minikafka.connect.store import create_topic, to_json
+from minikafka.engine.consumer.member import CommitFailed, RebalanceInProgress
 from minikafka.engine.producer.producer import DeliveryFuture
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -422,6 +424,9 @@ class SinkLoop(Loop):
             await self.connector.flush()
             if self.producer is not None:
                 await self.producer.flush()
-            await self._consumer.commit(self._offsets)
-            self._offsets = {}
+            try:
+                await self._consumer.commit(self._offsets)
+                self._offsets = {}
+            except (CommitFailed, RebalanceInProgress) as error:  # the next commit includes them
+                self.context.warn(f"a commit was refused, and will be repeated: {error}")
             self.on_commit()

@@ -511,3 +511,25 @@ def test_the_core_loads_nothing_of_connect():
         "print([name for name in sys.modules if name.startswith('minikafka.connect')])"
     )
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == "[]"
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_sink_survives_refused_commits(protocol):
+    """The coordinator refuses a sink's commits while somebody else is a member of its group."""
+    (sim, _), system = cluster(), outside()
+    worker, _ = start(sim, system, {"collect": COLLECT})
+    admin = sim.admin()
+    with sim.consumer(
+        group_id="connect-collect", group_protocol=protocol, enable_auto_commit=False
+    ) as visitor:
+        visitor.subscribe("numbers")
+        visitor.poll(5_000)
+        for value in b"1", b"2":
+            write(sim, value)
+            visitor.poll(1_000)
+            sim.run(2_000)
+        assert admin.list_consumer_group_offsets("connect-collect") == {}
+    sim.run(2_000)
+    assert system.rows == [1, 2]
+    assert states(worker, "collect") == ["RUNNING"] * 3
+    assert admin.list_consumer_group_offsets("connect-collect")["numbers", 0].offset == 2
