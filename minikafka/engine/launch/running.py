@@ -105,27 +105,15 @@ class _Runner(Sockets):
     async def wait(
         self, host: Driver | None, done: Callable[[], bool], timeout_ms: float | None
     ) -> bool:
-        # Before Python 3.11.3, `asyncio.timeout` cancels a cancelled task again. A program could
-        # then not wait for anything while it stops, such as its last commit.
-        waiter, is_expired = _Waiter(), False
+        def is_done(waiter: _Waiter) -> bool:
+            return host is not None and host.check(done, waiter)
 
-        def expire() -> None:
-            nonlocal is_expired
-            is_expired = True
-            waiter.complete()
-
-        loop = asyncio.get_running_loop()
-        timer = None if timeout_ms is None else loop.call_later(timeout_ms / 1_000, expire)
-        try:
-            while host is None or not host.check(done, waiter):
-                if is_expired:
-                    return False
-                await waiter.future
-                waiter = _Waiter()
-            return True
-        finally:
-            if timer is not None:
-                timer.cancel()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(None if timeout_ms is None else timeout_ms / 1_000):
+                while not is_done(waiter := _Waiter()):
+                    await waiter.future
+                return True
+        return is_done(_Waiter())
 
     async def blocking[T](self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
