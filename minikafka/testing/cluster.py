@@ -23,6 +23,11 @@ LISTENERS = {
     "listeners": f"{PLAINTEXT}://{FREE_PORT},{INTERNAL}://{FREE_PORT}",
     "listener_security_protocol_map": f"{PLAINTEXT}:{PLAINTEXT},{INTERNAL}:{PLAINTEXT}",
 }
+REPLICATION_FACTORS = (
+    "default_replication_factor",
+    "offsets_topic_replication_factor",
+    "transaction_state_log_replication_factor",
+)
 
 
 class FaultyMember(FaultyBroker, Member):
@@ -33,12 +38,14 @@ class FaultyMember(FaultyBroker, Member):
         return super().is_from_client(request) and request.channel.server == for_clients
 
     def is_ready(self, count: int) -> bool:
-        """Whether this broker serves clients, and knows that all brokers and leaders are there."""
-        topics = self.image.topics.values()
+        """Whether this broker serves clients, and knows that all brokers are back in sync."""
         return (
-            self._is_serving
+            self.is_serving
             and len(self.image.live_brokers()) == count
-            and all(each.leader >= 0 for topic in topics for each in topic.partitions.values())
+            and all(
+                each.leader >= 0 and {*each.replicas} <= {*each.isr, *each.adding_replicas}
+                for _, _, each in self.image.partitions()
+            )
         )
 
 
@@ -57,7 +64,8 @@ def cluster_drivers(
     for name in configs:
         if name.replace(".", "_") in (*LISTENERS, "advertised_listeners", "node_id", "broker_id"):
             raise ValueError(f"{name} cannot be set for a cluster: each broker gets its own")
-    shared = {"default_replication_factor": min(count, 3), **configs, **LISTENERS, **secured}
+    shared = {**dict.fromkeys(REPLICATION_FACTORS, min(count, 3)), **configs}
+    shared |= {**LISTENERS, **secured}
     quorum = {name: shared.pop(name) for name in configs if name in QuorumConfig.TABLE}
     endpoint = Endpoint.parse(FREE_PORT)
     membership = Membership(

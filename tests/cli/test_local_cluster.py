@@ -17,6 +17,8 @@ from typing import Any
 
 import pytest
 
+from minikafka.bench.cluster_servers import Cluster
+from minikafka.cli.connection_check import ask
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.broker.settings.cluster_file import (
     SERVERS,
@@ -125,6 +127,18 @@ def test_one_broker_can_be_the_only_controller_and_offline_partitions_are_shown(
             assert {json.loads(row)["end"] for row in rows} == {0, None}
         finally:
             running.terminate()
+
+
+def test_a_broker_is_ready_after_a_kill_only_when_it_serves_clients(tmp_path):
+    with Cluster(tmp_path) as cluster:
+        node = cluster.nodes[2]
+        node.kill()
+        again = Started("--config", str(node.file))
+        try:
+            assert again.line.startswith("minikafka broker 2 ready at ")
+            assert ask(node.address, timeout_s=3)
+        finally:
+            again.end()
 
 
 @pytest.mark.slow

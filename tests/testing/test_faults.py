@@ -255,3 +255,28 @@ def test_a_stopped_cluster_does_not_wait_for_its_old_sessions_to_end():
         cluster.restart()
         with mk.Producer(cluster.bootstrap_servers) as producer:
             assert producer.send(topic, b"tea").result().offset == 0
+
+
+def test_a_restarted_cluster_has_all_replicas_in_sync():
+    with run_cluster() as cluster:
+        topic = cluster.topic(partitions=3)
+        for _ in range(3):
+            cluster.stop()
+            cluster.restart()
+            with mk.Admin(cluster.bootstrap_servers) as admin:
+                partitions = admin.describe_topics([topic])[topic].partitions
+            assert [len(each.in_sync_replicas) for each in partitions] == [3, 3, 3]
+            cluster.move_leader(topic)
+
+
+def test_a_cluster_of_two_brokers_has_transactions_and_groups():
+    with run_cluster(2) as cluster:
+        topic, servers = cluster.topic(), cluster.bootstrap_servers
+        with mk.Producer(servers, transactional_id="shop") as producer:
+            producer.init_transactions()
+            producer.begin_transaction()
+            producer.send(topic, b"tea")
+            producer.commit_transaction()
+        with mk.Consumer(servers, group_id="billing", auto_offset_reset="earliest") as consumer:
+            consumer.subscribe(topic)
+            assert [each.value for each in consumer.poll(TIMEOUT_S * 1_000)] == [b"tea"]

@@ -104,8 +104,8 @@ class Member(Broker):
 
     # These keep `__dict__` small enough for fast method calls: see Node.
     __slots__ = (
-        "_deciding", "_deferred", "_envelopes", "_is_serving", "_refusing", "_was_replaced",
-        "active", "broker_peers", "directories", "is_leaving", "listeners", "membership",
+        "_deciding", "_deferred", "_envelopes", "_refusing", "_was_replaced", "active",
+        "broker_peers", "directories", "is_leaving", "is_serving", "listeners", "membership",
         "quorum_peers", "registration", "trusts_killed_logs",
     )  # fmt: skip
 
@@ -140,7 +140,7 @@ class Member(Broker):
         self._deferred: dict[Channel, Request] = {}
         """Requests that arrived before the node was ready. A channel delivers one at a time."""
         self._has_caught_up = False
-        self._is_serving = False
+        self.is_serving = False
         self.is_leaving = False
         self._refusing: set[str] = set()  # addresses that refused to connect since it resigned
         self._was_replaced = False  # as of the previous metadata
@@ -294,10 +294,10 @@ class Member(Broker):
         if self.registration is not None:
             was_replaced, self._was_replaced = self._was_replaced, self.is_replaced
             if self.is_replaced or was_replaced:
-                self._is_serving = False
+                self.is_serving = False
                 self.replicas.assign_all(now)
                 self.follower.follow_coordinators(now)
-            if was_replaced or (self._is_serving and self.directories.is_watching):
+            if was_replaced or (self.is_serving and self.directories.is_watching):
                 self.directories.assign(now)
             self.registration.on_metadata(now)
             if self.quorum.is_alone and not self.registration.is_fenced:
@@ -370,8 +370,8 @@ class Member(Broker):
     def _maybe_serve(self, now: int) -> None:
         """Serve clients once this broker can list itself in a Metadata response."""
         me = self.image.brokers.get(self.static.node_id)
-        if not self._is_serving and self.replicas.cluster is not None and me and not me.fenced:
-            self._is_serving = not self.is_replaced
+        if not self.is_serving and self.replicas.cluster is not None and me and not me.fenced:
+            self.is_serving = not self.is_replaced
             self._retry_deferred(now)
 
     def _retry_deferred(self, now: int) -> None:
@@ -430,7 +430,7 @@ class Member(Broker):
     # --- messages ---
     def receive(self, now: int, message: Message) -> None:
         if type(message) is Request:
-            if self._is_serving or not self._maybe_defer(message):
+            if self.is_serving or not self._maybe_defer(message):
                 super().receive(now, message)
         elif type(message) is Response:
             self.quorum_peers.receive(now, message)

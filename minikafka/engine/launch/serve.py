@@ -7,7 +7,8 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from random import Random
 from threading import Thread
 from typing import TYPE_CHECKING, Any, cast
@@ -24,16 +25,20 @@ from minikafka.engine.runtime.driver_log import log_event
 from minikafka.engine.runtime.logins import Gate
 from minikafka.engine.runtime.system import YOUNG_OBJECTS, on_stop_signals, raise_descriptor_limit
 from minikafka.engine.runtime.tcp import Driver
+from minikafka.node import WorldStopped
 from minikafka.ruleset import RuleError, Rules, RuleSet
 from minikafka.support.loggers import Level, Loggers
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
+    from minikafka.engine.broker.member import Member
     from minikafka.engine.broker.settings.cluster_file import Membership
 
 OTHER_DESCRIPTORS = 24
 """Descriptors other than log files and connections: standard streams, listeners, the poller, …"""
+FIND_CONTROLLER_MS = 5_000
+"""Long enough for an election, if a majority of the controllers is running."""
 
 
 def run_broker(
@@ -50,8 +55,9 @@ def run_broker(
     """Run a broker or cluster node in this thread until a stop signal, such as Ctrl-C.
 
     `listen` ("host:port") overrides the configured listeners. `on_ready` receives the addresses
-    once the broker is ready. `metrics` ("host:port") is the address for Prometheus (metrics.py).
-    `on_metrics` receives it first, with the actual port.
+    once the broker is ready, which for a cluster's broker means that it has joined the cluster.
+    `metrics` ("host:port") is the address for Prometheus (metrics.py). `on_metrics` receives it
+    first, with the actual port.
     With `is_attached`, the broker also stops when standard input is closed.
 
     Raises CannotListen, an OSError, if an address is unavailable. Raises another OSError if the
@@ -103,8 +109,25 @@ def run_broker(
         gc.collect()
         gc.freeze()  # these objects live as long as the broker, so the collector can skip them
         gc.set_threshold(YOUNG_OBJECTS)
-        on_ready(", ".join(map(_reachable, broker.advertised_at)))
+        report = partial(on_ready, ", ".join(map(_reachable, broker.advertised_at)))
+        if type(broker) is not Broker and membership is not None and membership.is_broker:
+            Thread(target=_report_when_joined, args=(driver, report), daemon=True).start()
+        else:
+            report()
         driver.run()
+
+
+def _report_when_joined(driver: Driver, report: Callable[[], None]) -> None:
+    """Wait until a cluster's broker serves clients, which takes about 9 s after a kill.
+
+    A node that finds no active controller is reported anyway, because whoever waits for the report
+    may be about to start the other controllers.
+    """
+    member = cast("Member", driver.node)
+    with suppress(WorldStopped):
+        if driver.wait(lambda: member.quorum.is_caught_up, FIND_CONTROLLER_MS):
+            driver.wait(lambda: member.is_serving, None)
+        report()
 
 
 @contextmanager
