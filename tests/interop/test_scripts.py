@@ -38,8 +38,10 @@ def add(value):
 )
 def test_the_same_kill_does_the_same_harm(address, tmp_path, name, when, words, times):  # noqa: F811
     script, bills = written(tmp_path, name), tmp_path / "bills"
-    harm = search(billing, {"path": script}, seeds=20, workers=1).harm
-    assert f"killed {when}" in harm.details and harm.words.endswith(words)
+    harms = (search(billing, {"path": script}, seeds=[seed], workers=1).harm for seed in range(20))
+    # Other seeds do harm by a network partition, which a real process cannot inflict on itself.
+    harm = next(each for each in harms if each and f"killed {when}" in each.details)
+    assert harm.words.endswith(words)
     harmed = ast.literal_eval(harm.words.removesuffix(words))
 
     (tmp_path / "ledger.py").write_text(LEDGER)

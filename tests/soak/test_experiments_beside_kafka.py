@@ -71,6 +71,12 @@ def cluster_with_orders(folder, **configs):
         yield cluster
 
 
+def kill_at_any_time(sim, broker):
+    """As in `failover_s`, because the wait depends on the time since the last heartbeat."""
+    sim.run(sim.random_for("kill").uniform(0, 4_000))
+    kill(sim, broker)
+
+
 @pytest.mark.parametrize("session_s", [9, 4, 18])
 def test_a_failover_takes_about_one_session(session_s, tmp_path):
     with cluster_with_orders(tmp_path, broker_session_timeout_ms=session_s * 1_000) as cluster:
@@ -78,7 +84,7 @@ def test_a_failover_takes_about_one_session(session_s, tmp_path):
     print(f"\na session of {session_s} s: {summary(waits_s)}")
     assert session_s - 2 < median(waits_s) < 1.125 * session_s + 2
     if session_s == 9:
-        ours = [longest_waits_s(seed, kill)[0] for seed in range(RUNS)]
+        ours = [longest_waits_s(seed, kill_at_any_time)[0] for seed in range(RUNS)]
         assert median(ours) == pytest.approx(median(waits_s), abs=1.5)
 
 
