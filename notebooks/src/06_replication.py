@@ -244,7 +244,7 @@ def playground(**settings):
     brokers[3].kill()
     if not sim.run_until(shop.send("orders", b"cake").done, 12_000):
         return goal(False, "cake is still not acknowledged.", Replication(sim))
-    seconds = sim.records()[-1]["latency_ms"] / 1_000
+    seconds = round(sim.records()[-1]["latency_ms"] / 1_000, 1)
     logs = [log for n in (1, 2) for log in brokers[n].statistics().partitions]
     copies = sum(log.topic == "orders" and log.log_end_offset > 1 for log in logs)
     result = f"cake was acknowledged after {seconds:.1f} s, on {copies} of 3 brokers."

@@ -234,8 +234,9 @@ PROTOCOLS = {
 def replaced(protocol):
     sim = open_shop(gap_ms=3_000)
     join(sim, "A", **PROTOCOLS[protocol])
+    sim.run(1_000)
     b = join(sim, "B", **PROTOCOLS[protocol])
-    sim.run(17_000)
+    sim.run(16_000)
     b.kill()
     join(sim, "C", **PROTOCOLS[protocol])
     sim.run(30_000)  # B's session has not timed out yet

@@ -602,7 +602,7 @@ check("workshop.kill", (sim, billed))
 # broker". One copy is Kafka's default, even in a cluster of three brokers. The picture leaves out
 # the other two, because they have no copy. The cake still waits in the producer.
 #
-# With the answer, billing gets both orders, and the check says "waited 9.2 s for a new leader".
+# With the answer, billing gets both orders, and the check says "waited 10.2 s for a new leader".
 # Press **replay**. Brokers send heartbeats too, and the controller waits for them before it chooses
 # a follower. The producer finds that broker by itself, so the shop's code has not changed.
 #

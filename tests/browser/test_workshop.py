@@ -278,7 +278,7 @@ PLAY = {
     "Three copies": [("look", ["high watermark"]), ("press", "step", [])],
     "Task 5: survive a crash": [
         ("press", "Run", ["billing got: []", "The only copy was on the dead broker"]),
-        ("solve", "kill", ["waited 9.2 s for a new leader"]),
+        ("solve", "kill", ["waited 10.2 s for a new leader"]),
         ("press", "replay", []),
         ("solve", "kill", RESTART, ["follower"]),
     ],

@@ -225,3 +225,17 @@ def test_an_early_kill_in_chapter_14_draws_only_what_is_in_the_topic(after_s, ab
     assert "ink" not in [it.attributes.get("stroke") for it in diagram.picture.shapes], "a frame"
     assert text.count("from the first") == text.count("aborted") == aborted
     assert text.endswith("second process: be 2; not 1; or 1; to 2")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("protocol", "readers"), [("eager", ""), ("cooperative", "AA"), ("consumer", "AC")]
+)
+def test_who_reads_in_chapter_09_while_the_killed_member_still_counts(protocol, readers):
+    names = variables("09")
+    copy = names | {"Groups": lambda sim, title: sim}
+    exec(cell_of("09", "def replaced").partition("LiveChart(")[0], copy)
+    sim = copy["replaced"](protocol)
+    late = [row for row in sim.reads() if row["read_ms"] > sim.now / 1_000 - 10_000]
+    by_partition = {row["partition"]: row["consumer"][0] for row in late}
+    assert "".join(sorted(by_partition.values())) == readers
