@@ -56,8 +56,16 @@ def test_the_search_finds_an_exhibit_within_500_seeds(exhibit):
 )
 @pytest.mark.search("seeds", [range(500)])
 def test_the_search_finds_nothing_with_our_rules(story, seeds):
-    for batch in batches(seeds, 10):
-        found = search(story, seeds=batch, workers=1)
+    """Like Apache Kafka, a cluster can lose unflushed records if all replicas stop uncleanly."""
+
+    def with_flushes(sim):
+        sim.cluster = partial(sim.cluster, log_flush_interval_messages=1)
+        story(sim)
+
+    for (seed,) in batches(seeds, 1):
+        found = search(story, seeds=[seed], workers=1)
+        if found and "One broker lost power, and another was killed" in found.harm.details:
+            found = search(with_flushes, seeds=[seed], workers=1)
         assert not found, found
 
 
