@@ -32,6 +32,7 @@ from minikafka.lab.experiments.search.search import Finding, Trial, judge, searc
 from minikafka.rules import raft, transactions
 from minikafka.ruleset import Rules
 from minikafka.simulator.replay.fault_phrases import parse_acts
+from minikafka.simulator.replay.stories import begin
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.trace import Event
@@ -93,7 +94,9 @@ def _open_shop(sim: Simulator, *tills: str) -> None:
         till.send("orders", b"order %d" % next(numbers))
 
     for name in tills:
-        sim.arrivals(0.01, partial(order, sim.producer(client_id=name, **PRODUCER)))
+        # Otherwise `send` blocks while no broker can be reached, which also stops the other till.
+        till = sim.producer(client_id=name, metadata_recovery_strategy="none", **PRODUCER)
+        sim.arrivals(0.01, partial(order, till))
 
 
 @shortens(PRODUCER)
@@ -109,13 +112,22 @@ def kafka_shop(sim: Simulator) -> None:
     sim.run(28_000)
 
 
+@shortens(PRODUCER)
+def restarting_follower(sim: Simulator) -> None:
+    """An operator restarts a distant follower cleanly, which a search never does by itself."""
+    steps = f"2 s: slow down {LINK}", "4.5 s: stop broker-2", "5.5 s: restart broker-2"
+    for act in parse_acts(steps):
+        sim.call_later(act.at_ms, partial(begin, sim, act))
+    kafka_shop(sim)
+
+
 @shortens(ADMIN)
 def changing_leaders(sim: Simulator) -> None:
-    """An operator moves the leadership to the other broker every second."""
+    """An operator moves the leadership to the other broker every 700 ms."""
     _open_shop(sim, "till", "kiosk")
     admin = sim.admin(**ADMIN)
-    for replicas in [[2, 1], [1, 2]] * 3:
-        sim.run(1_000)
+    for replicas in [[2, 1], [1, 2]] * 4:
+        sim.run(700)
         with suppress(KafkaError):
             admin.reassign_partitions({("orders", 0): replicas})
             admin.elect_leaders()
@@ -275,13 +287,10 @@ _EXHIBITS = [
         "lost. The election then looks like an unclean one, although the controller has chosen "
         "a replica that had every record.",
         {"offset_to_follow_from": trust_only_committed},
-        kafka_shop,
+        restarting_follower,
         [
-            f"2 s: slow down {LINK}",
             "3.5 s: cut the link from broker-1 to broker-2",
-            "4.5 s: stop broker-2",
             "5 s: kill broker-1",
-            "5.5 s: restart broker-2",
             "16 s: restart broker-1",
         ],
     ),
@@ -293,7 +302,7 @@ _EXHIBITS = [
         "the leader's.",
         {"has_diverged": compare_offsets, "truncation_offset": one_step},
         changing_leaders,
-        [f"1.2 s: cut {LINK}", f"3.2 s: repair {LINK}"],
+        [f"1 s: cut {LINK}", f"2.4 s: repair {LINK}"],
     ),
     Exhibit(
         "the last replica standing",
