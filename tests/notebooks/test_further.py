@@ -239,3 +239,9 @@ def test_who_reads_in_chapter_09_while_the_killed_member_still_counts(protocol, 
     late = [row for row in sim.reads() if row["read_ms"] > sim.now / 1_000 - 10_000]
     by_partition = {row["partition"]: row["consumer"][0] for row in late}
     assert "".join(sorted(by_partition.values())) == readers
+
+
+@pytest.mark.slow
+def test_a_lost_record_is_not_also_said_to_be_written_once():
+    text = museum.EXHIBITS["truncation to the high watermark"].draw().children[1].text()
+    assert "is lost: acknowledged" in text and "only once" not in text

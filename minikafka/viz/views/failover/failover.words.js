@@ -188,7 +188,7 @@ function outcomesOf(run) {
     regained.count && `one leader lacked ${named(regained)}, but the last one has ${itOf(regained)}`,
     twice.count && `${namedAre(twice)} written twice, after a retry`,
     isOpen ? riskOf(run, run.end) : !lost.count && noLossWords(run, promised),
-    recognised.count && recognisedWords(run),
+    !lost.count && recognised.count && recognisedWords(run), // such a record may be among the lost ones
     abandoned.count && abandonedWords(run, isOpen),
     waiting.count && `${namedAre(waiting)} not acknowledged`,
   ];
