@@ -13,9 +13,8 @@
 # %% [markdown]
 # # 02 · Segments and indexes: what is on the disk
 #
-# A log grows for ever, but a disk does not. Sooner or later, the broker has to throw old orders
-# away, without stopping the new ones. Run the cell, and press **append a record** twice to see how
-# it prepares for that day.
+# A log grows for ever, but a disk does not. Run the cell, and press **append a record** twice to
+# see what the broker does.
 
 # %%
 from minikafka.viz import Segments
@@ -26,10 +25,10 @@ Segments()
 # **You need:** chapter [01](01_the_log.ipynb). **Time:** 80 minutes, with a break.
 #
 # Each row is a file. When a record does not fit into the last one, the broker begins a new file.
-# (The arrows show the search for an offset, which we will come to.) Cutting the beginning off one
-# huge file would be hard, but deleting a small file is easy. So a partition is a folder of such
-# files, which are called [segments](glossary.ipynb#segment), and each is named after its first
-# offset.
+# (The arrows show the search for an offset, which we will come to.) Sooner or later, the broker has
+# to throw old orders away, without stopping the new ones. Cutting the beginning off one huge file
+# would be hard, but deleting a small file is easy. So a partition is a folder of such files, which
+# are called [segments](glossary.ipynb#segment), and each is named after its first offset.
 #
 # ## Why is a log fast?
 #
