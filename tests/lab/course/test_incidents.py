@@ -130,7 +130,6 @@ def test_a_right_remedy_passes(number: int, n: int, seed: int) -> None:
     assert red_words_in(incident) == set()
 
 
-@pytest.mark.sample(where=lambda n: n == 0)
 @each_seed
 @pytest.mark.parametrize(("number", "n"), [(k, n) for k in WRONG for n in range(len(WRONG[k]))])
 def test_a_wrong_remedy_fails_with_its_consequence(number: int, n: int, seed: int) -> None:

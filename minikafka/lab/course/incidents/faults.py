@@ -46,7 +46,8 @@ def _min_insync_replicas(system: System) -> None:
     first.kill()
     system.load = load
     later = system.sim.call_later
-    later(ALARM_MS + 10_500, lambda: second.alive and second.kill())
+    # A killed broker would stay in the ISR for those 3 s, so no write would have just one copy.
+    later(ALARM_MS + 10_500, lambda: second.alive and second.close())
     later(ALARM_MS + 13_500, lambda: first.alive or first.restart())
     later(ALARM_MS + 35_000, lambda: second.alive or second.restart())
 
