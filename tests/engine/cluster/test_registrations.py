@@ -90,4 +90,4 @@ def test_one_of_two_processes_that_register_together_serves(latency_us):
         for index in range(3):
             producer.send("t", b"x", partition=index).result()
     assert {each.leader for each in admin.describe_topics(["t"])["t"].partitions} == {1, 2, 3}
-    assert [old.node.is_serving, new.node._is_serving].count(True) == 1
+    assert [old.node.is_serving, new.node.is_serving].count(True) == 1
