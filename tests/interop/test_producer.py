@@ -203,7 +203,11 @@ def test_a_broker_that_stays_away_fails_the_records_by_name_and_time() -> None:
     with (
         local_broker() as broker,
         Producer(
-            broker.address or "", linger_ms=0, request_timeout_ms=500, delivery_timeout_ms=1_500
+            broker.address or "",
+            linger_ms=0,
+            request_timeout_ms=500,
+            delivery_timeout_ms=1_500,
+            metadata_recovery_strategy="none",  # or `send` may block without a broker
         ) as producer,
     ):
         producer.partitions_for("t")

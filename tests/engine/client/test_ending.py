@@ -108,6 +108,7 @@ def test_what_a_forgotten_producer_could_not_deliver_is_told(
     broker: Driver, caplog: pytest.LogCaptureFixture
 ) -> None:
     configs = {"request_timeout_ms": 200, "delivery_timeout_ms": 500, "linger_ms": 100}
+    configs["metadata_recovery_strategy"] = "none"  # or `send` may block without a broker
     producer = Producer(broker.address or "", client_id="unlucky", **configs)
     producer.partitions_for("t")
     broker.close()
@@ -172,7 +173,7 @@ def test_what_a_broker_that_is_gone_did_not_get_is_told(broker: Driver) -> None:
     program = f"""
 import minikafka.engine.runtime.ending
 minikafka.engine.runtime.ending.EXIT_TIMEOUT_S = 1.5
-{SEND_FIVE}
+{SEND_FIVE.replace("address, ", 'address, metadata_recovery_strategy="none", ')}
 producer.flush()
 print("ready", flush=True)
 input()

@@ -53,7 +53,8 @@ def test_a_broker_dies_and_comes_back(tmp_path: Path, caplog: pytest.LogCaptureF
 
     with (
         Admin(address) as admin,
-        Producer(address, client_id="writer") as producer,
+        # Otherwise `send` blocks if the producer has already noticed that its broker is gone.
+        Producer(address, client_id="writer", metadata_recovery_strategy="none") as producer,
         Consumer(address, client_id="reader", auto_offset_reset="earliest") as consumer,
     ):
         admin.create_topics(NewTopic("t"))
