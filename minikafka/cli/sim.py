@@ -22,8 +22,7 @@ from minikafka.cli.common import (
 @click.option(
     "--story",
     metavar="MODULE:FUNCTION",
-    help="Import this story and run it for --at. Without it, a token opens only built-in stories "
-    "and your own modules under the working directory.",
+    help="Import this story and run it for --at. Without it, a token opens only built-in stories.",
 )
 @click.option(
     "--trace", type=click.File("w", "utf-8"), help="Write all events to this file, as JSON."

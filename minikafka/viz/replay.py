@@ -17,9 +17,9 @@ current notebook, or with its module: `shop.tests:rush_hour`. Its acts have thei
 A story may have settings: `shop~acks=1` is `shop(sim, acks=1)`. A TwoTheatres token has two groups
 of them: `shop~acks=1~acks=all.7.5000.4000i3`.
 
-People pass tokens around, so a token is only data. It opens built-in stories and the user's own
-(viz/token_imports.py), and its size is limited. A run ends with its story, which the token's acts
-can delay by at most three minutes.
+People pass tokens around, so a token is only data. It opens built-in stories and those that the
+user has passed as a story (viz/token_imports.py), and its size is limited. A run ends with its
+story, which the token's acts can delay by at most three minutes.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import plain
 from minikafka.viz.instruments.theatre.scene import Scene, scene
 from minikafka.viz.shared.shortened_timeouts import shortens
-from minikafka.viz.token_imports import own_function
+from minikafka.viz.token_imports import allow, allowed
 
 
 class Ending(NamedTuple):
@@ -233,7 +233,8 @@ def _value(text: str) -> Any:
 
 
 def name_of(story: Story) -> str:
-    """The name of a story in a token."""
+    """The name in a token of a story that the user has passed. From now on, tokens may run it."""
+    allow(story)
     known = [name for name, each in STORIES.items() if each is story]
     name = getattr(story, "__qualname__", "story")
     module = getattr(story, "__module__", "__main__")
@@ -251,7 +252,7 @@ def find(name: str, story: Story | None = None) -> Story:
     """The story with this name, or `story` instead, with the name's settings. Raises ValueError."""
     if story is not None and not (isfunction(story) and len(signature(story).parameters) > 1):
         return story  # it takes no settings, or already has them
-    found, groups = story or _built_in_or_own(name.partition("~")[0]), settings_in(name)
+    found, groups = story or _built_in_or_allowed(name.partition("~")[0]), settings_in(name)
     if not groups:
         return found
     if len(groups) > 1:
@@ -260,13 +261,13 @@ def find(name: str, story: Story | None = None) -> Story:
     return with_settings(found, groups[0])
 
 
-def _built_in_or_own(name: str) -> Story:
-    story: Story | None = STORIES.get(name.removeprefix(f"{__name__}:")) or own_function(name)
+def _built_in_or_allowed(name: str) -> Story:
+    story: Story | None = STORIES.get(name.removeprefix(f"{__name__}:")) or allowed(name)
     if story is None:
         raise ValueError(
-            f"no story {name!r}; use {', '.join(STORIES)}, a function in this notebook, or one in "
-            "your own module under the working directory, such as shop.tests:rush_hour. To run "
-            "any other story that you trust, pass story=FUNCTION or --story MODULE:FUNCTION, as in "
+            f"no story {name!r}; use {', '.join(STORIES)}, or the name of a function "
+            "that this process has already shown in a theatre. To run any other story that you "
+            "trust, pass story=FUNCTION or --story MODULE:FUNCTION, as in "
             "replay(TOKEN, story=FUNCTION) or Theatre(story=FUNCTION, token=TOKEN)"
         )
     return story
@@ -280,8 +281,10 @@ def replay(
 ) -> Simulator:
     """Run a token up to its moment, or up to `at_ms`.
 
-    `story` replaces the story that the token names, and gets the token's settings. For a token from
-    `Theatre(sim)`, pass `sim`. A token names no rule, so pass the `rules` that its theatre had.
+    On its own, a token opens only a built-in story, or a function that this process has already
+    shown in a theatre. Pass any other function as `story`, which gets the token's settings. For a
+    token from `Theatre(sim)`, pass `sim`. A token names no rule, so pass the `rules` that its
+    theatre had.
     """
     from minikafka.viz.instruments.theatre.forks import Forks  # imported here to avoid a cycle
 

@@ -34,7 +34,7 @@ BY_NAME = {
     "cli/bench.py": "the benchmarks",
     "cli/main.py": "the commands",
     "bench/child_process.py": "the function that a child process runs",
-    "viz/token_imports.py": "the story that a token names",
+    "viz/token_imports.py": "the story that --story names",
     "lab/course/build_kafka/lessons.py": "the stories",
     "lab/course/build_kafka/diagnosis.py": "the file of tiny/ that has a function",
     "lab/course/helpers/optional_packages.py": "another package",

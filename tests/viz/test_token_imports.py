@@ -1,11 +1,10 @@
-"""A token runs only built-in stories and the user's own, and its work is bounded.
+"""A token runs only built-in stories and those that the user has named, and its work is bounded.
 
 Every module here is harmless: it creates a marker file when it is imported.
 """
 
 from __future__ import annotations
 
-import runpy
 import sys
 from collections.abc import Iterator
 from functools import partial
@@ -17,7 +16,9 @@ import pytest
 from click.testing import CliRunner
 
 from minikafka.cli.sim import sim
-from minikafka.viz.replay import MAX_ACTS, Take, failover, find, replay
+from minikafka.lab import search
+from minikafka.viz.replay import MAX_ACTS, Take, failover, find, name_of, replay
+from minikafka.viz.token_imports import load
 
 SOURCE = """
 open({marker!r}, "w").close()
@@ -35,6 +36,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
     monkeypatch.setattr(sys, "path", [each for each in sys.path if each])
+    monkeypatch.setattr("minikafka.viz.token_imports._named", set())
     yield
     for name in [name for name in sys.modules if name.startswith(("shop", "other"))]:
         del sys.modules[name]
@@ -55,88 +57,80 @@ def refuse(name: str) -> None:
         replay(f"{name}.7.")
 
 
+def refuse_everywhere(name: str) -> None:
+    refuse(name)
+    done = CliRunner().invoke(sim, ["--at", f"{name}.7."])
+    assert done.exit_code == 2 and REFUSAL in done.output
+    with pytest.raises(ValueError, match=REFUSAL):
+        search(name)
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka.viz import Theatre, TwoTheatres
+
+    for opens in (
+        partial(Theatre, name),
+        partial(Theatre, f"{name}~ms=1.7.1000"),
+        partial(TwoTheatres, name, {}, {}),
+        partial(TwoTheatres, f"{name}~ms=1~ms=2.7."),
+    ):
+        with pytest.raises(ValueError, match=REFUSAL):
+            opens()
+
+
 @pytest.mark.parametrize(
     "files", [["shop.py"], ["shop/__init__.py", "shop/a.py"], ["shop/a/b.py"]], ids=str
 )
-def test_a_module_under_the_working_directory_opens(files: list[str]) -> None:
+def test_a_module_under_the_working_directory_is_not_imported(files: list[str]) -> None:
     markers = [write(file) for file in files]
-    assert replay(f"{files[-1][:-3].replace('/', '.')}:story~ms=20.7.").now >= 20_000
-    assert all(marker.exists() for marker in markers)
-
-
-@pytest.mark.parametrize(
-    ("folder", "sign"),
-    [
-        ("../elsewhere", ""),
-        ("../project-2", ""),
-        ("lib/site-packages", ""),
-        ("lib/dist-packages", ""),
-        ("node_modules/tool", ""),
-        ("eggs/tool.egg", "eggs/tool.egg/EGG-INFO/PKG-INFO"),
-        ("env/src", "env/pyvenv.cfg"),
-        ("env/src", "env/conda-meta/history"),
-        ("python/Lib", "python/Lib/os.py"),
-        ("vendor", "vendor/other-1.dist-info/RECORD"),
-        (".", "other-1.dist-info/RECORD"),
-    ],
-)
-def test_other_modules_are_not_even_imported(folder: str, sign: str) -> None:
-    marker = write(f"{folder}/other.py")
-    if sign:
-        write(sign, "other.py,,\n")
-    sys.path.append(str(Path(folder).absolute()))
-    refuse("other:story")
-    refuse("other.inner:story")
-    refuse(f"{folder.replace('/', '.')}.other:story")
-    assert not marker.exists()
-    import_module("other")
-    refuse("other:story")
-
-
-def test_a_link_counts_as_its_target() -> None:
-    markers = [write("../elsewhere/other.py"), write("shop/a.py")]
-    Path("other.py").symlink_to("../elsewhere/other.py")
-    Path("others").symlink_to("../elsewhere")
-    Path("shop/__init__.py").symlink_to("../../elsewhere/other.py")
-    for name in ("other:story", "others.other:story", "shop.a:story"):
-        refuse(name)
+    sys.path.append(str(Path.cwd()))
+    refuse_everywhere(f"{files[-1][:-3].replace('/', '.')}:story")
     assert not any(marker.exists() for marker in markers)
 
 
-@pytest.mark.parametrize("home", [".", "users/me"])
-def test_folders_below_the_home_do_not_count(home: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    for variable in ("HOME", "USERPROFILE"):
-        monkeypatch.setenv(variable, str(Path(home).absolute()))
-    marker = write("others/downloaded.py")
+@pytest.fixture
+def notebook(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
+    module = ModuleType("__main__")
+    monkeypatch.setitem(sys.modules, "__main__", module)
+    return module
+
+
+def test_a_function_that_is_already_there_is_not_called(notebook: ModuleType) -> None:
     write("shop.py")
-    refuse("others.downloaded:story")
-    assert not marker.exists() and find("shop:story")
+    load("shop:story")
+    exec("def reset(sim, ms=0): raise SystemExit('called')", vars(notebook))
+    for name in ("shop:story", "reset", "__main__:reset"):
+        refuse_everywhere(name)
 
 
-def test_folders_below_the_root_do_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    marker = write("other.py")
-    sys.path.append(str(Path.cwd()))
-    monkeypatch.chdir(Path.cwd().anchor)
-    refuse("other:story")
-    assert not marker.exists()
+def test_a_story_that_a_theatre_has_shown_opens_but_not_its_neighbour() -> None:
+    pytest.importorskip("anywidget", reason="needs the lab extra")
+    from minikafka.viz import Theatre
+
+    write("shop.py", SOURCE + "\ndef reset(sim): raise SystemExit('called')")
+    theatre = Theatre(load("shop:story"))
+    assert (theatre.token, theatre.scope) == ("shop:story.7.", "module")
+    assert Theatre(theatre.token).stories == theatre.stories
+    assert replay("shop:story~ms=20.7.").now == replay(theatre.token).now + 10_000
+    refuse_everywhere("shop:reset")
 
 
-def test_an_imported_name_is_not_the_users_own(monkeypatch: pytest.MonkeyPatch) -> None:
-    write("../site-packages/other.py")
-    write("shop.py", "from other import story\n")
-    sys.path.append(str(Path("../site-packages").resolve()))
-    notebook = ModuleType("__main__")
-    monkeypatch.setitem(sys.modules, "__main__", notebook)
-    exec("from other import story\ndef mine(sim): pass", vars(notebook))
-    for name in ("shop:story", "story", "__main__:story"):
-        refuse(name)
+def test_a_token_runs_the_latest_definition_but_no_other_function(notebook: ModuleType) -> None:
+    exec("def mine(sim): pass\ndef reset(sim): pass", vars(notebook))
+    assert name_of(notebook.mine) == "mine"
+    exec("def mine(sim): return 2", vars(notebook))
     assert find("mine") is find("__main__:mine") is notebook.mine
-    notebook.story = runpy.run_module("other", run_name="__main__")["story"]  # type: ignore[attr-defined]
-    refuse("story")  # the program itself is installed
+    exec("mine = reset", vars(notebook))
+    refuse("mine")
 
 
-def test_minikafka_offers_only_its_stories(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(Path(__file__).parents[2])
+def test_a_story_that_only_has_the_name_of_a_function_does_not_allow_it(
+    notebook: ModuleType,
+) -> None:
+    exec("def reset(sim): pass\nearlier = reset\ndef reset(sim): pass", vars(notebook))
+    assert name_of(notebook.earlier) == "reset"
+    refuse("reset")
+
+
+def test_minikafka_offers_only_its_stories() -> None:
     refuse("minikafka.viz.replay:scene_of")
     assert find("minikafka.viz.replay:failover") is failover
 
@@ -162,7 +156,7 @@ def test_the_caller_may_name_any_story() -> None:
             widget(text)
         opened = widget(story=story, token=text)
         assert (opened.token, opened.stories[0]["end"]) == (text, end)
-    assert Theatre(story=story).scope == "nowhere"
+    assert Theatre(story=story).scope == "module"
     assert TwoTheatres(story=story, a={"ms": 20}, b={"ms": 30}).token == token
     with pytest.raises(ValueError, match="do not match the story"):
         TwoTheatres("failover~brokers=1000~.7.")

@@ -144,6 +144,7 @@ def test_they_play_together_and_are_broken_together(
     opened.widget.press("ArrowDown")
     opened.press("t")
     assert page.get_by_text(f'TwoTheatres("{__name__}:till~acks=1~acks=all.7.').is_visible()
+    assert page.get_by_text(f"--story {__name__}:till").is_visible()
 
     page.evaluate("minikafka.model.set('answered', minikafka.model.get('asked'))")
     page.locator("section:nth-of-type(2) .mk-picture text", has_text="broker 2").first.click()

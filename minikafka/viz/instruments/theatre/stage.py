@@ -26,7 +26,7 @@ from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks
 from minikafka.viz.instruments.theatre.scene import Scene
-from minikafka.viz.replay import Take, find, name_of, scene_of
+from minikafka.viz.replay import STORIES, Take, find, name_of, scene_of
 from minikafka.viz.widgets.base import Widget
 
 MAX_FORKS = 12
@@ -71,7 +71,7 @@ class Stage(Widget):
     response: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The id of that request, and an "error" that is empty on success."""
     scope = traitlets.Unicode().tag(sync=True)
-    """Where a token can resolve the story: "anywhere", "notebook" or "nowhere"."""
+    """Where a token can resolve the story: "anywhere", "module", "notebook" or "nowhere"."""
     replaced_rules: traitlets.List[str] = traitlets.List().tag(sync=True)
     """The names of the rules that a token needs, but does not contain."""
     problem = traitlets.Unicode().tag(sync=True)
@@ -92,7 +92,8 @@ class Stage(Widget):
     def token(self) -> str:
         """A string that identifies the story, seed, faults and current time.
 
-        To return to this moment, pass it to the widget's class or to `minikafka sim --at`.
+        To return to this moment, pass it to the widget's class or to `minikafka sim --at`. In
+        another process, also pass the story with `story=` or `--story`, unless it is built in.
         """
         return str(self._take._replace(acts=self._acts, at_ms=self.at_ms or None))
 
@@ -210,10 +211,12 @@ def detailed_scene(sim: Simulator, decisions: Sequence[Decision] = ()) -> Scene:
 
 
 def scope_of(story: Callable[..., object]) -> str:
-    """Where a token can resolve this story."""
+    """Where a token can resolve this story. Other processes must import one in a "module"."""
+    if story in STORIES.values():
+        return "anywhere"
     try:
         if find(name_of(story)) is story:
-            return "notebook" if story.__module__ == "__main__" else "anywhere"
+            return "notebook" if story.__module__ == "__main__" else "module"
     except ValueError:  # a lambda, or a function inside a function
         pass
     return "nowhere"

@@ -81,9 +81,12 @@ export class ForkingStage extends Stage {
       rules = replaced && ", rules=…";
     const call = `${name}("${token}"${rules})`,
       command = replaced ? "" : ` or minikafka sim --at ${token}`;
-    const use = { anywhere: call + command, notebook: `${call} in this notebook`, nowhere: `${name}(…, ${written})` }[
-      scope
-    ];
+    const use = {
+      anywhere: call + command,
+      module: `${call} in this notebook${command && `${command} --story ${story.split("~")[0]}`}`,
+      notebook: `${call} in this notebook`,
+      nowhere: `${name}(…, ${written})`,
+    }[scope];
     this.showStatus(`Open this moment with ${use}${replaced && `. It needs your rules: ${replaced}`}`);
     navigator.clipboard?.writeText(scope === "nowhere" ? written : token).catch(() => {}); // without permission, the reader copies it from the note
   }

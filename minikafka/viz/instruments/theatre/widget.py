@@ -65,9 +65,9 @@ class Theatre(Stage, files="theatre"):
       for `Simulator`.
 
     A token is a string that identifies a story, a seed, a time and the faults. On its own, it can
-    open only a built-in story or one of your own. For any other story, use
-    `Theatre(story=function, token=…)`. A token does not include `rules`, so pass the same rules
-    when you open it.
+    open only a built-in story, or a function that this process has already shown in a theatre. For
+    any other story, use `Theatre(story=function, token=…)`. A token does not include `rules`, so
+    pass the same rules when you open it.
 
     Forking has these limits:
 

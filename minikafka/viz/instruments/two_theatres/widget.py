@@ -57,7 +57,8 @@ class TwoTheatres(Stage, files="two_theatres"):
     - `view`: as for `Theatre`.
 
     `story` can also be the `token` of another `TwoTheatres`, which includes the settings. If the
-    token's story is neither built in nor your own, use `TwoTheatres(story=function, token=…)`.
+    token's story is neither built in nor already shown by this process, use
+    `TwoTheatres(story=function, token=…)`.
     """
 
     names: traitlets.List[str] = traitlets.List().tag(sync=True)
