@@ -56,3 +56,11 @@ def test_calls(admin: mk.Admin) -> None:
         admin.force_terminate_transaction(["till"])
     with pytest.raises(ValueError, match="producer_epoch"):
         admin.abort_transaction(("orders", 0), 1, 1 << 15, 0)
+
+
+def test_forcing_an_end_sends_the_request_timeout_as_javas_client_does() -> None:
+    sim = mk.Simulator()
+    sim.broker()
+    admin = sim.admin(request_timeout_ms=7_000)
+    admin.force_terminate_transaction("payroll")
+    assert admin.describe_transactions(["payroll"])["payroll"].timeout_ms == 7_000

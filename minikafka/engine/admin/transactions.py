@@ -127,11 +127,12 @@ class TransactionCalls(Calls):
     async def force_terminate_transaction(self, transactional_id: str) -> None:
         """Fence the producer with this transactional id, and abort its open transaction.
 
-        A transaction that is already committing is not aborted.
+        A transaction that is already committing is not aborted. As with Java's client, the broker
+        refuses the call if `request_timeout_ms` exceeds its `transaction.max.timeout.ms`.
         """
         (id,) = strings("transactional_id", "transactional_id", [transactional_id])
-        # Like any new producer. The timeout is never used, and no broker's limit is below 1 ms.
-        body = messages.init_producer_id.InitProducerIdRequest(id, transaction_timeout_ms=1)
+        # Kafka's coordinator also gives the write of the new epoch only this long to replicate.
+        body = messages.init_producer_id.InitProducerIdRequest(id, self.config.request_timeout_ms)
         await self._call(
             TransactionalId(id), body, lambda response: _check(id, response.error_code)
         )
