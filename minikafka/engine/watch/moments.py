@@ -36,7 +36,9 @@ def moment_of(seen: Observer, now: int) -> Moment:
         if found.leader < 0:
             ends.pop(key, None)
         min_isr = seen.min_isr.get(key[0], 0)
-        raised = alarms.raised_by(found.leader >= 0, len(found.replicas), len(found.isr), min_isr)
+        adding = sum(each in found.replicas for each in seen.adding.get(key, ()))
+        sizes = len(found.replicas), len(found.isr), min_isr, adding
+        raised = alarms.raised_by(found.leader >= 0, *sizes)
         counts.update(raised)
         rank = alarms.OF_PARTITIONS.index(raised[0]) if raised else len(alarms.OF_PARTITIONS)
         start = starts[key][1] if key in starts else None

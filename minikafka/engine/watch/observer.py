@@ -4,6 +4,7 @@
       each leader           ListOffsets               high watermarks
       each broker           ListGroups, then DescribeGroups or ConsumerGroupDescribe, OffsetFetch
       each broker           DescribeQuorum            the broker forwards it to the controller
+      one broker, in turn   ListPartitionReassignments, which it also forwards
 
 Every five seconds it also asks for `min.insync.replicas` and the log start offsets.
 
@@ -47,11 +48,16 @@ from minikafka.wire.messages.describe_configs import (
 )
 from minikafka.wire.messages.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse
 from minikafka.wire.messages.describe_topic_partitions import (
+    Cursor,
     DescribeTopicPartitionsRequest,
     DescribeTopicPartitionsResponse,
     TopicRequest,
 )
 from minikafka.wire.messages.list_groups import ListGroupsRequest, ListGroupsResponse
+from minikafka.wire.messages.list_partition_reassignments import (
+    ListPartitionReassignmentsRequest,
+    ListPartitionReassignmentsResponse,
+)
 from minikafka.wire.messages.metadata import MetadataRequest, MetadataResponse
 from minikafka.wire.messages.offset_fetch import (
     OffsetFetchRequest,
@@ -126,6 +132,8 @@ class Observer(ClientNode):
         self.groups: Answers[str, groups.ConsumerGroupDescription] = Answers()
         self.commits: Answers[str, dict[Key, int]] = Answers()  # by group
         self.changes: Counter[alarms.Alarm] = Counter()  # seen between two rounds
+        self.adding: dict[Key, list[int]] = {}  # the replicas that reassignments are adding
+        self._last_adding: dict[Key, list[int]] = {}
         self._eligible: dict[Key, list[int]] = {}  # the ELR of partitions below min.insync.replicas
         self.warn: Callable[[str], None] = lambda text: None
         self._warnings: set[str] = set()
@@ -157,8 +165,9 @@ class Observer(ClientNode):
         idle = [broker for broker in self.addresses if self._is_idle(now, broker)]
         self._asked = [self.connections.connection(self.addresses[each], LANE) for each in idle]
         reaching = self.quorums.fresh(now)
-        if sources := [broker for broker in idle if broker in reaching] or idle[:1]:
-            source = sources[self._round % len(sources)]
+        sources = [broker for broker in idle if broker in reaching] or idle[:1]
+        source = sources[self._round % len(sources)] if sources else None
+        if source is not None:
             everything = MetadataRequest(topics=None, allow_auto_topic_creation=False)
             self._ask(now, source, everything, partial(self._on_metadata, source))
         voters = describe_quorum.TopicData(
@@ -170,6 +179,11 @@ class Observer(ClientNode):
             if self._is_idle(now, broker, QUORUM_LANE):
                 body = describe_quorum.DescribeQuorumRequest([voters])
                 self._ask(now, broker, body, partial(self._on_quorum, broker), QUORUM_LANE)
+                if broker == source:
+                    moves = ListPartitionReassignmentsRequest()
+                    self._ask(now, broker, moves, self._on_reassignments, QUORUM_LANE)
+                    lane = self.connections.connection(self.addresses[broker], QUORUM_LANE)
+                    self._asked.append(lane)
 
     def _is_waiting(self) -> bool:
         return any(connection.in_flight for connection in self._asked)
@@ -248,8 +262,7 @@ class Observer(ClientNode):
             if len(found.isr) < self.min_isr.get(key[0], 0):
                 weak[key[0]] = None
         if weak:
-            body = DescribeTopicPartitionsRequest([TopicRequest(topic) for topic in weak])
-            self._ask(now, broker, body, self._on_eligible)
+            self._ask_eligible(now, broker, [TopicRequest(topic) for topic in weak], None)
         else:
             self._eligible = {}
         self._ask_configs(now, broker, [topic.name or "" for topic in response.topics])
@@ -265,13 +278,31 @@ class Observer(ClientNode):
         else:  # with a larger ISR, the new leader may have joined it between two rounds
             self.changes[alarms.UNCLEAN_ELECTIONS] += len(old.isr) == len(new.isr) == 1
 
-    def _on_eligible(self, now: int, response: DescribeTopicPartitionsResponse) -> None:
+    def _ask_eligible(
+        self, now: int, broker: int, topics: list[TopicRequest], cursor: Cursor | None
+    ) -> None:
         """A replica in the ELR has all committed records, so its election is clean (KIP-966)."""
-        for topic in response.topics:
-            for each in topic.partitions:
-                found = self.partitions.get(key := (topic.name or "", each.partition_index))
-                if found and found.epoch == each.leader_epoch:  # an election empties the ELR
-                    self._eligible[key] = each.eligible_leader_replicas or []
+
+        def on_page(now: int, response: DescribeTopicPartitionsResponse) -> None:
+            for topic in response.topics:
+                for each in topic.partitions:
+                    found = self.partitions.get(key := (topic.name or "", each.partition_index))
+                    if found and found.epoch == each.leader_epoch:  # an election empties the ELR
+                        self._eligible[key] = each.eligible_leader_replicas or []
+            if response.next_cursor is not None:
+                self._ask_eligible(now, broker, topics, response.next_cursor)
+
+        self._ask(now, broker, DescribeTopicPartitionsRequest(topics, cursor=cursor), on_page)
+
+    def _on_reassignments(self, now: int, response: ListPartitionReassignmentsResponse) -> None:
+        """A finished one counts for another round, because the controller is ahead of Metadata."""
+        if not response.error_code:
+            adding = {
+                (topic.name, each.partition_index): each.adding_replicas
+                for topic in response.topics
+                for each in topic.partitions
+            }
+            self.adding, self._last_adding = self._last_adding | adding, adding
 
     def _ask_configs(self, now: int, broker: int, topics: list[str]) -> None:
         def on_configs(now: int, response: DescribeConfigsResponse) -> None:

@@ -7,6 +7,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine import alarms
+from minikafka.engine.broker.apis import k75_describe_topic_partitions
 from minikafka.engine.watch import moments
 from minikafka.engine.watch.watcher import Watcher
 from minikafka.node import Request
@@ -16,6 +17,7 @@ from minikafka.viz.instruments.theatre.scene import scene
 READING = {
     *("ApiVersions", "Metadata", "ListOffsets", "DescribeConfigs", "DescribeTopicPartitions"),
     *("DescribeQuorum", "ListGroups", "DescribeGroups", "ConsumerGroupDescribe", "OffsetFetch"),
+    "ListPartitionReassignments",
 }
 
 
@@ -192,14 +194,35 @@ def test_the_history_is_bounded_in_time_and_in_bytes(monkeypatch):
     assert len(watcher.history.moments) == 1 and watcher.view(at_ms=0)["is_known"]
 
 
-def test_a_replica_that_is_being_added_raises_no_metric():
-    sim, hosts, _ = watched(mk.NewTopic("orders", replicas=[[1, 2]]))
+def test_a_replica_that_is_being_added_raises_no_alarm():
+    sim, hosts, watcher = watched(mk.NewTopic("orders", replicas=[[1, 2]]))
     sim.cut(hosts[3], hosts[1])
     sim.admin().reassign_partitions({("orders", 0): [1, 3]})
     sim.run(500)
     (partition,) = sim.admin().describe_topics(["orders"])["orders"].partitions
     assert (len(partition.replicas), len(partition.in_sync_replicas)) == (3, 2)
     assert served(*hosts.values())["UnderReplicatedPartitions"] == 0
+    sim.run(2_000)
+    assert len(watcher.view()["partitions"][0][5]) == 3
+    assert watcher.view()["alarming_ms"] == []
+    hosts[2].close()
+    sim.run(2_000)
+    assert watcher.view()["alarms"]["UnderReplicatedPartitions"] == 1
+
+
+def test_a_clean_election_on_a_later_page_is_not_unclean(monkeypatch):
+    monkeypatch.setattr(k75_describe_topic_partitions, "LARGEST_PAGE", 1)
+    topic = mk.NewTopic("orders", replicas=[[1, 2]] * 3, configs={"min.insync.replicas": "2"})
+    sim, hosts, watcher = watched(topic, replica_lag_time_max_ms=2_000)
+    sim.cut(hosts[1], hosts[2])
+    for partition in range(3):
+        sim.producer(acks=1).send("orders", b"tea", partition=partition).result()
+    sim.run(6_000)
+    assert [row[6] for row in watcher.view()["partitions"]] == [[1]] * 3
+    hosts[1].kill()
+    sim.run(15_000)
+    assert [row[3] for row in watcher.view()["partitions"]] == [2] * 3
+    assert watcher.view()["alarms"]["UncleanLeaderElections"] == 0
 
 
 def test_the_theatre_has_the_alarms_of_each_moment():
