@@ -8,7 +8,7 @@ from typing import IO, Any
 
 import click
 
-from minikafka.cli.common import Address, settings, warn
+from minikafka.cli.common import DEFAULT_ADDRESS, Address, settings, warn
 
 OPTIONS = {
     "node.id": "--node-id",
@@ -20,12 +20,6 @@ OPTIONS = {
 
 CLUSTER_SETTINGS = {"controller.quorum.voters", "process.roles"}
 """A cluster node's config file has at least one of these settings."""
-
-
-def _last_address(_context: object, _option: object, addresses: tuple[str, ...]) -> str | None:
-    if len(set(addresses)) > 1:
-        warn(f"only the last --listen applies, {addresses[-1]}; for several, use --set listeners=…")
-    return addresses[-1] if addresses else None
 
 
 @click.command()
@@ -40,10 +34,8 @@ def _last_address(_context: object, _option: object, addresses: tuple[str, ...])
     "--listen",
     type=Address(),
     multiple=True,
-    callback=_last_address,
-    help="The address to listen on. Port 0 picks a free port; host 0.0.0.0 means all interfaces "
-    "on this machine. For several addresses, use --set listeners=… instead.  "
-    "[default: 127.0.0.1:9092]",
+    help="An address to listen on; can be repeated. Port 0 picks a free port; host 0.0.0.0 means "
+    "all interfaces on this machine.  [default: 127.0.0.1:9092]",
 )
 @click.option(
     "--data",
@@ -80,7 +72,7 @@ def _last_address(_context: object, _option: object, addresses: tuple[str, ...])
 def broker(
     file: IO[bytes] | None,
     node_id: int | None,
-    listen: str | None,
+    listen: tuple[str, ...],
     data: str | None,
     form: str,
     log_level: str,
@@ -107,7 +99,7 @@ def broker(
     for name, value in configs:
         if name in OPTIONS:
             raise click.UsageError(f"{name} = {value}: use {OPTIONS[name]} instead")
-    if listen is not None and "listeners" in dict(configs):
+    if listen and "listeners" in dict(configs):
         raise click.UsageError("use either --listen or --set listeners=…, not both")
     given: dict[str, Any] = {}
     without_effect: list[str] = []
@@ -127,12 +119,18 @@ def broker(
         given["node.id"] = node_id
     if data is not None:
         given["log.dirs"] = [data]
-    if listen is not None and "listeners" in given:
+    if listen and "listeners" in given:
         check_unsecured(given["listeners"], given.get(PROTOCOL_MAP, ""), "--listen")
-    if listen is not None and "advertised.listeners" not in dict(configs):
+    if listen and "advertised.listeners" not in dict(configs):
         given.pop("advertised.listeners", None)  # they belong to the replaced listeners
-    if listen is not None or "listeners" not in given:
-        given["listeners"] = f"PLAINTEXT://{listen or '127.0.0.1:9092'}"
+    if listen or "listeners" not in given:
+        first, *others = dict.fromkeys(listen or [DEFAULT_ADDRESS])
+        more = {f"PLAINTEXT_{number}": address for number, address in enumerate(others, 2)}
+        named = {"PLAINTEXT": first, **more}
+        given["listeners"] = ",".join(f"{name}://{address}" for name, address in named.items())
+        if more:
+            protocols = [given.get(PROTOCOL_MAP), *(f"{name}:PLAINTEXT" for name in more)]
+            given[PROTOCOL_MAP] = ",".join(filter(None, protocols))
     membership, role = None, "broker"
     is_in_cluster = bool(written.keys() & CLUSTER_SETTINGS)
     if is_in_cluster:
@@ -142,8 +140,10 @@ def broker(
 
         if cluster_file.is_only_controller(written):
             role = "controller"
-        if listen is not None:
-            written = cluster_file.with_listener(written, listen)
+        if len(listen) > 1 and role == "controller":
+            raise click.UsageError("a controller takes one --listen; for more, set listeners")
+        if listen:
+            written = cluster_file.with_listeners(written, given["listeners"])
             if role == "controller":
                 given["listeners"] = written["listeners"]
     config = BrokerConfig.of(given).replace(
@@ -186,7 +186,7 @@ def broker(
         options = "--listen"
         if "listeners" in dict(configs):
             options = "--set listeners=…"
-        elif file is not None and listen is None:
+        elif file is not None and not listen:
             options = f"listeners in {file.name}"
         if metrics:
             options += " or --metrics"

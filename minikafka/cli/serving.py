@@ -24,7 +24,9 @@ def listen_option(port: int) -> Callable[[Any], Any]:
     listen = click.option(
         "--listen",
         type=Address(),
-        default=f"127.0.0.1:{port}",
+        default=[f"127.0.0.1:{port}"],
+        multiple=True,  # otherwise click would drop all but the last
+        callback=_only_address,
         show_default=True,
         is_eager=True,  # `_credentials` reads it
         help="Serve HTTP at this address. Port 0 picks a free port.",
@@ -37,6 +39,12 @@ def listen_option(port: int) -> Callable[[Any], Any]:
         f"USER:PASSWORD in {VARIABLE}. Beyond loopback, one of them is required.",
     )
     return lambda command: listen(credentials(command))
+
+
+def _only_address(ctx: click.Context, option: click.Parameter, addresses: tuple[str, ...]) -> str:
+    if len(set(addresses)) > 1:
+        raise click.BadParameter("an HTTP server has one address; 0.0.0.0 means all interfaces")
+    return addresses[0]
 
 
 def _credentials(ctx: click.Context, option: click.Parameter, file: Path | None) -> Credentials:

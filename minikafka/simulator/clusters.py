@@ -9,6 +9,7 @@ from typing import Any
 
 from minikafka.engine.broker.settings.cluster_file import CONTROLLER, Membership, fixed_voters
 from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.broker.settings.file import config_of
 from minikafka.engine.broker.settings.listeners import Endpoint, Listener
 from minikafka.engine.config import ConfigError
 from minikafka.engine.raft.config import QuorumConfig
@@ -82,7 +83,7 @@ class Blueprint:
             raise ConfigError("node.id cannot be set, because the simulator numbers the nodes")
         quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
         quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
-        config = BrokerConfig.of(node_id=node.id, **configs)
+        config = config_of({"node_id": node.id, **configs})
         at = Endpoint("", 9093)
         membership = Membership(
             fixed_voters(self.voters),

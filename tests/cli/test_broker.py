@@ -88,12 +88,18 @@ def test_set_listeners_warns_that_the_files_advertised_address_stays(tmp_path: P
     assert "keeps advertised.listeners = PLAINTEXT://127.0.0.1:1" in warning
 
 
-def test_a_repeated_listen_warns_that_only_the_last_applies(tmp_path: Path) -> None:
+def test_a_repeated_listen_opens_every_address(tmp_path: Path) -> None:
     options = ["--listen", "localhost:0", "--listen", "127.0.0.1:0", "--data", str(tmp_path)]
     broker = Started(*options, "--log-level", "ERROR")
-    (warning,) = broker.end()
-    assert "ready at 127.0.0.1:" in broker.line
-    assert "only the last --listen applies, 127.0.0.1:0" in warning
+    try:
+        places = broker.line.partition(" ready at ")[2].partition(", data in ")[0].split(", ")
+        assert len(set(places)) == 2
+        for place in places:
+            with Admin(place) as admin:
+                (address,) = admin.describe_cluster().brokers.values()
+                assert address.rpartition(":")[2] == place.rpartition(":")[2]
+    finally:
+        assert broker.end() == []
 
 
 def test_an_option_is_stronger_than_the_file(tmp_path: Path) -> None:

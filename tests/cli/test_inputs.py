@@ -20,6 +20,7 @@ from .conftest import Call
 BROKER = """
 process.roles=broker
 node.id=2
+controller.listener.names=CONTROLLER
 controller.quorum.bootstrap.servers=127.0.0.1:1
 log.dirs={data}
 """

@@ -24,7 +24,7 @@ from minikafka.engine.broker.settings.cluster_file import (
     SERVERS,
     fixed_voters,
     membership_of,
-    with_listener,
+    with_listeners,
 )
 from minikafka.engine.config import ConfigError
 from minikafka.engine.consumer.consumer import Consumer
@@ -251,7 +251,7 @@ def test_one_broker_is_a_cluster_of_one(address: str, call: Call) -> None:
         assert (done.code, done.output, done.errors) == (0, "", "")
 
 
-def test_a_broker_that_was_alone_stays_alone(tmp_path: Path) -> None:
+def test_a_broker_that_was_alone_cannot_join_a_cluster(tmp_path: Path) -> None:
     data = str(tmp_path / "data")
     first = Started("--data", data, "--listen", "127.0.0.1:0")
     with Admin(first.line.split()[5].rstrip(",")) as admin:
@@ -265,10 +265,12 @@ def test_a_broker_that_was_alone_stays_alone(tmp_path: Path) -> None:
         f"log.dirs={data}\n"
     )
     second = Started("--config", str(file))
-    with Admin(second.line.split()[5].rstrip(",")) as admin:
+    (error,) = second.process.communicate(timeout=60)[1].splitlines()
+    assert second.process.returncode and "a stand-alone broker has used this directory" in error
+    third = Started("--data", data, "--listen", "127.0.0.1:0")
+    with Admin(third.line.split()[5].rstrip(",")) as admin:
         assert [*admin.list_topics()] == ["t"]
-    (warning,) = (line for line in second.end() if " WARN " in line)
-    assert "stays_alone" in warning and "controller.quorum.voters is ignored" in warning
+    third.end()
 
 
 COMMON = """
@@ -448,12 +450,6 @@ BOTH = "PLAINTEXT://:9092,CONTROLLER://:9093"
         ("broker", BOTH, {}, "remove CONTROLLER from listeners"),
         ("controller", BOTH, {}, "remove PLAINTEXT from listeners; a controller has only"),
         ("controller", "PLAINTEXT://:9092", {}, r"one of controller.listener.names \(CONTROLLER\)"),
-        (
-            "broker,controller",
-            BOTH,
-            {"inter.broker.listener.name": "INSIDE"},
-            "INSIDE: must be one",
-        ),
         ("broker", "PLAINTEXT://:9092", {SERVERS: "a"}, f"{SERVERS} = a: must be HOST:PORT"),
         (
             "broker",
@@ -473,6 +469,9 @@ def test_roles_that_contradict_the_rest_are_refused(
 
 def test_an_address_on_the_command_line_replaces_that_of_the_role() -> None:
     written = {"process.roles": "controller", "listeners": "CONTROLLER://:9093", SERVERS: "a:1"}
-    assert with_listener(written, "b:2")["listeners"] == "CONTROLLER://b:2"
+    assert with_listeners(written, "PLAINTEXT://b:2")["listeners"] == "CONTROLLER://b:2"
     written |= {"process.roles": "broker,controller", "listeners": BOTH}
-    assert with_listener(written, "b:2")["listeners"] == "PLAINTEXT://b:2,CONTROLLER://:9093"
+    assert (
+        with_listeners(written, "PLAINTEXT://b:2")["listeners"]
+        == "PLAINTEXT://b:2,CONTROLLER://:9093"
+    )

@@ -72,16 +72,6 @@ def run_broker(
     broker = driver.node
     assert isinstance(broker, Broker)
     broker.loggers = Loggers(log_level)
-    if (
-        membership is not None
-        and not membership.is_alone
-        and type(broker) is Broker
-        and "stays_alone" not in broker.loggers.unwanted
-    ):
-        ignored = f"controller.quorum.{'voters' if membership.voters else 'bootstrap.servers'}"
-        why = f"a stand-alone broker has used this directory; {ignored} is ignored"
-        why += " until `minikafka storage convert` makes it the first node of a cluster"
-        log_event(broker.name, "stays_alone", {"directory": data, "why": why})
     on_stop_signals(lambda *_: driver.stop())
     # Python runs the handler above only between bytecodes. A signal that arrives just before
     # the loop starts waiting would be handled after the wait, so the signal must wake the loop.
@@ -177,14 +167,9 @@ def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) ->
 
 def local_config(arguments: Mapping[str, object]) -> BrokerConfig:
     """The config for a broker that a program starts. By default, it listens on a free port."""
-    from minikafka.engine.broker.settings.file import read_arguments
+    from minikafka.engine.broker.settings.file import config_of
 
-    given, unused = read_arguments(arguments)
-    config = BrokerConfig.of({"node.id": 1, "listeners": "PLAINTEXT://127.0.0.1:0", **given})
-    if unused:
-        settings = {"settings": ", ".join(unused)}
-        log_event(f"broker-{config.node_id}", "settings_without_effect", settings)
-    return config.replace(without_effect=unused)
+    return config_of(arguments, {"node.id": 1, "listeners": "PLAINTEXT://127.0.0.1:0"})
 
 
 def broker_driver(
@@ -249,6 +234,7 @@ def _gate(config: ListenerConfig) -> Gate | None:
 def _claim(files: RealFiles, config: BrokerConfig, membership: Membership) -> Membership | None:
     """Format an empty directory for this node (`format.claim`)."""
     from minikafka.engine.broker.storage.format import claim
+    from minikafka.engine.broker.storage.identity import WrongDirectory
     from minikafka.engine.launch.cluster_id import cluster_id_of
 
     def fetch_cluster_id(servers: Sequence[str]) -> str:
@@ -259,7 +245,15 @@ def _claim(files: RealFiles, config: BrokerConfig, membership: Membership) -> Me
         return cluster_id_of(servers, warn, listener.for_connecting(to_controller=True))
 
     node_id, random = config.node_id, Random(os.urandom(16))
-    return claim(files, node_id, membership, random, time.time_ns() // 1_000, fetch_cluster_id)
+    claimed = claim(files, node_id, membership, random, time.time_ns() // 1_000, fetch_cluster_id)
+    if claimed is None and not membership.is_alone:
+        setting = f"controller.quorum.{'voters' if membership.voters else 'bootstrap.servers'}"
+        raise WrongDirectory(
+            f"a stand-alone broker has used this directory, so it cannot join the cluster of "
+            f"{setting}; choose an empty directory, or make this one the first node of a new "
+            "cluster with `minikafka storage convert`"
+        )
+    return claimed
 
 
 def _stop_at_end_of_input(driver: Driver) -> None:

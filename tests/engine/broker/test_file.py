@@ -6,6 +6,7 @@ from importlib.resources import files
 
 import pytest
 
+import minikafka as mk
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.file import likely_mistakes, read_file
 from minikafka.engine.broker.settings.listeners import check_unsecured
@@ -111,9 +112,42 @@ def test_a_broker_needs_a_listener_for_clients() -> None:
 def test_controllers_listeners_are_left_out_however_they_are_written() -> None:
     given, _ = read_file(
         "controller.listener.names=OTHER , controller\nlisteners=PLAINTEXT://:9092 ,"
-        "Controller://:9093\nadvertised.listeners=CONTROLLER://a:9093"
+        "Controller://:9093\nadvertised.listeners=CONTROLLER://a:9093,plaintext://a:9092"
     )
-    assert given == {"listeners": "PLAINTEXT://:9092"}
+    assert given == {"listeners": "PLAINTEXT://:9092", "advertised.listeners": "plaintext://a:9092"}
+
+
+THREE = "listeners=PLAINTEXT://:9092,SSL://:9094,CONTROLLER://:9093"
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        ("advertised.listeners=CONTROLLER://a:9093", "a broker needs a listener that is not among"),
+        (f"{THREE} advertised.listeners=SSL://a:9094", "advertised.listeners lacks it"),
+        ("inter.broker.listener.name=SSL", "listener SSL .* lacks it"),
+        ("inter.broker.listener.name=CONTROLLER", "must not be one of controller.listener.names"),
+        ("security.inter.broker.protocol=PLAINTEXT", "not both"),
+        ("controller.listener.names=CONTROLLER,OTHER", "has OTHER, so listeners must have it too"),
+        ("controller.listener.names=", "needs controller.listener.names"),
+        ("listeners=PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.2:1", "two of them have port 1"),
+    ],
+)
+def test_listeners_that_kafka_refuses_are_refused(lines: str, message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
+        read_file(COMBINED + LISTENERS, dict(line.split("=") for line in lines.split()))
+
+
+def test_a_simulated_cluster_takes_kafkas_configs_as_a_real_broker_does(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    (host,) = mk.Simulator().cluster(brokers=1, num_network_threads=3)
+    assert host.node.config.without_effect == {"num.network.threads": "3"}
+    assert "settings_without_effect" in caplog.text
+    with pytest.raises(ConfigError, match=r"unknown broker config num\.netwrok"):
+        mk.Simulator().cluster(brokers=1, num_netwrok_threads=3)
+    with pytest.raises(ConfigError, match="this security setting is not supported"):
+        mk.Simulator().cluster(brokers=1, sasl_kerberos_service_name="kafka")
 
 
 def test_older_names_are_understood_and_the_newer_are_stronger() -> None:

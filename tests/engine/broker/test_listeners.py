@@ -33,6 +33,10 @@ def test_a_listener_has_a_name_a_host_and_a_port(text: str, endpoint: tuple[str,
     assert BrokerConfig.of(listeners=text, listener_security_protocol_map=MAP).listener == endpoint
 
 
+def test_an_ipv4_and_an_ipv6_address_may_share_a_port() -> None:
+    assert len(listeners("INSIDE://127.0.0.1:1,OUTSIDE://[::1]:1")) == 2
+
+
 def test_every_listener_has_an_advertised_address() -> None:
     found = listeners(
         "INSIDE://:9092,OUTSIDE://0.0.0.0:9094,PLAINTEXT://[::]:9095",
@@ -54,7 +58,9 @@ def test_every_listener_has_an_advertised_address() -> None:
         ("", None, "listeners must name at least one listener"),
         ("OTHER://a:1", None, "set listener.security.protocol.map=OTHER:PLAINTEXT"),
         ("INSIDE://a:1,inside://b:2", None, "inside is listed twice"),
-        ("INSIDE://:9092,OUTSIDE://:9092", None, "two of them have the same address"),
+        ("INSIDE://:9092,OUTSIDE://:9092", None, "two of them have port 9092"),
+        ("INSIDE://127.0.0.1:1,OUTSIDE://127.0.0.2:1", None, "two of them have port 1"),
+        ("INSIDE://localhost:1,OUTSIDE://[::1]:1", None, "two of them have port 1"),
         ("INSIDE://a:1", "PLAINTEXT://a:1", "PLAINTEXT is not among listeners: INSIDE"),
         ("INSIDE://:1", "INSIDE://0.0.0.0:1", "clients cannot connect to 0.0.0.0"),
         ("INSIDE://:1", "INSIDE://[::]:1", "clients cannot connect to ::"),

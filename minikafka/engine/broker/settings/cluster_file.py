@@ -13,9 +13,9 @@ added and removed (KIP-853).
 
 A broker runs stand-alone if its file lists no controllers. A node with both roles and no other
 controller does too, unless `minikafka storage format` has prepared its directory so that other
-brokers can join. A directory that a stand-alone broker has used stays stand-alone regardless of the
-file, because no other log has its records. The broker warns about this (event `stays_alone`).
-`minikafka storage convert` makes it the first node of a cluster (conversion.py).
+brokers can join. A directory that a stand-alone broker has used is refused if the file names other
+controllers, because no other log has its records. `minikafka storage convert` makes it the first
+node of a cluster (conversion.py).
 
 Differs: Kafka requires each directory to be formatted with the cluster id first. Here, a new
 directory gets an id derived from `controller.quorum.voters`, so all nodes agree on it. See
@@ -31,6 +31,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from hashlib import sha256
 from typing import NamedTuple
 
+from minikafka.engine.broker.settings.file import INTER_BROKER, INTER_BROKER_PROTOCOL
 from minikafka.engine.broker.settings.listeners import (
     PLAINTEXT,
     PROTOCOL_MAP,
@@ -50,17 +51,14 @@ from minikafka.wire.types import uuid_text
 CONTROLLER = "CONTROLLER"
 """The default name of the controller listener."""
 
-ROLES, VOTERS, SERVERS, LISTENER_NAMES, INTER_BROKER = (
+ROLES, VOTERS, SERVERS, LISTENER_NAMES = (
     "process.roles",
     "controller.quorum.voters",
     "controller.quorum.bootstrap.servers",
     "controller.listener.names",
-    "inter.broker.listener.name",
 )
 USED = {ROLES, VOTERS, SERVERS, LISTENER_NAMES, INTER_BROKER, *QuorumConfig.TABLE.keys}
 """The settings that only cluster nodes use. They have no effect on a stand-alone broker."""
-
-INTER_BROKER_PROTOCOL = "security.inter.broker.protocol"
 
 THIS_MACHINE = {"localhost", "127.0.0.1", "::1"}
 
@@ -139,7 +137,7 @@ def membership_of(
         is_broker,
         servers,
         is_controller and _names_only_itself(servers, settings, listeners),
-        _inter_broker_listener(settings, others, is_broker),
+        _inter_broker_listener(settings, others),
         uuid_text(sha256(voter_list.encode()).digest()[:16]) if voters else "",
         QuorumConfig.of(
             {name: settings[name] for name in QuorumConfig.TABLE.keys & settings.keys()}
@@ -170,10 +168,10 @@ def _listener_problem(
     return ""
 
 
-def with_listener(settings: Mapping[str, str], address: str) -> dict[str, str]:
-    """A copy of the settings with `address` as the client listener.
+def with_listeners(settings: Mapping[str, str], listeners: str) -> dict[str, str]:
+    """A copy of the settings with these client listeners.
 
-    For a dedicated controller, it replaces the controller listener instead.
+    For a dedicated controller, the one address replaces the controller listener instead.
     """
     names = elements(settings.get(LISTENER_NAMES, "").upper()) or [CONTROLLER]
     is_controller = is_only_controller(settings)
@@ -181,9 +179,11 @@ def with_listener(settings: Mapping[str, str], address: str) -> dict[str, str]:
         name: [] if is_controller else only(names, settings.get(name, ""))
         for name in ("listeners", "advertised.listeners")
     }
-    kept["listeners"].insert(0, f"{names[0] if is_controller else PLAINTEXT}://{address}")
-    changed = {name: ",".join(listeners) for name, listeners in kept.items()}
-    return {name: value for name, value in {**settings, **changed}.items() if name != INTER_BROKER}
+    own = f"{names[0]}://{listeners.partition('://')[2]}" if is_controller else listeners
+    kept["listeners"].insert(0, own)
+    changed = {name: ",".join(each) for name, each in kept.items()}
+    replaced = INTER_BROKER, INTER_BROKER_PROTOCOL
+    return {name: value for name, value in {**settings, **changed}.items() if name not in replaced}
 
 
 def _voters(text: str) -> dict[int, str]:
@@ -220,14 +220,9 @@ def _listeners(settings: Mapping[str, str], names: list[str]) -> tuple[Listener,
     )
 
 
-def _inter_broker_listener(settings: Mapping[str, str], names: list[str], is_broker: bool) -> str:
-    is_secured = settings.get(INTER_BROKER_PROTOCOL, "").strip() in PROTOCOLS[1:]
-    if is_secured and INTER_BROKER in settings:
-        raise ConfigError(f"set either {INTER_BROKER} or {INTER_BROKER_PROTOCOL}, not both")
-    key = INTER_BROKER_PROTOCOL if is_secured else INTER_BROKER
-    name = settings.get(key, "").strip().upper()
-    if name and names and is_broker and name not in names:
-        raise ConfigError(f"{key} = {name}: must be one of listeners: {', '.join(names)}")
+def _inter_broker_listener(settings: Mapping[str, str], names: list[str]) -> str:
+    """`read_file` has checked that the broker has this listener."""
+    name = settings.get(INTER_BROKER, settings.get(INTER_BROKER_PROTOCOL, "")).strip().upper()
     return name or (names[0] if names and PLAINTEXT not in names else PLAINTEXT)
 
 

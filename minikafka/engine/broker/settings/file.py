@@ -10,6 +10,9 @@
 
 The files that ship with Kafka work unchanged, including those from the ZooKeeper era.
 cluster_file.py reads their cluster settings.
+
+Differs: a file without `process.roles` needs no controller listener, and no listener for
+inter-broker traffic. Kafka 4 refuses such a file.
 """
 
 from __future__ import annotations
@@ -24,6 +27,7 @@ from minikafka.engine.broker.settings.listeners import (
     PLAINTEXT,
     PROTOCOL_MAP,
     PROTOCOLS,
+    check_ports,
     elements,
     only,
     protocols_of,
@@ -31,6 +35,7 @@ from minikafka.engine.broker.settings.listeners import (
 from minikafka.engine.broker.settings.security import PREFIXED, is_for_listener
 from minikafka.engine.config import ConfigError, most_similar, text_of
 from minikafka.engine.properties import read_properties
+from minikafka.engine.runtime.journal import log_event
 from minikafka.engine.security.config import SASL_SSL, SSL
 from minikafka.node import ANONYMOUS
 from minikafka.support.loggers import hidden
@@ -38,6 +43,7 @@ from minikafka.support.numeric import plain
 
 OLDER_NAMES = {"broker.id": "node.id", "log.dir": "log.dirs"}
 CONTROLLER_NAMES, CLIENT_AUTH = "controller.listener.names", "ssl.client.auth"
+INTER_BROKER, INTER_BROKER_PROTOCOL = "inter.broker.listener.name", "security.inter.broker.protocol"
 
 SECURITY_WORDS = {
     "ssl",
@@ -96,12 +102,14 @@ def read_file(
             if new == "node.id":
                 raise ConfigError(f"{old} = {value}: must be the same as {new} = {given[new]}")
             without_effect.append(old)
+    written = dict(given)
     _drop_controllers(given)
     given = {name: value for name, value in given.items() if name not in without_effect}
     for name, value in given.items():
         if not name.isprintable():
             raise ConfigError(f"{name!a}: remove the invisible character from this name")
         _check_quotes(name, value)
+    _check_listeners(written)
     return given, without_effect
 
 
@@ -126,6 +134,16 @@ def read_arguments(arguments: Mapping[str, Any]) -> tuple[dict[str, object], dic
         if settings.get(OLDER_NAMES.get(name, name)) == texts[name]:
             given[OLDER_NAMES.get(name, name)] = value
     return given, {name: texts[name] for name in without_effect}
+
+
+def config_of(arguments: Mapping[str, Any], defaults: Mapping[str, Any] = {}) -> BrokerConfig:
+    """The config for a broker that a program starts. It logs the settings that have no effect."""
+    given, unused = read_arguments(arguments)
+    config = BrokerConfig.of({**defaults, **given})
+    if unused:
+        settings = {"settings": ", ".join(unused)}
+        log_event(f"broker-{config.node_id}", "settings_without_effect", settings)
+    return config.replace(without_effect=unused)
 
 
 def likely_mistakes(settings: Mapping[str, str]) -> Iterator[str]:
@@ -236,14 +254,36 @@ def _is_unused_security(name: str, value: str, known: Set[str]) -> bool:
     return True
 
 
+def _check_listeners(settings: Mapping[str, str]) -> None:
+    """Raises ConfigError for a combination of listener settings that Kafka refuses."""
+    roles = elements(settings.get("process.roles", ""))
+    controllers = elements(settings.get(CONTROLLER_NAMES, "").upper())
+    listeners = _protocols({"listeners": PLAINTEXT, **settings}, "listeners")
+    check_ports(elements(settings.get("listeners", "")))
+    if not controllers and (roles or settings.get("controller.quorum.voters")):
+        raise ConfigError(f"a node of a cluster needs {CONTROLLER_NAMES}, such as CONTROLLER")
+    if "controller" in roles and (missing := [it for it in controllers if it not in listeners]):
+        raise ConfigError(f"{CONTROLLER_NAMES} has {missing[0]}, so listeners must have it too")
+    if INTER_BROKER in settings and INTER_BROKER_PROTOCOL in settings:
+        raise ConfigError(f"set either {INTER_BROKER} or {INTER_BROKER_PROTOCOL}, not both")
+    key = INTER_BROKER_PROTOCOL if INTER_BROKER_PROTOCOL in settings else INTER_BROKER
+    name = settings.get(key, "").strip().upper()
+    if name in controllers and key == INTER_BROKER:
+        raise ConfigError(f"{key} = {name}: must not be one of {CONTROLLER_NAMES}")
+    if "broker" in roles or (name and not roles):
+        advertised = _protocols(settings, "advertised.listeners")
+        if (name or PLAINTEXT) not in (advertised or listeners):
+            raise ConfigError(
+                f"brokers reach each other at the listener {name or PLAINTEXT} ({key}), but "
+                f"{'advertised.' * bool(advertised)}listeners lacks it"
+            )
+
+
 def _drop_controllers(given: dict[str, str]) -> None:
     """Remove the controller listeners, unless the node is a dedicated controller."""
     names = elements(given.get(CONTROLLER_NAMES, "").upper())
-    is_broker = elements(given.get("process.roles", "")) != ["controller"]
-    if not is_broker:
-        plaintext = [
-            f"{name}:{PLAINTEXT}" for name in names or ["CONTROLLER"] if name not in PROTOCOLS
-        ]
+    if elements(given.get("process.roles", "")) == ["controller"]:
+        plaintext = [f"{name}:{PLAINTEXT}" for name in names if name not in PROTOCOLS]
         given.setdefault(PROTOCOL_MAP, ",".join(plaintext))  # as Kafka does
         return
     for name in ("listeners", "advertised.listeners"):
@@ -251,12 +291,9 @@ def _drop_controllers(given: dict[str, str]) -> None:
         kept = [each for each in configured if each not in only(names, given[name])]
         if len(kept) == len(configured):
             continue
-        if kept:
-            given[name] = ",".join(kept)
-        elif name == "listeners":
+        if not kept:
             raise ConfigError(
                 f"{name} = {given[name]}: a broker needs a listener that is not among "
                 "controller.listener.names; set process.roles=controller for a dedicated controller"
             )
-        else:
-            del given[name]
+        given[name] = ",".join(kept)

@@ -9,12 +9,15 @@ that connects to port 9092 gets broker-1:9092. This way, each client stays withi
 
 Listener names are case-insensitive. The map gives the protocol of each listener; a name that is
 itself a protocol needs no entry. See Kafka's SocketServerConfigs and KIP-103.
+
+Differs: a listener at 0.0.0.0 that is not in `advertised.listeners` advertises this machine's name.
+Kafka refuses it.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from typing import NamedTuple
 
 from minikafka.engine.config import ConfigError, text_of
@@ -69,9 +72,7 @@ def listeners_of(
     endpoints = _endpoints("listeners", listeners)
     if not endpoints:
         raise ConfigError("listeners must name at least one listener, as PLAINTEXT://host:port")
-    ports = [endpoint for endpoint in endpoints.values() if endpoint.port]
-    if len(set(ports)) < len(ports):
-        raise ConfigError(f"listeners = {text_of(listeners)}: two of them have the same address")
+    check_ports(listeners)
     for name in endpoints:
         protocol = protocols.get(name, name)
         if protocol not in PROTOCOLS:
@@ -96,6 +97,21 @@ def listeners_of(
         Listener(name, endpoint, advertised_endpoints.get(name, _without_wildcard(endpoint)))
         for name, endpoint in endpoints.items()
     )
+
+
+def check_ports(listeners: Iterable[str]) -> None:
+    """As in Kafka, only an IPv4 and an IPv6 address may share a port. Raises ConfigError."""
+    hosts: dict[int, list[str]] = {}
+    for host, port in _endpoints("listeners", tuple(listeners)).values():
+        hosts.setdefault(port, []).append(host)
+    for port, sharing in hosts.items():
+        ipv4 = sum(bool(re.fullmatch(r"\d+(\.\d+){3}", host)) for host in sharing)
+        ipv6 = sum(":" in host for host in sharing)
+        if port and len(sharing) > 1 and (len(sharing), ipv4, ipv6) != (2, 1, 1):
+            raise ConfigError(
+                f"listeners: two of them have port {port}; give each its own port, unless one has "
+                "an IPv4 address and the other an IPv6 address"
+            )
 
 
 def check_unsecured(listeners: str, protocol_map: str, option: str) -> None:
