@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import wraps
+from functools import partial, wraps
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
@@ -117,20 +117,33 @@ class Server:
     """Where a command connects, and the configs for its clients, such as a password.
 
     As with Kafka's tools, one file can serve all kinds of client: each takes the keys that it
-    knows. `properties` override the file, and each of them must be known to some client.
+    knows. `properties` override the file, and each must be known to one of the command's `clients`.
     """
 
     def __init__(
-        self, address: str | None, file: Path | None = None, properties: Pairs = ()
+        self,
+        address: str | None,
+        file: Path | None = None,
+        properties: Pairs = (),
+        clients: Collection[str] = (),
     ) -> None:
         self.properties = overridden(read_settings(file) if file else {}, properties)
         if self.properties:
-            _check_names(self.properties, overridden({}, properties))
+            _check_names(self.properties, overridden({}, properties), clients)
         configured = str(self.properties.pop("bootstrap.servers", DEFAULT_ADDRESS))
         self.address = address or Addresses().convert(configured, None, None)
 
     def override(self, configs: Pairs | Mapping[str, Any]) -> None:
         self.properties = overridden(self.properties, configs)
+
+    def ask_for_password(self) -> None:
+        """Prompt for a user's missing password, which then appears in no list of processes."""
+        get = self.properties.get
+        uses_sasl = str(get("security.protocol")).strip().upper().startswith("SASL")
+        is_missing = get("sasl.username") and not (get("sasl.password") or get("sasl.jaas.config"))
+        if uses_sasl and is_missing and os.isatty(0):
+            text = f"Password for {get('sasl.username')}"
+            self.properties["sasl.password"] = click.prompt(text, hide_input=True, err=True)
 
     def configs(self, kind: type[Config] | None = None, overrides: Pairs = ()) -> dict[str, Any]:
         """The configs for one kind of client. The default is those that all clients have."""
@@ -147,23 +160,31 @@ class Server:
         return TOOL_TIMEOUTS | self.configs(kind)
 
 
-def _check_names(names: Collection[str], required: Collection[str]) -> None:
-    """A file may have keys for Java, but a mistyped one or a security one gets a warning."""
-    from minikafka.engine.config import ConfigTable, most_similar
+def _check_names(names: Collection[str], typed: Collection[str], clients: Collection[str]) -> None:
+    """A file may have keys for Java or for other clients, but no mistyped or security ones."""
+    from minikafka.engine.admin.machine import AdminConfig
+    from minikafka.engine.config import ConfigError, ConfigTable, most_similar
     from minikafka.engine.consumer.config import ConsumerConfig
     from minikafka.engine.producer.config import ProducerConfig
 
+    kinds = {"producer": ProducerConfig.TABLE, "consumer": ConsumerConfig.TABLE}
     table = ConfigTable("client", [*ProducerConfig.TABLE, *ConsumerConfig.TABLE])
     for name in names:
-        if name in required:
+        if name in typed or name.startswith(SECURITY_PREFIXES):
             table[name]  # raises ConfigError
-        elif name not in table and (near := most_similar(name, table.keys, cutoff=0.95)):
-            warn(f"the config {name} is ignored; did you mean {near}?")
-        elif name not in table and name.startswith(SECURITY_PREFIXES):
-            warn(f"the config {name} is ignored")
+        elif name not in table and (near := most_similar(name, table.keys, cutoff=0.85)):
+            raise ConfigError(f"unknown client config {name}; did you mean {near}?")
+        is_used = name in AdminConfig.TABLE or any(name in kinds[each] for each in clients)
+        if name in typed and not is_used:
+            raise ConfigError(f"{name} would have no effect on this command")
 
 
-def bootstrap(command: Callable[..., Any]) -> Any:
+def bootstrap_for(*clients: str) -> Callable[[Callable[..., Any]], Any]:
+    """`bootstrap` for a command that also takes the configs of a "producer" or a "consumer"."""
+    return partial(bootstrap, clients=clients)
+
+
+def bootstrap(command: Callable[..., Any], clients: Collection[str] = ()) -> Any:
     """Add the options that say how to connect. The command gets them as one `Server`."""
 
     @click.option(
@@ -186,7 +207,7 @@ def bootstrap(command: Callable[..., Any]) -> Any:
     def connected(
         address: str | None, command_config: Path | None, command_property: Pairs, **options: Any
     ) -> Any:
-        return command(server=Server(address, command_config, command_property), **options)
+        return command(server=Server(address, command_config, command_property, clients), **options)
 
     return connected
 

@@ -55,6 +55,7 @@ TLS_ALERT = b"\x15\x03"
 
 def reach(cluster: Server, option: str = "-b") -> None:
     """Fail unless a Kafka broker responds at one of the addresses."""
+    cluster.ask_for_password()
     *others, last = cluster.address.split(",")
     uses_tls = str(cluster.properties.get("security.protocol")).strip().upper().endswith("SSL")
     problems, hint = [], f"specify another address with {option}"

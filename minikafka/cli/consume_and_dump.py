@@ -14,7 +14,7 @@ import click
 from minikafka.cli.common import (
     Server,
     as_json,
-    bootstrap,
+    bootstrap_for,
     require_partitions,
     separator,
     settings,
@@ -73,7 +73,7 @@ if TYPE_CHECKING:
     help="Print this text for a null key or value. A null value is a tombstone.",
 )
 @settings
-@bootstrap
+@bootstrap_for("consumer")
 @as_json
 def consume(
     topic: str,

@@ -17,7 +17,7 @@ import click
 from minikafka.cli.common import (
     Server,
     Setting,
-    bootstrap,
+    bootstrap_for,
     progress,
     require_partitions,
     separator,
@@ -73,7 +73,7 @@ CLOSE_TIMEOUT_MS = 1_000
 )
 @click.option("--binary", is_flag=True, help="Send the bytes between newlines unchanged.")
 @settings
-@bootstrap
+@bootstrap_for("producer")
 def produce(
     topic: str,
     file: IO[bytes],

@@ -160,21 +160,16 @@ def _from_bytes(data: bytes | None, encoding: str) -> str | None:
     return text
 
 
-def page(
-    records: Sequence[ConsumerRecord], form: str, max_bytes: int, is_merged: bool = False
-) -> tuple[Response, int]:
+def page(records: Sequence[ConsumerRecord], form: str, max_bytes: int) -> tuple[Response, int]:
     """A response with as many of these records as possible, and their number.
 
     It ends before a record that does not have this format. If that is the first one, the error says
-    so. As in a fetch, the first record may be larger than `max_bytes`. If the records are merged
-    by offset, those with the same offset count as one.
+    so. As in a fetch, the first record may be larger than `max_bytes`.
     """
     of_key, of_value, of_header = FORMATS[form]
     rows: list[bytes] = []
-    size_bytes, cut = 1, 0  # `cut` is the last place where the page can end
+    size_bytes = 1
     for record in records:
-        if rows and not (is_merged and record.offset == records[len(rows) - 1].offset):
-            cut = len(rows)
         place = {"topic": record.topic, "partition": record.partition, "offset": record.offset}
         try:
             row = place | {
@@ -187,8 +182,7 @@ def page(
                 ],
             }
         except ValueError as error:
-            if cut:
-                del rows[cut:]
+            if rows:
                 break
             raise HttpError(
                 406,
@@ -197,8 +191,7 @@ def page(
             ) from None
         encoded = _to_json(row).encode(errors="backslashreplace")
         size_bytes += len(encoded) + 1
-        if cut and size_bytes > min(max_bytes, MAX_BODY_BYTES):
-            del rows[cut:]
+        if rows and size_bytes > min(max_bytes, MAX_BODY_BYTES):
             break
         rows.append(encoded)
     media_type = "application/json" if form == "plain" else f"application/vnd.kafka.{form}.v2+json"

@@ -14,7 +14,7 @@ Not done: version 3 of the API, and the formats that need a schema registry.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from functools import partial
 from itertools import accumulate, chain
 from math import inf
@@ -31,9 +31,13 @@ from minikafka.cli.web.consumers import JOIN_S, POLL_MS, Instance, now_s
 from minikafka.cli.web.formats import parameter, read_body
 from minikafka.cli.web.server import MAX_BODY_BYTES, HttpError, respond, serve
 from minikafka.engine.admin.answers import PartitionDescription
+from minikafka.engine.admin.machine import AdminConfig
 from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.config import Config
+from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.engine.launch.credentials import Credentials
+from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.program import App, AsyncConsumer
 from minikafka.wire.errors import ErrorCode, KafkaError
 
@@ -50,6 +54,8 @@ INSTANCE = "/consumers/{group}/instances/{name}"
 PARTITION = "/topics/{topic}/partitions/{partition}"
 V3_STARTS, VERBS = ("", "/kafka"), ("GET", "POST", "PUT", "PATCH", "DELETE")
 CONSUMER_CONFIGS = ("auto.offset.reset", "enable.auto.commit", "fetch.min.bytes", "isolation.level")
+OWN_CONFIGS = ("acks", "transactional.id", "group.id", "group.instance.id")
+"""Status 200 promises acks=all, and clients cannot share these ids."""
 ERROR_CODES = {
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION: 40401,
     ErrorCode.ILLEGAL_GENERATION: 40903,
@@ -75,9 +81,10 @@ async def proxy(
     on_ready: Callable[[str], object],
     hosts: Collection[str] = (),
     credentials: Credentials | None = None,
+    configs: Mapping[str, Any] = {},
 ) -> None:
-    """The program. It runs until it is cancelled."""
-    running = Proxy(app)
+    """The program. It runs until it is cancelled. Each client takes the `configs` that it knows."""
+    running = Proxy(app, configs)
     await running.admin.describe_cluster()
     expiry = asyncio.create_task(running.end_idle_consumers())
     try:
@@ -112,15 +119,22 @@ async def _answer(handler: Handler, request: Request) -> Response:
 
 
 class Proxy:
-    def __init__(self, app: App) -> None:
+    def __init__(self, app: App, configs: Mapping[str, Any] = {}) -> None:
+        def known_to(kind: type[Config]) -> dict[str, Any]:
+            names = [name for name in configs if name in kind.TABLE and name not in OWN_CONFIGS]
+            return kind.TABLE.parse_given({name: configs[name] for name in names})
+
         self._app = app
-        self.admin = app.admin(default_api_timeout_ms=API_MS, request_timeout_ms=API_MS)
-        self._producer = app.producer(
-            linger_ms=0,
-            max_block_ms=CREATE_MS,
-            request_timeout_ms=API_MS,
-            delivery_timeout_ms=3 * API_MS,
-        )
+        admin = {"request_timeout_ms": API_MS} | known_to(AdminConfig)
+        admin.setdefault("default_api_timeout_ms", max(API_MS, admin["request_timeout_ms"]))
+        self.admin = app.admin(**admin)
+        producer = {"linger_ms": 0, "max_block_ms": CREATE_MS, "request_timeout_ms": API_MS}
+        producer |= known_to(ProducerConfig)
+        retries_ms = producer["linger_ms"] + producer["request_timeout_ms"] + 2 * API_MS
+        self._producer = app.producer(**{"delivery_timeout_ms": retries_ms} | producer)
+        self._member_configs = known_to(ConsumerConfig)
+        # A wrong combination must fail at the start, not in each request.
+        ConsumerConfig.of(self._member_configs, group_id="g", bootstrap_servers="broker:9092")
         self.instances: dict[tuple[str, str], Instance] = {}
         self._readers = asyncio.Semaphore(MAX_CONSUMERS)
 
@@ -240,8 +254,8 @@ class Proxy:
     async def read(self, request: Request) -> Response:
         """Read committed records from an offset on, without a group and without state.
 
-        The partitions are merged by offset, and a page has all records of its last offset. So the
-        next page can begin at that offset plus one in every partition.
+        Several partitions are merged by offset. One offset cannot be the position in all of them,
+        because a shorter partition's next record would get an offset that the reader has passed.
         """
         form = next(iter(formats.accepted_formats(request)), "plain")
         if form not in formats.FORMATS:
@@ -250,6 +264,9 @@ class Proxy:
         max_bytes = min(parameter(request, "max_bytes", MAX_BODY_BYTES), MAX_BODY_BYTES)
         until_s = now_s() + parameter(request, "timeout", 0) / 1_000
         chosen = await self._chosen(request)
+        if offset > 0 and len(chosen) > 1:
+            path = f"/topics/{chosen[0].topic}/partitions/N/records"
+            raise HttpError(422, f"each partition has its own offsets, so page through {path}")
         records: list[ConsumerRecord] = []
         page_end = inf
         reader = partial(self._consumer, auto_offset_reset="none", isolation_level="read_committed")
@@ -272,17 +289,17 @@ class Proxy:
                 if now_s() > until_s + JOIN_S:
                     raise HttpError(50003, f"the records did not arrive within {JOIN_S} s")
                 records += [each for each in await consumer.poll(POLL_MS) if each.offset >= offset]
-        return formats.page(records, form, max_bytes, is_merged=True)[0]
+        return formats.page(records[:count], form, max_bytes)[0]
 
     # --- consumers ---
     def _consumer(self, **configs: Any) -> AsyncConsumer:
-        return self._app.consumer(
-            allow_auto_create_topics=False,
-            default_api_timeout_ms=API_MS,
-            fetch_max_wait_ms=POLL_MS,
-            fetch_max_bytes=MAX_BODY_BYTES,
-            **configs,
-        )
+        defaults = {
+            "allow_auto_create_topics": False,
+            "default_api_timeout_ms": API_MS,
+            "fetch_max_wait_ms": POLL_MS,
+            "fetch_max_bytes": MAX_BODY_BYTES,
+        }
+        return self._app.consumer(**defaults | configs)
 
     async def create(self, request: Request) -> object:
         try:
@@ -298,8 +315,8 @@ class Proxy:
                 raise HttpError(429, f"the limit of {MAX_CONSUMERS} consumers is reached")
             named = {"enable.auto.commit": given.get("auto.commit.enable"), **given}
             configs = {key: named[key] for key in CONSUMER_CONFIGS if named.get(key) is not None}
-            lower = {key: str(value).lower() for key, value in configs.items()}
-            consumer = self._consumer(group_id=group, **lower)
+            lower = {key.replace(".", "_"): str(value).lower() for key, value in configs.items()}
+            consumer = self._consumer(group_id=group, **self._member_configs | lower)
         except (HttpError, ValueError) as error:
             code = getattr(error, "code", 422)
             raise HttpError(42204 if code == 422 else code, str(error)) from error

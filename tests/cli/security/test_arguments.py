@@ -53,6 +53,11 @@ def test_without_an_authorizer_there_are_no_acls():
         ("topics list --command-property sasl.pasword=s3cret", "did you mean sasl.password"),
         ("topics list --command-property sasl.password:s3cret", "not of the form key=value"),
         ("topics list --command-config missing.properties", "does not exist"),
+        ("offsets --command-property isolation.level=read_committed", "would have no effect"),
+        ("consume t --command-property acks=1", "acks would have no effect"),
+        ("connect --command-property group.protocol=consumer", "would have no effect"),
+        ("rest --command-property acks=1", "the proxy sets it itself"),
+        ("watch --listen 127.0.0.1:1 --listen 127.0.0.1:2", "has one address"),
     ],
 )
 def test_a_wrong_command_line_is_explained(line, words, call):  # noqa: F811
@@ -63,23 +68,35 @@ def test_a_wrong_command_line_is_explained(line, words, call):  # noqa: F811
 
 
 def test_each_client_takes_its_own_keys_from_a_file(tmp_path, capsys):
-    text = "bootstrap.servers=127.0.0.1:1\r\nacks=1\r\nclient.id=a\r\nsasl.pasword=x\r\njava=y\r\n"
+    text = "bootstrap.servers=127.0.0.1:1\r\nacks=1\r\nclient.id=a\r\njava=y\r\n"
     (file := tmp_path / "client.properties").write_bytes(text.encode("utf-16"))
     server = Server(None, file, [("client.id", "b")])
     assert server.configs() == {"bootstrap.servers": "127.0.0.1:1", "client.id": "b"}
     assert server.configs(ProducerConfig)["acks"] == "1"
-    assert capsys.readouterr().err == (
-        "minikafka: the config sasl.pasword is ignored; did you mean sasl.password?\n"
-    )
+    assert capsys.readouterr().err == ""
     assert Server("127.0.0.1:2", file).address == "127.0.0.1:2"
 
 
-def test_a_file_may_have_underscores_and_a_protocol_before_the_address(tmp_path, capsys):
-    text = "bootstrap_servers=SSL://127.0.0.1:1\nsecurity_protocol=SSL\nssl.ca.location=ca.pem\n"
+@pytest.mark.parametrize(
+    ("name", "meant"),
+    [
+        ("sasl.pasword", "sasl.password"),
+        ("isolation.levle", "isolation.level"),
+        ("ack", "acks"),
+        ("ssl.ca.location", "ssl.truststore.location"),
+    ],
+)
+def test_a_misspelt_config_in_a_file_is_an_error(tmp_path, name, meant):
+    (file := tmp_path / "client.properties").write_text(f"{name}=x")
+    with pytest.raises(mk.ConfigError, match=f"config {name}; did you mean {meant}"):
+        Server(None, file)
+
+
+def test_a_file_may_have_underscores_and_a_protocol_before_the_address(tmp_path):
+    text = "bootstrap_servers=SSL://127.0.0.1:1\nsecurity_protocol=SSL\n"
     (file := tmp_path / "client.properties").write_text(text)
     configs = {"bootstrap.servers": "127.0.0.1:1", "security.protocol": "SSL"}
     assert Server(None, file).configs() == configs
-    assert capsys.readouterr().err == "minikafka: the config ssl.ca.location is ignored\n"
 
 
 def test_a_jaas_config_replaces_the_user_in_the_file(tmp_path):

@@ -36,8 +36,8 @@ def broker():
 
 @pytest.fixture(scope="module")
 def start(in_thread):
-    def start(address):
-        program = partial(rest.proxy, listen="127.0.0.1:0")
+    def start(address, **more):
+        program = partial(rest.proxy, listen="127.0.0.1:0", **more)
         return in_thread(lambda ready: mk.run_async(partial(program, on_ready=ready), address))
 
     return start
@@ -231,16 +231,6 @@ def test_a_read_without_state(url, broker, topic):
     assert topic in requests.get(f"{url}/topics").json()
 
 
-def page_through_all_partitions(url, topic, **limits):
-    records, offset = [], 0
-    while page := requests.get(
-        f"{url}/topics/{topic}/records", {"offset": offset, **limits}
-    ).json():
-        records += page
-        offset = page[-1]["offset"] + 1
-    return records
-
-
 def paging_of_the_manual():
     page = (Path(__file__).parents[3] / "docs" / "rest.md").read_text(encoding="utf-8")
     names = {}
@@ -270,19 +260,42 @@ def uneven(broker):
     return values
 
 
-@pytest.mark.parametrize("read", [paging_of_the_manual(), page_through_all_partitions])
 @pytest.mark.parametrize("limits", [{}, {"count": 40}, {"max_bytes": 20_000}])
-def test_paging_reads_every_record_once(url, uneven, read, limits):
-    assert sorted(each["value"] for each in read(url, "uneven", **limits)) == sorted(uneven)
+def test_paging_reads_every_record_once(url, uneven, limits):
+    records = paging_of_the_manual()(url, "uneven", **limits)
+    assert sorted(each["value"] for each in records) == sorted(uneven)
 
 
-@pytest.mark.parametrize("read", [paging_of_the_manual(), page_through_all_partitions])
 @pytest.mark.parametrize("limits", [{"count": 1}, {"max_bytes": 1}])
-def test_the_smallest_pages_skip_nothing(url, broker, topic, read, limits):
+def test_the_smallest_pages_skip_nothing(url, broker, topic, limits):
     with mk.Admin(broker) as admin:
         admin.create_topics(mk.NewTopic(topic, 2))
     write(url, topic, [{"value": n, "partition": n % 2} for n in range(5)])
-    assert sorted(each["value"] for each in read(url, topic, **limits)) == [0, 1, 2, 3, 4]
+    records = paging_of_the_manual()(url, topic, **limits)
+    assert sorted(each["value"] for each in records) == [0, 1, 2, 3, 4]
+
+
+def test_one_offset_cannot_page_through_several_partitions(url, broker, topic):
+    with mk.Admin(broker) as admin:
+        admin.create_topics(mk.NewTopic(topic, 2))
+    write(url, topic, [{"value": n, "partition": n % 2} for n in range(5)])
+    path = f"{url}/topics/{topic}"
+    assert (offsets(path), offsets(path, count=1)) == ([0, 0, 1, 1, 2], [0])
+    assert offsets(path, offset=-1) == [1, 2]
+    assert code(requests.get(f"{path}/records?offset=3")) == 422
+
+
+def test_the_clients_get_their_configs(start, broker, topic):
+    configs = {
+        "group.protocol": "consumer",
+        "max.request.size": "500",
+        "request.timeout.ms": "60000",
+    }
+    with start(broker, configs=configs | {"group.id": "ignored"}) as url, mk.Admin(broker) as admin:
+        assert code(write(url, topic, [{"value": "x" * 1_000}])) == 413
+        write(url, topic, [{"value": 1}])
+        assert offsets(consumer(url, topic)) == [0]
+        assert admin.list_consumer_groups()[topic].type == "consumer"
 
 
 def test_paging_reads_a_compacted_topic(start):
@@ -296,8 +309,8 @@ def test_paging_reads_a_compacted_topic(start):
         deadline = time.monotonic() + 60
         while len(offsets(f"{url}/topics/t")) > 10:
             assert time.monotonic() < deadline
-        for read in paging_of_the_manual(), page_through_all_partitions:
-            assert sorted(each["value"] for each in read(url, "t", count=3)) == [*range(292, 302)]
+        records = paging_of_the_manual()(url, "t", count=3)
+        assert sorted(each["value"] for each in records) == [*range(292, 302)]
 
 
 def test_what_confluents_clients_send_is_accepted_or_explained(url, topic):
