@@ -96,6 +96,14 @@ def logins(folder):
     return [exec(line, world) or world["me"] for line, world in worlds]
 
 
+def log_in(terminal, folder):
+    """Answer the prompt of a participant's command, as the paragraph says."""
+    (user,) = terminal.wait_for(r"Password for (\w+):")
+    line = handed_out(folder, "In a terminal")[int(user.removeprefix("student")) - 1]
+    terminal.type(f"{line.split()[-1]}\n")
+    return terminal
+
+
 def teacher(folder):
     return read_properties((folder / "lesson/class/teacher.properties").read_bytes())
 
@@ -132,11 +140,13 @@ def do_the_activity(folder, size, page, look=lambda moment: None):
         (folder / "feed.py").write_text(FEED)
         feed = run("python feed.py")
         first, *others = handed_out(folder, "minikafka consume")
-        members = [run(first)]
+        members = [log_in(run(first), folder)]
         assert list(await_members(1)) == ["student1"]
         look("1-alone")
         (folder / "join.py").write_text(f"{handed_out(folder, 'import minikafka')[1]}\n{JOIN}")
         members += map(run, ["python join.py", *others[1:]])
+        for each in members[2:]:
+            log_in(each, folder)
         everybody = list(members)
         await_members(size)
         await_orders()

@@ -25,6 +25,7 @@ from .classroom import (
     do_the_activity,
     handed_out,
     lesson,
+    log_in,
     logins,
     needs_linux,
     teacher,
@@ -130,13 +131,15 @@ def test_a_paused_terminal_does_not_stop_the_class(tmp_path):
             line.replace("=15000", "=2000 --set heartbeat.interval.ms=200") for line in lines
         )
         with Terminal(first, tmp_path) as paused:
-            paused.wait_for("by the group: 0, 1")
+            log_in(paused, tmp_path).wait_for("by the group: 0, 1")
             paused.type("\x13")  # Ctrl-S; on Windows, selecting text does the same
             producer.send("class", b"order 1").result()
             with Terminal(second, tmp_path) as other:
-                other.wait_for("by the group: 0, 1")
+                log_in(other, tmp_path).wait_for("by the group: 0, 1")
                 paused.type("\x11")
                 paused.wait_for("by the group: [01]\n")
+        public = "".join([*lines, paused.text, other.text])
+        assert not any(password in public for password in passwords(tmp_path).values())
 
 
 @pytest.mark.parametrize(

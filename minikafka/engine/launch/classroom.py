@@ -53,7 +53,7 @@ QUOTAS = {
 
 HANDOUT = """\
 {user}: your own topics, groups and transactional ids begin with {user}-
-In a terminal:
+In a terminal, where your password is {password}
 minikafka consume {shared} --group {shared} --set max.poll.interval.ms=15000 -b "{servers}" {login}
 In Python:
 import minikafka as mk; me = {configs}
@@ -121,11 +121,14 @@ class Classroom:
     def _lines_for(self, user: str) -> str:
         """Only the addresses need quotes: in PowerShell, a comma would make a list."""
         configs = {"client.id": user, **self._login(user, MECHANISM)}  # `watch` shows the id
+        # The command asks for the password, because other users can read its arguments.
+        public = {key: text for key, text in configs.items() if key != "sasl.password"}
         return HANDOUT.format(
             user=user,
+            password=self._passwords[user],
             shared=SHARED,
             servers=self._servers,
-            login=" ".join(f"--command-property {key}={text}" for key, text in configs.items()),
+            login=" ".join(f"--command-property {key}={text}" for key, text in public.items()),
             configs={"bootstrap.servers": self._servers, **configs},
         )
 
