@@ -70,8 +70,17 @@ WORKER_IGNORED = (
 CONNECTOR_IGNORED = (
     "header.converter*", "config.action.reload", "errors.log.*", "errors.retry.timeout",
     "tasks.max.enforce", "*.plugin.version", "topic.creation.enable", "topic.creation.groups",
-    "topic.creation.*.cleanup.policy", "topic.creation.*.compression.type",
 )  # fmt: skip
+WORKER_PROTECTION = {
+    "rest.extension.classes": (".+", "--credentials makes the REST API require a password"),
+    "listeners": (".*https:.*", "for TLS, put the REST API behind a reverse proxy"),
+    "admin.listeners": (".*https:.*", "for TLS, put the REST API behind a reverse proxy"),
+    "connector.client.config.override.policy": (
+        r"(?!all$|.*\.AllConnector).+",
+        "connectors may override every client config",
+    ),
+}
+"""Values of ignored settings that would feign protection, and what is possible instead."""
 
 
 class WorkerConfig(Config, kind="worker"):
@@ -141,6 +150,12 @@ class ConnectorConfig(Config, kind="connector"):
         None, "A source creates its topics with this many partitions."
     )
     topic_creation_default_replication_factor: int | None = int_(None, REPLICAS)
+    topic_creation_default_cleanup_policy: str | None = string(
+        None, "The cleanup.policy of the topics that a source creates."
+    )
+    topic_creation_default_compression_type: str | None = string(
+        None, "The compression.type of the topics that a source creates."
+    )
 
 
 class WorkerSettings:
@@ -148,6 +163,9 @@ class WorkerSettings:
 
     def __init__(self, given: Mapping[str, object]) -> None:
         self.given = texts({name.replace("_", "."): value for name, value in given.items()})
+        for name, (pattern, hint) in WORKER_PROTECTION.items():
+            if re.fullmatch(pattern, value := self.given.get(name, "").strip(), re.IGNORECASE):
+                raise ConfigError(f"{name} = {value} is not supported; {hint}")
         self.ignored = [name for name in self.given if _matches(name, WORKER_IGNORED)]
         rest = {name: value for name, value in self.given.items() if name not in self.ignored}
         self.clients = {kind: _client(kind, _under(f"{kind}.", rest)) for kind in CLIENTS}

@@ -252,7 +252,12 @@ class SourceLoop(Loop):
         common = self.setup.common
         if partitions := common.topic_creation_default_partitions:
             replicas = common.topic_creation_default_replication_factor
-            await create_topic(self._admin, topic, partitions, replicas)
+            given = {
+                "cleanup.policy": common.topic_creation_default_cleanup_policy,
+                "compression.type": common.topic_creation_default_compression_type,
+            }
+            configs = {name: value for name, value in given.items() if value}
+            await create_topic(self._admin, topic, partitions, replicas, configs)
         await super().use_topic(topic)
 
     def _note_offset(self, record: Record) -> None:

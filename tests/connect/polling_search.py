@@ -7,18 +7,17 @@ two of three seeds an administrator changes the tables. At the end the copy has 
 source's rows, or a task has failed with a cause that one of those changes explains.
 
 Only changes that the mode can see are made. No mode sees a delete, so the copy may keep the rows
-of a truncated table. A measurement may be rounded to fit a narrow column, if the log says so.
+of a truncated table.
 
     python -m tests.connect.polling_search 0 500
 """
 
-import logging
 import re
 import sys
 import tempfile
-from array import array
 from datetime import datetime, timedelta
 from decimal import Decimal
+from math import isclose
 from pathlib import Path
 
 import minikafka as mk
@@ -58,13 +57,6 @@ class Impatient(Postgres):
         return super().__call__(query, *values)
 
 
-class Messages(logging.Handler):
-    text = ""
-
-    def emit(self, record):
-        self.text += record.getMessage() + "\n"
-
-
 class Search:
     def __init__(self, seed, folder, server):
         self.sim = mk.Simulator(seed=seed, trace=False)
@@ -78,7 +70,7 @@ class Search:
         self.columns = {f"c{i}": kind for i, kind in enumerate(random.sample([*VALUES], 4))}
         self.clock = datetime(1969, 1, 1)  # in the past of both the simulator and the server
         self.story, self.causes, self.removed = [], [], set()
-        self.narrow, self.messages = {}, Messages()  # the copy's narrow columns, and the log
+        self.narrow = {}  # the copy's narrow columns
         self.create("orders")
         self.insert()
 
@@ -158,8 +150,7 @@ class Search:
             self.copy(f"ALTER TABLE copy_orders ADD COLUMN {name} {NARROWER[kind]}")
             self.source(f"ALTER TABLE orders ADD COLUMN {name} {kind}")
             self.columns[name], self.narrow[name] = kind, NARROWER[kind]
-            if kind != "timestamp":  # a `real` still has too small a range for 1e300
-                self.causes.append("out of range" if kind == "float8" else CHANGED_VALUE)
+            self.causes.append(CHANGED_VALUE)
 
     def swap_table(self):
         """A migration fills a new table, and gives it the old one's name."""
@@ -239,15 +230,10 @@ class Search:
         return sorted(copy.keys() - source.keys() - self.removed)
 
     def is_rounded(self, name, value, found):
-        """Whether the copy has the nearest value that its narrow column can hold."""
+        """Whether a `real` has dropped the noise of a sum such as 0.1 + 0.2."""
         if self.copy is not self.postgres or None in (value, found):
             return False
-        if self.narrow.get(name) == "real":  # the noise of 0.1 + 0.2 is not worth a message
-            return array("f", [value]) == array("f", [found])
-        is_logged = f"the field {name} of orders is rounded" in self.messages.text
-        if self.narrow.get(name) == "timestamp(0)" and is_logged:
-            return abs(comparable(value, "timestamp") - found) <= timedelta(seconds=0.5)
-        return False
+        return self.narrow.get(name) == "real" and isclose(value, found, rel_tol=1e-15)
 
     def failures(self):
         api = self.worker.connectors if self.worker.is_ready else None
@@ -311,12 +297,7 @@ def search(seeds, server):
     for seed in seeds:
         count += 1
         with tempfile.TemporaryDirectory() as folder:
-            one, log = Search(seed, Path(folder), server), logging.getLogger("minikafka.connect")
-            log.addHandler(one.messages)
-            try:
-                failed += one.run()
-            finally:
-                log.removeHandler(one.messages)
+            failed += Search(seed, Path(folder), server).run()
     return f"{failed} of {count} seeds ({failed / count:.0%}) end with a failed task"
 
 

@@ -234,6 +234,52 @@ def test_a_table_that_somebody_else_has_published_stays_and_gets_a_warning(db, c
     assert ("notes",) in db("SELECT tablename FROM pg_publication_tables")
 
 
+# --- a start that fails ---
+def published(db):
+    query = "SELECT pubname, tablename FROM pg_publication"
+    return db(f"{query} LEFT JOIN pg_publication_tables USING (pubname) ORDER BY 1, 2")
+
+
+@pytest.mark.parametrize(
+    ("before", "settings", "after"),
+    [
+        ("", {}, []),
+        ("", NAMED, []),
+        ("CREATE PUBLICATION p", NAMED, [("p", None)]),
+        ("CREATE PUBLICATION p FOR TABLE t", NAMED, [("p", "t")]),
+    ],
+)
+def test_a_start_without_a_free_slot_undoes_what_it_has_published(
+    db, copy, before, settings, after
+):
+    db("SELECT pg_create_physical_replication_slot('s' || n) FROM generate_series(1, 50) n")
+    with pytest.raises(RetriableError, match="all replication slots are in use"):
+        copy(f"{PLAIN}; {before}", **settings)
+    assert published(db) == after
+
+
+def test_a_start_that_cannot_read_a_table_leaves_no_slot(db, copy):
+    db("CREATE ROLE blind LOGIN REPLICATION; GRANT USAGE ON SCHEMA public TO blind")
+    with pytest.raises(Exception, match="permission denied for table t"):
+        copy(f"{PLAIN}; CREATE PUBLICATION p FOR TABLE t", **THEIRS, **{"database.user": "blind"})
+    assert db("SELECT * FROM pg_replication_slots") == [] and published(db) == [("p", "t")]
+
+
+def test_a_failed_start_leaves_the_publication_of_a_running_connector(db, copy):
+    running = copy(PLAIN, **NAMED)
+    with pytest.raises(ConfigError, match="needs a primary key"):
+        copy("CREATE TABLE notes (n int)", publication_name="p", slot_name="second")
+    db("INSERT INTO t VALUES (3, 3)")
+    assert running.ops() == [("c", 3)]
+
+
+def test_the_first_start_does_not_skip_a_table_without_a_key(db, copy):
+    with pytest.raises(ConfigError, match=r"public\.notes needs a primary key.*table\.exclude"):
+        copy(f"{PLAIN}; CREATE TABLE notes (n int)")
+    assert published(db) == []
+    copy("SELECT", table_exclude_list="public.notes", slot_name="second").check()
+
+
 # --- values that the log lacks ---
 def test_rows_do_not_share_a_key_for_lack_of_a_generated_column(db, copy):
     table = "CREATE TABLE t (n int, g int GENERATED ALWAYS AS (n) STORED, PRIMARY KEY (n, g))"
@@ -284,9 +330,10 @@ def test_a_large_value_is_not_read_before_its_commit_is_visible(db, copy):
 
 
 def test_a_large_value_is_not_read_from_a_child_table(db, copy):
-    made = copy(f"""CREATE TABLE t (id int PRIMARY KEY, n int, big text);
+    tables = f"""CREATE TABLE t (id int PRIMARY KEY, n int, big text);
         CREATE TABLE child () INHERITS (t); INSERT INTO child VALUES (1, 0, 'child');
-        INSERT INTO t VALUES (1, 0, {LARGE("a")})""")
+        INSERT INTO t VALUES (1, 0, {LARGE("a")})"""
+    made = copy(tables, table_exclude_list="public.child")
     db("UPDATE ONLY t SET n = 1; DELETE FROM ONLY t")
     assert made.poll()[0].value["after"]["big"] != "child"
 

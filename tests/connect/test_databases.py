@@ -382,8 +382,10 @@ def test_only_what_kafka_lacks_is_sent_again(postgres, capture):
 
 
 def test_a_table_without_a_key_is_never_published(postgres, capture):
-    postgres("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE log (n int)")
+    postgres("CREATE TABLE t (id int PRIMARY KEY)")
     with capture() as reader:
+        reader.poll()
+        postgres("CREATE TABLE log (n int)")
         reader.poll()
     both = capture(table_include_list=r"public\.(t|log)")
     with both, pytest.raises(ConfigError, match="log needs a primary key"):

@@ -98,10 +98,12 @@ def test_two_tables_never_share_a_topic(postgres, read):
     assert read(postgres, table_whitelist='us.orders,"us"."orders"') == [("orders", 2)]
 
 
-def test_other_schemas_are_read_only_on_request_and_the_log_says_so(postgres, read, caplog):
+def test_other_schemas_are_read_only_on_request_and_never_skipped_by_default(postgres, read):
     fill(postgres, "orders", "eu.orders", "us.users")
-    assert read(postgres) == [("orders", 1)]
-    assert "the tables in eu, us are not read" in caplog.text
+    with pytest.raises(ConfigError, match="the tables in eu, us are outside the search path"):
+        read(postgres)
+    assert read(postgres, schema_pattern="public") == [("orders", 1)]
+    assert read(postgres, table_blacklist="eu.orders,us.users") == [("orders", 1)]
     assert read(postgres, table_whitelist="orders,us.users") == [("orders", 1), ("users", 3)]
     with pytest.raises(RetriableError, match=r"users does not exist; did you mean us\.users"):
         read(postgres, table_whitelist="users")

@@ -153,3 +153,17 @@ def test_passwords_are_hidden_and_survive_a_round_trip(name, value, masked):
     assert passwords.restore({name: masked, "more": "1"}) == {name: value, "more": "1"}
     with pytest.raises(ConfigError, match="write the password"):
         passwords.restore({name: masked + "2"})
+
+
+@pytest.mark.parametrize(
+    ("name", "protecting", "harmless"),
+    [
+        ("rest.extension.classes", "BasicAuthSecurityRestExtension", ""),
+        ("listeners", "http://:8083,HTTPS://:8443", "http://:8083"),
+        ("connector.client.config.override.policy", "None", "All"),
+    ],
+)
+def test_a_worker_does_not_feign_protection(name, protecting, harmless):
+    with pytest.raises(ConfigError, match=f"{name} = .* is not supported"):
+        Worker(**{name: protecting})
+    assert Worker(**{name: harmless}).settings.ignored == [name]

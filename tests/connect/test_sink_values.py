@@ -1,4 +1,4 @@
-"""The database sink stores each value as it is, rounds a measurement, or refuses the record."""
+"""The database sink stores each value as it is, or refuses the record."""
 
 from datetime import UTC, date, datetime
 from decimal import Decimal
@@ -106,18 +106,16 @@ IN_POSTGRES = [
     ("timestamptz", "2024-01-01T09:00:00Z", "2024-01-01 09:00:00+00"),
     ("timestamptz", datetime(2024, 1, 1, tzinfo=UTC), "2024-01-01 00:00:00+00"),
     ("timestamptz[]", ["2024-01-01T09:00:00"], '{"2024-01-01 00:00:00+00"}'),
-]
-ROUNDED = [
-    ("real", 37.566535123, "37.566536"),
-    ("real", 123456789.0, "1.2345679e+08"),
-    ("real[]", [126.9779692], "{126.97797}"),
-    ("float8", Decimal("0.12345678901234567890"), "0.12345678901234568"),
-    ("time(0)", "03:04:05.6", "03:04:06"),
-    ("interval(0)", "00:00:01.5", "00:00:02"),
-    ("timestamp(3)", datetime(2024, 1, 2, microsecond=1), "2024-01-02 09:00:00"),
-    ("timestamp", "2024-01-02T03:04:05.123456789Z", "2024-01-02 12:04:05.123457"),
-    ("timestamp", "2024-01-02T03:04:05.999999999+01:00", "2024-01-02 11:04:06"),
-    ("timestamptz", "2024-01-02T03:04:05.123456789Z", "2024-01-02 03:04:05.123457+00"),
+    ("real", 37.566535123, REFUSED),
+    ("real", 37.566536, "37.566536"),
+    ("real", 123456789.0, REFUSED),
+    ("real[]", [126.9779692], REFUSED),
+    ("float8", Decimal("0.12345678901234567890"), REFUSED),
+    ("time(0)", "03:04:05.6", REFUSED),
+    ("interval(0)", "00:00:01.5", REFUSED),
+    ("timestamp(3)", datetime(2024, 1, 2, microsecond=1), REFUSED),
+    ("timestamp", "2024-01-02T03:04:05.999999999+01:00", REFUSED),
+    ("timestamptz", "2024-01-02T03:04:05.123456789Z", REFUSED),
 ]
 
 
@@ -151,32 +149,20 @@ def test_sqlite_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, tm
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("declared", "value", "stored"), IN_POSTGRES)
-def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, server, caplog):
+def test_postgres_keeps_a_value_or_the_sink_refuses_it(declared, value, stored, server):
     db = server.database()
     db(f"CREATE DOMAIN cents AS numeric(9,2); CREATE TABLE t (v {declared})")
     messages = store(db, [Record("t", {"v": value})])
     assert texts(db) == ([] if stored is REFUSED else [(stored,)]), messages
     assert len(messages) == (stored is REFUSED)
-    assert stored is REFUSED or "is rounded" not in caplog.text
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("declared", "value", "stored"), ROUNDED)
-def test_postgres_rounds_a_measurement_but_no_key(declared, value, stored, server, caplog):
-    db = server.database()
-    db(f"CREATE TABLE t (v {declared})")
-    assert store(db, [Record("t", {"v": value})] * 2) == []
-    assert caplog.text.count("the field v of t is rounded") == 1
-    (message,) = store(db, [Record("t", {"v": value})], pk_mode="record_value")
-    assert "would round the key" in message
-    assert texts(db) == [(stored,)] * 2
-
-
-def test_sqlite_rounds_a_fraction_for_a_column_of_floats(tmp_path, caplog):
+def test_a_column_of_floats_in_sqlite_takes_only_what_a_float_can_hold(tmp_path):
     db = Sqlite(tmp_path / "a.db")
     db("CREATE TABLE t (v REAL)")
-    assert store(db, [Record("t", {"v": Decimal("0.12345678901234567890")})], tmp_path) == []
-    assert db("SELECT v FROM t") == [(0.12345678901234568,)] and "is rounded" in caplog.text
+    values = Decimal("0.12345678901234567890"), Decimal("0.10000000000000001")
+    (message,) = store(db, [Record("t", {"v": each}) for each in values], tmp_path)
+    assert "would round" in message and db("SELECT v FROM t") == [(0.1,)]
 
 
 def test_sums_and_differences_of_amounts_fit_their_column():

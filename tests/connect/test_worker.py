@@ -533,3 +533,16 @@ def test_a_sink_survives_refused_commits(protocol):
     assert system.rows == [1, 2]
     assert states(worker, "collect") == ["RUNNING"] * 3
     assert admin.list_consumer_group_offsets("connect-collect")["numbers", 0].offset == 2
+
+
+def test_a_source_creates_its_topic_with_the_cleanup_policy_of_its_settings():
+    sim, system = mk.Simulator(seed=1), outside()
+    sim.broker()
+    creation = {"partitions": 2, "cleanup.policy": "compact,delete", "compression.type": "gzip"}
+    settings = {f"topic.creation.default.{name}": value for name, value in creation.items()}
+    system.count = 1
+    start(sim, system, {"numbers": NUMBERS | settings})
+    sim.run(20_000)
+    (configs,) = sim.admin().describe_configs([("topic", "numbers")]).values()
+    assert configs["cleanup.policy"].value == "compact,delete"
+    assert configs["compression.type"].value == "gzip"

@@ -101,8 +101,10 @@ def test_a_named_table_is_refused_and_stays_writable(server):
 
 def test_the_other_tables_are_captured(server, caplog):
     other = "CREATE TABLE other (id int PRIMARY KEY); INSERT INTO other VALUES (7)"
-    with capture(server, f"{VIRTUAL}; {other}", {}) as made:
+    with capture(server, other, {}) as made:
         assert made.ops() == [("r", 7)]
+        made.db(f"{VIRTUAL}; INSERT INTO other VALUES (8)")
+        assert made.ops() == [("c", 8)]
         assert CAUSE in caplog.text and "so it is left out" in caplog.text
         assert can_write(made.db)
 

@@ -13,6 +13,8 @@ A new slot comes with a snapshot of the database at exactly its position. The fi
 snapshot, so each change is either in the copy or after it. A later copy reads a newer snapshot. The
 changes until then are sent first, because they may have other columns than the table has now.
 
+- A task that fails before its first copy begins drops the slot that it has created, and undoes its
+  changes to the publication.
 - If a copy is interrupted, the changes since then are sent, and the unfinished table is copied
   again.
 - `snapshot.mode=no_data` skips the rows of the tables that existed at the connector's first start.
@@ -98,6 +100,10 @@ OPTIONS = (
 
 SLOT = """SELECT (confirmed_flush_lsn - '0/0')::bigint, (restart_lsn - '0/0')::bigint
 FROM pg_replication_slots WHERE slot_name = %s"""
+SLOT_IS_HERE = """SELECT true FROM pg_replication_slots
+WHERE slot_name = %s AND database = current_database()"""
+LOCK_PUBLICATION = "SELECT {}(hashtext('publication'), hashtext(%s))"
+"""Each running task holds a shared lock, because several connectors may use one publication."""
 FLUSHED = """SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
     ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint"""
 AWAIT_FLUSH = """SELECT pg_sleep(0.01) FROM pg_settings, generate_series(0, setting::int * 3 / 10)
@@ -140,6 +146,7 @@ class Capture:
         self._visible: int | None = None  # a transaction that `_await` has seen
         self._tables: dict[int, Table | None] = {}  # of the open stream
         self._domains: dict[int, str] = {}
+        self._has_created_slot = False
         self._options = [*OPTIONS, f"wal_sender_timeout={60_000 + 2 * config.poll_interval_ms}"]
         with ExitStack() as stack:
             self.control = stack.enter_context(self._connect())
@@ -217,6 +224,18 @@ class Capture:
             yield from self._follow()
         except (UndefinedTable, UndefinedColumn) as error:
             raise RetriableError(f"a table has changed while it was read: {error}") from None
+        finally:
+            if self.offset["lsn"] is None:  # the first comparison has failed
+                with suppress(psycopg.Error):  # it must not hide the reason
+                    self._undo_start()
+
+    def _undo_start(self) -> None:
+        """Without offsets nothing needs them, but a slot and a publication burden the server."""
+        if self._has_created_slot:
+            self._one("SELECT pg_drop_replication_slot(%s)", self.slot)
+        is_alone = self._one(LOCK_PUBLICATION.format("pg_try_advisory_lock"), self.catalog.name)
+        if is_alone and not self._one(SLOT_IS_HERE, self.slot):
+            self.catalog.undo()
 
     def _moved(self, **changes: Any) -> Record:
         self.offset = self.offset | changes
@@ -232,6 +251,7 @@ class Capture:
     def _start(self) -> Iterator[Record]:
         if not self._one("SELECT pg_try_advisory_lock(hashtext('slot'), hashtext(%s))", self.slot):
             raise RetriableError(f"another task is using the replication slot {self.slot}")
+        self._one(LOCK_PUBLICATION.format("pg_advisory_lock_shared"), self.catalog.name)
         log.info("connector %s: %s", self.context.name, DIFFERENCES)
         labels = {
             kind: [each for each in self.offset.get(kind, ()) if self._is_wanted(each)]
@@ -288,7 +308,7 @@ class Capture:
         for warning in catalog.withdraw(self._was_captured):
             self.context.warn(warning)
         published = {oid for oid, each in catalog.tables.items() if catalog.is_published(each)}
-        tables = catalog.publish(self._is_known, is_start=self._compared is None)
+        tables = catalog.publish(self._is_known, self._compared is None, not self.offset["lsn"])
         for table in tables:
             for reason in filters(table, catalog, self.config.skipped_operations):
                 self.context.warn(f"{reason}, so a copy can differ from its source")
@@ -469,6 +489,7 @@ class Capture:
         command = f"CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput EXPORT_SNAPSHOT"
         with self._connect(replication="database") as connection:
             _, position, snapshot, _ = connection.execute(command).fetchone()
+            self._has_created_slot |= slot == self.slot
             reader.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
             reader.execute(SQL("SET TRANSACTION SNAPSHOT {}").format(Literal(snapshot)))
             if slot != self.slot:  # the server would drop it only a moment after `close`

@@ -11,8 +11,8 @@ settings choose that partition, it counts as a table of its own, as in Debezium.
 
 An unlogged table is left out with a warning, or is an error if `table.include.list` names it. So is
 a table that the user may not read or publish yet. At a start, a missing right to a table is an
-error. `table.exclude.list` also excludes a table's partitions, unless they are named or already
-published.
+error, and at the connector's first start, so is a missing replica identity. `table.exclude.list`
+also excludes a table's partitions, unless they are named or already published.
 
     an administrator's publication     the task
     lacks a table                      fails if `table.include.list` names it without a wildcard,
@@ -136,6 +136,8 @@ class Catalog:
         self.tables: dict[int, Relation] = {}
         """The relations that the settings choose."""
         self.publication: Any = None
+        self._has_created = False
+        self._added: list[Relation] = []
 
     def is_named(self, table: Relation) -> bool:
         """Whether table.include.list names the table without a wildcard."""
@@ -270,7 +272,9 @@ class Catalog:
             return False
         return True
 
-    def publish(self, is_known: Callable[[Relation], bool], is_start: bool) -> list[Relation]:
+    def publish(
+        self, is_known: Callable[[Relation], bool], is_start: bool, is_first: bool
+    ) -> list[Relation]:
         """Add the chosen tables to the publication, and return those that are captured."""
         missing: list[Relation] = []
         for table in self.tables.values():
@@ -282,30 +286,48 @@ class Catalog:
                     missing += [table] if _passes_on_identity(table) else unpublished
         if missing and not self.publication:
             self.cursor.execute(SQL(CREATE).format(Identifier(self.name), COMMENT))
+            self._has_created = True
         for each in missing:
             try:
                 self._alter("ADD", each)
+                self._added.append(each)
             except InsufficientPrivilege as error:  # a new table must not stop the others
                 if is_start:
                     raise
                 self.warn(f"{each.title} cannot be published: {error}")
         if missing:
             self.read()
-        return [each for each in self.tables.values() if self._admits(each, is_known, is_start)]
+        is_strict = is_start and self.adds and bool(is_first or self.config.table_include_list)
+        return [
+            it for it in self.tables.values() if self._admits(it, is_known, is_start, is_strict)
+        ]
 
-    def _admits(self, table: Relation, is_known: Callable[[Any], bool], is_start: bool) -> bool:
+    def undo(self) -> None:
+        """Undo `publish`. The connector's own publication may also be left from a killed task."""
+        found = self.cursor.execute(PUBLICATION, (self.name,)).fetchone()
+        is_own = found and found.comment == COMMENT and not self.config.publication_name
+        if self._has_created or is_own:
+            self.cursor.execute(SQL("DROP PUBLICATION {}").format(Identifier(self.name)))
+        else:
+            for each in self._added:
+                self._alter("DROP", each)
+
+    def _admits(
+        self, table: Relation, is_known: Callable[[Any], bool], is_start: bool, is_strict: bool
+    ) -> bool:
         if not (reason := self.obstacle(table)) and self.is_published(table):
             needs_copy = self.config.snapshot_mode == "initial" and not is_known(table)
             if table.is_readable or not needs_copy or (is_start and not table.parent):
                 return True
             reason = f"the user may not read all rows of {table.title}"
-        is_listed = is_start and self.adds and self.config.table_include_list and not table.parent
+        is_listed = is_strict and not table.parent
         is_refused = is_listed and all(each.is_logged for each in table.parts) and table.parts
         reason = reason or f"the publication {self.name} does not have {table.title}"
         if is_known(table):
             raise lost(reason)
         if is_refused or self.is_named(table):
-            raise ConfigError(reason)
+            hint = "" if self.config.table_include_list else "; table.exclude.list can leave it out"
+            raise ConfigError(reason + hint)
         self.warn(f"{reason}, so it is left out")
         return False
 

@@ -17,7 +17,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, date, time
 from decimal import Decimal
-from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -176,18 +175,12 @@ class Writer(Database):
                 self.warn_once("times are stored as ISO 8601 text; Confluent's sink stores numbers")
             if self.zone is not UTC and type(row[name]) in (date, time):
                 self.warn_once("db.timezone shifts no date or time of day, unlike in Confluent's")
-            on_round = partial(self._on_round, change, name, declared)
             try:
-                value = parameter(row[name], declared, self.zone, self.is_sqlite, on_round)
+                value = parameter(row[name], declared, self.zone, self.is_sqlite)
             except DataError as error:
                 raise DataError(f"field {name}: {error}") from None
             found[f"p{number}"] = value
         return found
-
-    def _on_round(self, change: Change, name: str, declared: str) -> None:
-        if name in change.keys:
-            raise DataError(f"a column of type {declared} would round the key, and merge rows")
-        self.warn_once(f"the field {name} of {change.record.topic} is rounded to fit {declared}")
 
     def _plan(self, run: list[Change]) -> tuple[dict[str, str], list[Any]]:
         """Each field's column type, and the statements. A second one runs if no row matched."""

@@ -35,8 +35,9 @@ out or sends as bits is text. A decimal without a size keeps its own scale, and 
 rounds one.
 Differs: `numeric.mapping=best_fit` makes doubles only of decimals with at most 15 digits.
 Confluent's limit is 18.
-Differs: Without `schema.pattern`, a table outside the search path needs its full name. The default
-incrementing column is the primary key, and the first reading includes negative ids and times.
+Differs: Without `schema.pattern`, a table outside the search path needs its full name in
+`table.whitelist`, and fails a task that has no whitelist. The default incrementing column is the
+primary key, and the first reading includes negative ids and times.
 Differs: A table whose sequence has started again is read from its beginning.
 """
 
@@ -143,11 +144,18 @@ class Poller(Database):
         chosen = [(name, it) for name in config.table_whitelist for it in self._need(name, catalog)]
         if not config.table_whitelist:
             chosen = [(it.name, it) for it in catalog if it.is_table and it.is_wanted]
-            others = {it.schema for it in catalog if it.is_table and not it.is_wanted}
-            if others and not config.schema_pattern:
-                why = "Unlike Confluent's connector, this one needs schema.pattern for them"
-                self.warn_once(f"the tables in {', '.join(sorted(others))} are not read. {why}")
-            elif not chosen:
+            unwanted = [it for it in catalog if it.is_table and not it.is_wanted]
+            others = {it.schema for it in unwanted if it not in banned}
+            if (
+                others
+                and not config.schema_pattern
+                and "currentSchema=" not in config.connection_url
+            ):
+                raise ConfigError(
+                    f"the tables in {', '.join(sorted(others))} are outside the search path; "
+                    "choose what to read with schema.pattern (% means all) or table.whitelist"
+                )
+            if not chosen:
                 self.warn_once("there is no table to read")
         by_topic: dict[str, tuple[str, Entry]] = {}
         for name, entry in [pair for pair in chosen if pair[1] not in banned]:

@@ -9,11 +9,11 @@ Neither database reports such a change, so the sink refuses these records itself
 values as text, so it parses them for the column's type, and refuses 1.5 for an integer. SQLite
 gets numbers as numbers, because it reads text through a float.
 
-A measurement is never exact, so the database may round a fraction for a column of floats, and the
-seconds of a time. The task logs this once for each field. In a key, such a value is a bad record,
-because two rows could become one. The integer 16777217 for a `real` is a bad record too, and so is
-"007" for an integer. The noise of binary arithmetic is rounded away, up to a ten-thousandth of the
-column's last place. So `0.1 + 0.2` and `26.0 - 25.71` fit `numeric(9,2)`.
+A fraction that is too long for a column of floats, or for the seconds of a time, is a bad record
+too. So are the integer 16777217 for a `real`, and "007" for an integer.
+
+The noise of binary arithmetic is rounded away, up to a ten-thousandth of the column's last place.
+So `0.1 + 0.2` and `26.0 - 25.71` fit `numeric(9,2)`.
 
 Differs: our JDBC sink refuses a value that its column cannot hold. Confluent's lets the database
 round and cut any value. It stores dates and times in SQLite as the driver's numbers, where ours
@@ -25,7 +25,6 @@ from __future__ import annotations
 
 import re
 from array import array
-from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, tzinfo
 from decimal import Decimal
@@ -45,33 +44,24 @@ IN_UTC = re.compile(r"(:[\d.]+)\s*(Z|UTC|GMT|\+00(:?00)?)$")
 NO_TIME = re.compile(r"[+-]\d\d:\d\d$|\b12(:00)+ ?AM", re.IGNORECASE)
 """In a date, an offset or the American way to write midnight is no time of day."""
 INTEGERS = "smallint", "integer", "bigint"
-NANOSECONDS = re.compile(r"(?<=:\d\d)[.,](\d{7,})")
 NOISE = 1e-4
 """A float that is this share of a column's last place away from a round number counts as it."""
 
-OnRound = Callable[[], None]
 
-
-def parameter(
-    value: Any, declared: str, zone: tzinfo, is_sqlite: bool, on_round: OnRound = lambda: None
-) -> Any:
-    """What to bind for a column of the type `declared`. Raises DataError if it would change.
-
-    Calls `on_round` instead if the database rounds a measurement.
-    """
+def parameter(value: Any, declared: str, zone: tzinfo, is_sqlite: bool) -> Any:
+    """What to bind for a column of the type `declared`. Raises DataError if it would change."""
     kind, sizes = _parts(declared)
     if value is None or (isinstance(value, bytes) and (is_sqlite or kind == "bytea")):
         return value
     if isinstance(value, list) and kind.endswith("[]") and not is_sqlite:
         item = declared.removesuffix("[]")
         return [
-            parameter(each, declared if type(each) is list else item, zone, False, on_round)
-            for each in value
+            parameter(each, declared if type(each) is list else item, zone, False) for each in value
         ]
     try:
         value = _simple(value, kind, zone, is_sqlite)
         if is_sqlite:
-            return _for_sqlite(value, declared, on_round)
+            return _for_sqlite(value, declared)
         if isinstance(value, float) and value.is_integer() and kind in INTEGERS:
             value = int(value)
         text = value if isinstance(value, str) else json_text(value).strip('"')
@@ -80,7 +70,7 @@ def parameter(
         is_printed = isinstance(value, Decimal) and text == f"{float(value):.17g}"
         if (isinstance(value, float) or (is_printed and "." in text)) and isfinite(value):
             items = [_without_noise(float(value), _scale(kind, sizes)) or text]
-        if isinstance(value, bytes) or not all(_fits(it, kind, sizes, on_round) for it in items):
+        if isinstance(value, bytes) or not all(_fits(it, kind, sizes) for it in items):
             raise ArithmeticError
         return text
     except ArithmeticError:
@@ -124,11 +114,7 @@ def _simple(value: Any, kind: str, zone: tzinfo, is_sqlite: bool) -> Any:
     # PostgreSQL would ignore an offset for a column without a zone. SQLite's session has no zone.
     needs_zone = has_zone and zone is not UTC if is_sqlite else kind.startswith("timestamp witho")
     if isinstance(value, str) and needs_zone and _has_more_places(value, 6):
-        if is_sqlite or not (found := NANOSECONDS.search(value)):
-            return value
-        # Python would cut the fraction, so only the whole seconds are shifted to the zone.
-        whole = _simple(value.replace(found[0], ""), kind, zone, is_sqlite)
-        return re.sub(r"\d:\d\d:\d\d", rf"\g<0>.{found[1]}", whole, count=1)
+        return value  # Python would cut the fraction
     if isinstance(value, str) and needs_zone:
         with suppress(ValueError):
             moment = datetime.fromisoformat(value)
@@ -156,8 +142,8 @@ def _has_more_places(text: str, places: int) -> bool:
     return re.search(rf"\d\d[.,]\d{{{places}}}0*[1-9]", text) is not None
 
 
-def _fits(text: str, kind: str, sizes: list[int], on_round: OnRound) -> bool:
-    """Whether PostgreSQL stores this text as it is or as a rounded measurement, or raises."""
+def _fits(text: str, kind: str, sizes: list[int]) -> bool:
+    """Whether PostgreSQL stores this text as it is, or raises."""
     word = kind.removesuffix("[]").partition(" ")[0]
     text = re.sub("[$,]", "", text) if word == "money" else text
     if word in (*INTEGERS, "numeric", "money", "real", "double") and NUMBER.fullmatch(text):
@@ -165,10 +151,7 @@ def _fits(text: str, kind: str, sizes: list[int], on_round: OnRound) -> bool:
         digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
         if word in ("real", "double"):
             nearest = array("f" if word == "real" else "d", [float(text)])[0]
-            is_kept = Decimal(f"{nearest:.{len(digits)}g}") == number or text == repr(nearest)
-            if not is_kept and not _is_whole(text):
-                on_round()
-                is_kept = True
+            is_kept = _is_printed(nearest, number) or text == repr(nearest)
         else:
             scale = _scale(word, sizes)
             is_kept = scale is None or not digits or len(digits) - 1 - number.adjusted() <= scale
@@ -176,7 +159,7 @@ def _fits(text: str, kind: str, sizes: list[int], on_round: OnRound) -> bool:
     if word in ("date", "time", "timestamp", "interval"):
         clock = NO_TIME.sub("", text)
         if word != "date" and _has_more_places(text, [*sizes, 6][0]):
-            on_round()
+            return False
         is_cut = word == "date" and bool(re.search(r"[1-9]\d?:|[:T][\d.]*[1-9]", clock))
         is_cut |= word == "time" and bool(re.search(r"\d[-/]\d+[-/]\d", text))
         is_cut |= "without time zone" in kind and bool(ZONE.search(text))
@@ -189,12 +172,13 @@ def _fits(text: str, kind: str, sizes: list[int], on_round: OnRound) -> bool:
     return word != "name" or len(text.encode()) <= 63
 
 
-def _is_whole(text: str) -> bool:
-    """A number without a point or an exponent counts or names something, and must stay exact."""
-    return not re.search("[.eE]", text)
+def _is_printed(stored: float, number: Decimal) -> bool:
+    """Whether the float gives this number back, if it is printed with as many digits."""
+    digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
+    return Decimal(f"{stored:.{len(digits)}g}") == number
 
 
-def _for_sqlite(value: Any, declared: str, on_round: OnRound) -> Any:
+def _for_sqlite(value: Any, declared: str) -> Any:
     """Follows "Determination Of Column Affinity" in SQLite's "Datatypes In SQLite"."""
     is_text = "int" not in declared and re.search("char|clob|text", declared)
     is_untyped = "int" not in declared and (not declared or "blob" in declared)
@@ -215,8 +199,7 @@ def _for_sqlite(value: Any, declared: str, on_round: OnRound) -> Any:
         return text
     if PADDED.match(text):
         raise ArithmeticError
-    if number not in (stored, Decimal(str(stored))):
-        if not is_real or _is_whole(text) or not (stored and isfinite(stored)):
-            raise ArithmeticError
-        on_round()
+    is_printed = is_real and "." in text and _is_printed(stored, number)
+    if number not in (stored, Decimal(str(stored))) and not is_printed:
+        raise ArithmeticError
     return stored
