@@ -69,7 +69,6 @@ INTERRUPTED_CLOSE_MS = 3_000
 """How much longer `close` waits for the brokers after Ctrl-C or another signal."""
 
 _new = object.__new__
-_SKIPPED = "a {0} of type bytes is sent unchanged: {0}_serializer is called only for other types"
 
 
 class _Waiting:
@@ -104,8 +103,7 @@ class Producer(Facade):
     `ConfigError`. You can also pass:
 
     - `key_serializer`, `value_serializer`: functions that convert a key or value to bytes, such as
-      `str.encode`. A key or value that is already `bytes` skips the serializer, and the producer
-      logs a warning the first time this happens.
+      `str.encode`. They are called for everything except None, so they also receive bytes.
     - `partitioner`: a function `(topic, key, value, partitions)` that returns a partition number.
       It replaces Kafka's default partitioner for records sent without a `partition`. See
       engine/producer/partitioner.py.
@@ -143,8 +141,6 @@ class Producer(Facade):
             config_keywords.producer(**configs)
         self.config = ProducerConfig.of(given_configs(bootstrap_servers, configs))
         self._key_serializer, self._value_serializer = key_serializer, value_serializer
-        self._warns_of_key = key_serializer is not None  # until bytes have skipped it
-        self._warns_of_value = value_serializer is not None
         sender = SenderNode
         if self.config.transactional_id is not None:
             from minikafka.engine.producer.transactions import TransactionalSender
@@ -190,18 +186,10 @@ class Producer(Facade):
         node = self._node
         if type(topic) is not str or topic not in self._topics:
             topic_name(topic)
-        if key is not None:
-            if type(key) is not bytes:
-                key = _as_bytes("key", key, self._key_serializer)
-            elif self._warns_of_key:
-                self._warns_of_key = False
-                warn(self.name, _SKIPPED.format("key"))
-        if value is not None:
-            if type(value) is not bytes:
-                value = _as_bytes("value", value, self._value_serializer)
-            elif self._warns_of_value:
-                self._warns_of_value = False
-                warn(self.name, _SKIPPED.format("value"))
+        if key is not None and (type(key) is not bytes or self._key_serializer is not None):
+            key = _as_bytes("key", key, self._key_serializer)
+        if value is not None and (type(value) is not bytes or self._value_serializer is not None):
+            value = _as_bytes("value", value, self._value_serializer)
         if headers != ():
             headers = _as_headers(headers)
         if partition is not None and (type(partition) is not int or partition < 0):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import pickle
 from contextlib import suppress
 from typing import Any
 
@@ -214,15 +213,15 @@ def test_callbacks_and_errbacks_work_as_in_kafka_python(
     assert "raised LookupError" in caplog.text
 
 
-def test_bytes_skip_a_serializer_with_one_warning(
-    sim: mk.Simulator, caplog: pytest.LogCaptureFixture
-) -> None:
-    with sim.producer(value_serializer=pickle.dumps) as producer:
-        for value in b"tea", b"milk":
-            producer.send("t", value, key=b"no serializer")
-    with sim.producer(key_serializer=pickle.dumps) as producer:
-        producer.send("t", b"sugar", key=b"table 4")
-    assert [record.value for record in member(sim).poll(10_000)] == [b"tea", b"milk", b"sugar"]
-    first, second = caplog.messages
-    assert "value_serializer is called only for other types" in first
-    assert "key_serializer is called only for other types" in second
+@pytest.mark.parametrize("kind", [bytes, bytearray, memoryview])
+def test_a_serializer_gets_everything_but_none(sim, kind):
+    def encrypt(data):
+        return bytes(data)[::-1]
+
+    with sim.producer(key_serializer=encrypt, value_serializer=encrypt) as producer:
+        producer.send("t", kind(b"tea"), key=kind(b"ann"), headers={"plain": b"yes"})
+        producer.send("t", None)
+    assert [(it.key, it.value, [*it.headers]) for it in member(sim).poll(10_000)] == [
+        (b"nna", b"aet", [("plain", b"yes")]),
+        (None, None, []),
+    ]
