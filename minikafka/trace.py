@@ -26,7 +26,7 @@ from __future__ import annotations
 import json
 import sys
 import warnings
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any, NamedTuple
 
 from minikafka.node import Closed, Message, Request, Response
@@ -161,9 +161,17 @@ class Trace:
         return iter(self.events)
 
     def of(self, *kinds: str) -> list[Event]:
-        """Return the events of the given kinds, in order. An unknown kind causes a warning."""
-        if unknown := [kind for kind in kinds if kind not in KINDS]:
-            warn_unknown("event kind", unknown, {*KINDS, *(event.kind for event in self.events)})
+        """Return the events of the given kinds, in order.
+
+        An unknown kind raises ValueError, unless the run has a node of your own, which may not have
+        emitted that kind yet.
+        """
+        for kind in kinds:
+            if kind not in KINDS:
+                known = {*KINDS, *(event.kind for event in self.events)}
+                has_own_nodes = any(report.kind == "own_node" for report in self.reports)
+                if not isinstance(kind, str) or not (kind in known or has_own_nodes):
+                    raise ValueError(unknown("event kind", kind, known))
         return [event for event in self.events if event.kind in kinds]
 
     def causes(self, ident: int) -> list[int]:
@@ -180,16 +188,14 @@ class Trace:
             yield json.dumps(to_json(ident, event), ensure_ascii=False, separators=(",", ":"))
 
 
-def warn_unknown(what: str, names: Iterable[object], known: Collection[str]) -> None:
-    """Warn about each name that is not known, at the line of the program that has used it."""
-    for name in names:
-        if not (isinstance(name, str) and name in known):
-            from difflib import get_close_matches  # needed only for mistakes
+def unknown(what: str, name: object, known: Collection[str]) -> str:
+    """The message for a name that is not known, with the nearest names that are."""
+    from difflib import get_close_matches  # needed only for mistakes
 
-            similar = get_close_matches(str(name), sorted(known), cutoff=0.5)
-            nearest = similar or get_close_matches(str(name), sorted(known), cutoff=0)
-            hint = f"; the nearest names are {', '.join(nearest)}" if nearest else ""
-            warn_caller(f"there is no {what} {name!r}{hint}")
+    similar = get_close_matches(str(name), sorted(known), cutoff=0.5)
+    nearest = similar or get_close_matches(str(name), sorted(known), cutoff=0)
+    hint = f"; the nearest names are {', '.join(nearest)}" if nearest else ""
+    return f"there is no {what} {name!r}{hint}"
 
 
 def trace_of(run: object) -> Trace:

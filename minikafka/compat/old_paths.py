@@ -211,7 +211,7 @@ OLD_PATHS = {
     "simulator.programs.scripts.surroundings": "simulator.programs.scripts.environment",
     "simulator.recording": "simulator.replay.recording",
     "simulator.scripts": "simulator.programs.scripts",
-    "simulator.sleeping": "simulator.programs.sleep_warning",
+    "simulator.sleeping": "simulator.programs.real_sleep",
     "simulator.stories": "simulator.replay.stories",
     "simulator.supervisor": "simulator.programs.supervisor",
     "simulator.syntax": "support.garbage",

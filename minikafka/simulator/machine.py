@@ -20,7 +20,7 @@ from minikafka.simulator.event_limit import spend
 from minikafka.simulator.leaders import NO_METADATA, newest_metadata
 from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
-from minikafka.simulator.programs.loop_guard import LoopGuard, longest_timeout_ms
+from minikafka.simulator.programs.loop_guard import LoopGuard, is_own, longest_timeout_ms
 from minikafka.simulator.replay.recording import recorded
 from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import NO_CAUSE, warn_caller
@@ -114,12 +114,17 @@ class SimulatedHost(HidesInternals):
         sim = self._sim
         node = self._make()
         if node is getattr(self, "node", None):
-            warn_caller(f"{node.name} restarts with all its memory; use sim.server for a new node")
+            raise ValueError(
+                f"{node.name} cannot restart, because it would keep all its memory. Create a new "
+                "client, or give sim.server a function that makes a new node each time"
+            )
         self.node = node
         if node.rules is OUR_RULES:
             node.rules = sim.rules
         self.name = node.name
         self.guard = LoopGuard(sim, node.name)
+        if sim.trace is not None and is_own(node):
+            sim.trace.add_report(node.name, "own_node", {})
         sim.longest_timeout_ms = max(sim.longest_timeout_ms, longest_timeout_ms(node))
         self.place = self.process or node.name
         """Its name in the network. The clients of a process share their links."""

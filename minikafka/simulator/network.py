@@ -27,7 +27,7 @@ from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.targets import Target
 from minikafka.support.completion import HidesInternals, words_in
-from minikafka.trace import warn_caller, warn_unknown
+from minikafka.trace import warn_caller
 from minikafka.wire.connection import (
     SIZE_BYTES,
     ClientConnection,
@@ -106,6 +106,7 @@ class Network(HidesInternals):
         self._spared: set[str] = set()  # the clients that a warning has named
         self._named: set[str] = set()  # the targets whose latest fault was given a name
         self._name_of: Callable[[Target], str] = str  # set by the simulator
+        self._check_targets: Callable[..., None] = lambda *names: None  # likewise
 
     @exclusive
     def set_link(self, source: Target, target: Target, link: Link) -> None:
@@ -122,7 +123,7 @@ class Network(HidesInternals):
         names = self._name_of(source), self._name_of(target)
         if not isinstance(link, Link):
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
-        warn_unknown("node", names, self.starts)
+        self._check_targets(*names)
         ends = self.place(names[0]), self.place(names[1])
         self._set_link(ends, link)
         if link != self.default_link(*ends):

@@ -79,7 +79,7 @@ from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.dates import Calendar
 from minikafka.support.garbage import without_collections
 from minikafka.support.numeric import int_if_whole, plain
-from minikafka.trace import NO_CAUSE, Trace, warn_caller, warn_unknown
+from minikafka.trace import NO_CAUSE, Trace, warn_caller
 
 if TYPE_CHECKING:
     from minikafka.engine import config_keywords  # for Tab
@@ -146,9 +146,9 @@ class Simulator(Transport, HidesInternals):
     """
 
     _INTERNAL = words_in(
-        "all_arrivals arriving blocked called_at close delivered fired has_plans host_in_process "
-        "idleness is_advancing is_interrupted is_virtual longest_timeout_ms nested_us "
-        "problem_with push push_call pushed record recording running send send_copy sends servers "
+        "all_arrivals arriving blocked called_at check_servers close delivered fired has_plans "
+        "host_in_process idleness is_advancing is_interrupted is_virtual longest_timeout_ms "
+        "nested_us push push_call pushed record recording running send send_copy sends servers "
         "start_member starts visitors warns_of_loops warns_of_nesting withdraw withdraw_requests"
     )
 
@@ -185,6 +185,7 @@ class Simulator(Transport, HidesInternals):
         self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
         self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
+        self._ours: set[SimulatedHost] = set()  # the machines from `broker` and `cluster`
         self._isolated: set[str] = set()  # ever; see growth.py
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
@@ -207,6 +208,8 @@ class Simulator(Transport, HidesInternals):
         self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
         links._namesakes = self._namesakes
         links._name_of = self._name_of
+        links._check_targets = self._check_targets
+        self._awaited: dict[str, None] = {}  # targets of faults that may yet connect to `listen`
         self._calendar = Calendar()
         self.starts = self.network.starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
@@ -315,8 +318,9 @@ class Simulator(Transport, HidesInternals):
         The broker is named broker-N, where N is `node_id`, and listens at "broker-N:9092".
         `configs` are Kafka's broker configs in snake case.
 
-        Each stand-alone broker is a separate cluster. For brokers that share their topics, use
-        `cluster` and `add_broker`.
+        A stand-alone broker is a whole cluster, so it cannot start beside other brokers. For
+        brokers that share their topics, use `cluster` and `add_broker`. For a second cluster, use
+        `cluster(brokers=1, name="west")`.
         """
         from minikafka.engine.broker.broker import Broker
 
@@ -326,6 +330,7 @@ class Simulator(Transport, HidesInternals):
             raise TypeError("the first argument is node_id; pass a dict as sim.broker(**configs)")
         address = f"broker-{plain(node_id)}:9092"
         self._require_free(address)
+        self._require_no_cluster("")
         config = BrokerConfig.of(node_id=node_id, **configs)
         files = MemoryFiles(self.hardware)
 
@@ -336,7 +341,7 @@ class Simulator(Transport, HidesInternals):
 
         host = SimulatedBroker(self, make, address, files)
         self._hosts[address] = host
-        self._separate.cluster_ids[host] = address
+        self._ours.add(host)
         host.node.add_report("stands_alone")
         return host
 
@@ -421,6 +426,7 @@ class Simulator(Transport, HidesInternals):
     ) -> list[SimulatedBroker]:
         if not isinstance(name, str) or not (name == "" or name.isalnum()):
             raise ValueError(f"name must have only letters and digits, not {name!r}")
+        self._require_no_cluster(name)
         hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
         blueprint = Blueprint(nodes, prefix, configs, self.random_for(f"{prefix}cluster"))
         for node in nodes:
@@ -460,7 +466,7 @@ class Simulator(Transport, HidesInternals):
         first = next(iter(addresses)) if for_clients else None
         host = SimulatedBroker(self, make, first, MemoryFiles(self.hardware))
         self._hosts |= dict.fromkeys(addresses, host)
-        self._separate.cluster_ids[host] = membership.cluster_id
+        self._ours.add(host)
         return host
 
     def _servers(self, cluster: str | None) -> list[SimulatedHost]:
@@ -471,7 +477,8 @@ class Simulator(Transport, HidesInternals):
     def address(self, cluster: str | None = None) -> str:
         """Return the `bootstrap.servers` value for the named cluster, by default the first one."""
         if hosts := self._servers(cluster):
-            return ",".join(each.address for each in hosts if each.address)  # only the brokers
+            ours = [each for each in hosts if each in self._ours]  # not the user's own servers
+            return ",".join(each.address for each in ours or hosts if each.address)
         if cluster is None:
             raise ValueError("no broker yet: call sim.broker() first")
         raise ValueError(f"there is no such cluster: call sim.cluster(name={cluster!r}) first")
@@ -564,24 +571,18 @@ class Simulator(Transport, HidesInternals):
         """The keywords for a client's class: ours, unless the user has set them."""
         ours = {"client_id": self._name(kind), "bootstrap_servers": self.address(cluster)}
         configs = as_keywords(kind, given, keywords)
-        if problem := self.problem_with(configs.get("bootstrap_servers", ())):
-            if "bootstrap.servers" not in keywords:  # that form may name a broker that starts later
-                raise ConfigError(problem)
-            warn_caller(problem)
-        if "bootstrap_servers" not in configs:
-            client_id = configs.get("client_id", ours["client_id"])
-            self._separate.note_default(str(client_id), ours["bootstrap_servers"])
+        self.check_servers(configs.get("bootstrap_servers", ()))
         return ours | configs
 
-    def problem_with(self, servers: object) -> str:
-        """Internal: explain why these `bootstrap.servers` reach no broker, or return ""."""
+    def check_servers(self, servers: object) -> None:
+        """Internal: raise ConfigError if these `bootstrap.servers` reach no broker."""
         addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
-        if not addresses or any(address in self._hosts for address in addresses):
-            return ""
-        return (
-            f"bootstrap.servers = {','.join(addresses)}: this simulator has no such broker, and "
-            f"reaches no real one. Leave it out, and the client connects to {self.address()}"
-        )
+        if addresses and not any(address in self._hosts for address in addresses):
+            raise ConfigError(
+                f"bootstrap.servers = {','.join(addresses)}: this simulator has no such broker, "
+                "and reaches no real one. Leave it out, and the client connects to "
+                f"{self.address()}"
+            )
 
     @recorded
     def process(
@@ -675,6 +676,15 @@ class Simulator(Transport, HidesInternals):
         if address in self._hosts:
             raise ValueError(f"{address} is already in use by {self._hosts[address]!r}")
 
+    def _require_no_cluster(self, name: str) -> None:
+        """Clients that pick from one list of addresses must all reach the same cluster."""
+        if hosts := self.cluster_hosts(name):
+            raise ValueError(
+                f"this would start a separate cluster beside {hosts[0].name}. For brokers that "
+                "share their topics, call sim.cluster(brokers=3) once, and then sim.add_broker(). "
+                'A second cluster needs its own name, as in sim.cluster(brokers=1, name="west")'
+            )
+
     def _name(self, kind: str) -> str:
         self._names[kind] = number = self._names.get(kind, 0) + 1
         return f"{kind}-{number}"
@@ -739,15 +749,15 @@ class Simulator(Transport, HidesInternals):
         The network partition also applies to brokers that `add_broker` starts while it lasts.
         """
         name = self._name_of(target)
-        warn_unknown("node", [name], self.starts)
+        self._check_targets(name)
         servers = {host.name: host for host in self._hosts.values()}
         if name in servers:
             others = [it.name for it in self._servers(servers[name].cluster) if it.name != name]
         else:
             others = [host.name for host in servers.values() if host.address]
         if not others:
-            warn_caller(
-                f"isolating {name} has no effect, because there is no other server. To keep "
+            raise ValueError(
+                f"cannot isolate {name}, because there is no other server. To keep "
                 "clients from a broker, use sim.cut(client, broker) or broker.pause()"
             )
         for other in others:
@@ -764,15 +774,16 @@ class Simulator(Transport, HidesInternals):
         after `heal`, even if their sender has closed the connection by then. With
         `both_ways=False`, only messages from `source` to `target` are blocked.
 
-        You can also pass names, such as "broker-1" or a `client.id`. An unknown name causes a
-        warning.
+        You can also pass names, such as "broker-1" or a `client.id`. An unknown name raises
+        ValueError. While the simulator listens, you can name a real client that has yet to connect,
+        and closing the listener raises that error if it never did.
 
         Clients share their network links if they run in the same simulated process or use the same
         `client.id`. The exception is a second simulated consumer, or a second real process, with an
         id such as "a": it is named "a#2" and has its own links.
         """
         names = self._name_of(source), self._name_of(target)
-        warn_unknown("node", names, self.starts)
+        self._check_targets(*names)
         self._cut(*names, both_ways=both_ways)
         self.network._warn_of_spared(source, target, lambda ends: ends in self.network.held)
 
@@ -784,11 +795,14 @@ class Simulator(Transport, HidesInternals):
         arguments to heal the whole network.
         """
         names = [self._name_of(each) for each in (source, target) if each is not None]
-        warn_unknown("node", names, self.starts)
+        self._check_targets(*names)
         self._heal(tuple(map(self.network.place, names)))
 
     def _name_of(self, target: Target) -> str:
         return targets.name_of(self, target)
+
+    def _check_targets(self, *names: str) -> None:
+        targets.check(self, names)
 
     @recorded
     def _cut(self, source: str, target: str, *, both_ways: bool) -> None:

@@ -7,11 +7,13 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
 from minikafka.node import Host
 from minikafka.simulator.programs.process import Process
+from minikafka.trace import unknown, warn_caller
 
 
 class Client(Protocol):
@@ -40,6 +42,28 @@ def name_of(sim: Any, target: Target) -> str:
     if owner._sim is not sim:
         raise ValueError(f"{owner.name} belongs to another simulator, perhaps of an earlier cell")
     return str(owner.name)
+
+
+def check(sim: Any, names: Sequence[str]) -> None:
+    """Raise ValueError for a name that no node has, unless a real client may still take it."""
+    servers = {host.name for host in sim.servers.values()}
+    for name in names:
+        if name in sim.starts:
+            continue
+        problem = unknown("node", name, sim.starts)
+        if not sim.recording.is_listening or not servers >= {*names} - {name}:
+            raise ValueError(f"{problem}. Start a node or a client before its fault")
+        if name not in sim._awaited:
+            sim._awaited[name] = None
+            warn_caller(f"{problem}. The fault waits for a real client with this client.id")
+
+
+def check_awaited(sim: Any) -> None:
+    """Raise ValueError if a fault has named a real client that never connected."""
+    awaited, sim._awaited = sim._awaited, {}
+    for name in awaited:
+        if name not in sim.starts:
+            raise ValueError(f"a fault had no effect, because {unknown('node', name, sim.starts)}")
 
 
 def _name_of_real(sim: Any, client: Facade) -> str:

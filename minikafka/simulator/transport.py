@@ -25,7 +25,6 @@ from minikafka.node import (
 )
 from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network, message_bytes
 from minikafka.simulator.replay.recording import recorded
-from minikafka.simulator.separate_clusters import SeparateClusters
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE, Trace
 from minikafka.wire.connection import has_response
@@ -68,7 +67,6 @@ class Transport:
         self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
         self.pushed = 0
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
-        self._separate = SeparateClusters(self)
 
     @property
     def servers(self) -> Mapping[str, SimulatedHost]:
@@ -193,7 +191,6 @@ class Transport:
         if self._bytes_on_wire:
             path.codec = BytesOnWire(channel, server.node)
         source.channels[channel] = server.channels[channel] = None
-        self._separate.on_connected(source, server)
         return True
 
     def _note_wrong_address(self, client: Node, address: str) -> None:

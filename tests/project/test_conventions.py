@@ -42,7 +42,7 @@ MAY_USE_WORLD = (
     "compat/chapters/http_server.py",
     "simulator/programs/aio/",  # replaces them for a user's program
     "simulator/programs/scripts/",  # likewise
-    "simulator/programs/sleep_warning.py",  # likewise
+    "simulator/programs/real_sleep.py",  # likewise
     "simulator/listening/",  # lets real clients join
     "lab/experiments/search/determinism_check.py",  # starts a process
     "connect/connectors/",  # files and databases

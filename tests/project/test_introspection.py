@@ -77,7 +77,7 @@ def test_patched_hardware_reaches_only_the_machines_of_that_time(kind):
     sim = mk.Simulator(hardware=mk.Hardware(flush_us=77))
     with mock.patch.object(sim, "hardware", kind(**asdict(mk.Hardware(flush_us=9_000)))):
         slow = sim.broker()
-    assert (slow.hardware.flush_us, sim.broker(2).hardware.flush_us) == (9_000, 77)
+    assert (slow.hardware.flush_us, sim.cluster(1, name="west")[0].hardware.flush_us) == (9_000, 77)
 
 
 @pytest.mark.parametrize("wrong", [mk.Hardware, mk.Link(), "slow", 0])

@@ -44,13 +44,14 @@ def test_an_error_is_about_what_the_user_wrote(sim, kind):
         create(bootstrap_servers="localhost:9092")
 
 
-def test_a_program_is_warned_of_a_real_address(sim):
+def test_a_program_fails_on_a_real_address(sim):
     async def program(app):
         app.consumer(bootstrap_servers="localhost:9092")
 
-    sim.process(program)
-    with pytest.warns(UserWarning, match="localhost:9092: this simulator has no such broker"):
-        sim.run(10)
+    process = sim.process(program)
+    sim.run(10)
+    assert isinstance(process.error, mk.ConfigError)
+    assert "localhost:9092: this simulator has no such broker" in str(process.error)
 
 
 def test_the_same_words_in_another_order_are_the_best_hint(sim):

@@ -7,6 +7,8 @@ import pytest
 
 import minikafka as mk
 from minikafka import lab, tiny
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.trace import to_json
 
@@ -137,9 +139,9 @@ def test_stand_alone_brokers_lead_their_own_topics():
     sim = mk.Simulator()
     one = sim.broker()
     assert sim.active_controller() is one
-    with pytest.warns(UserWarning, match="has no effect"):
+    with pytest.raises(ValueError, match="no other server"):
         sim.isolate(one)
-    two = sim.broker(2)
+    two = sim.server(lambda: Broker(BrokerConfig.of(node_id=2)), 2)
     for host, topic in (one, "a"), (two, "b"), (one, "both"), (two, "both"):
         sim.admin(host.address).create_topics([mk.NewTopic(topic)])
     assert (sim.leader_of("a"), sim.leader_of("b")) == (one, two)

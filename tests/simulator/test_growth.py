@@ -1,7 +1,5 @@
 """A cluster grows with `add_broker`, and brokers that only look like one cluster get a warning."""
 
-import warnings
-
 import pytest
 
 import minikafka as mk
@@ -42,11 +40,10 @@ def test_the_id_is_free_among_controllers_and_other_brokers():
     sim = mk.Simulator(seed=7)
     sim.cluster(brokers=2, controllers=1)
     sim.cluster(brokers=1, name="west")
-    sim.broker(4)
-    sim.server(lambda: Broker(BrokerConfig.of(node_id=5)), 5)
-    assert sim.add_broker().name == "broker-6"
+    sim.server(lambda: mk.Node("own"), 4)
+    assert sim.add_broker().name == "broker-5"
     assert sim.add_broker(cluster="west").name == "west-broker-2"
-    assert brokers_of(sim, bootstrap_servers="broker-1:9092") == [1, 2, 6]
+    assert brokers_of(sim) == [1, 2, 5]
     assert brokers_of(sim, cluster="west") == [1, 2]
 
 
@@ -218,54 +215,33 @@ def visit(sim, **where):
         sim.producer(**where).send("orders", b"tea").result()
 
 
-async def shop(app):
-    await app.producer().send("orders", b"tea")
+def own_brokers(sim):
+    tiny.cluster(sim, 3)
 
 
-def visit_in_programs(sim):
-    for _ in range(20):
-        sim.process(shop)
-    sim.run(1_000)
-
-
-@pytest.mark.parametrize("use", [visit, visit_in_programs])
-@pytest.mark.parametrize("first", [mk.Simulator.broker, mk.Simulator.cluster])
-def test_clients_that_reach_separate_clusters_cause_one_warning_and_the_same_run(first, use):
-    def run(*, warns):
-        sim = mk.Simulator(seed=7)
-        sim._separate.warns = warns
-        first(sim)
+@pytest.mark.parametrize("first", [mk.Simulator.broker, mk.Simulator.cluster, own_brokers])
+def test_a_broker_beside_a_cluster_is_refused(first):
+    sim = mk.Simulator(seed=7)
+    first(sim)
+    before = sim.address()
+    with pytest.raises(ValueError, match=r"beside broker-1.*sim\.add_broker\(\).*name="):
         sim.broker(4)
-        use(sim)
-        return sim.count, [event[:4] for event in sim.trace]
-
-    with warnings.catch_warnings(record=True) as seen:
-        warnings.simplefilter("always")
-        assert run(warns=True) == run(warns=False)
-    (warning,) = seen
-    assert "broker-4" in str(warning.message) and "sim.add_broker()" in str(warning.message)
-    assert warning.filename == __file__
+    assert sim.address() == before
 
 
-def test_there_is_no_warning_for_addresses_named_clusters_and_added_brokers():
+def test_a_cluster_beside_a_broker_needs_a_name():
     sim = mk.Simulator(seed=7)
-    sim.cluster(brokers=1)
-    sim.add_broker()
-    sim.cluster(brokers=1, name="west")
+    sim.broker(9)
+    with pytest.raises(ValueError, match="beside broker-9"):
+        sim.cluster()
+    sim.cluster(name="west")
     visit(sim)
-    visit(sim, cluster="west")
-    alone = sim.broker(9)
-    visit(sim, bootstrap_servers=alone.address)
-    visit(sim, bootstrap_servers=sim.address())
-    assert len({event.node for event in sim.trace.of("topic_created")}) == 4
+    assert {event.node for event in sim.trace.of("topic_created")} == {"broker-9"}
 
 
-def test_there_is_no_warning_for_a_users_own_nodes_or_a_replaced_broker():
+def test_the_default_address_leaves_out_a_users_servers():
     sim = mk.Simulator(seed=7)
-    first = sim.broker(1)
+    sim.host(mk.Node("echo"), listen="echo:1")
+    sim.broker(1)
     sim.server(lambda: Broker(BrokerConfig.of(node_id=2)), 2)
-    visit(sim)
-    first.kill()
-    sim.broker(3)
-    visit(sim)
-    assert len({event.node for event in sim.trace.of("append")}) == 3
+    assert sim.address() == "broker-1:9092"

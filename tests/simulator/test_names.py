@@ -1,4 +1,4 @@
-"""A mistyped node name or event kind causes a warning with the nearest names."""
+"""A mistyped node name or event kind is an error with the nearest names."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ MISTAKES = {
     "cut": (lambda sim: sim.cut("broker-9", "producer-1"), "node 'broker-9'.* are broker-1"),
     "nothing near": (lambda sim: sim.cut("broker-1", "xyz"), "node 'xyz'.*broker-1"),
     "an address": (lambda sim: sim.cut("broker-1:9092", "producer-1"), " are broker-1"),
+    "isolate": (lambda sim: sim.isolate("brokr-1"), " are broker-1"),
     "heal": (lambda sim: sim.heal("broker-1", "producer1"), " are producer-1"),
     "link": (lambda sim: sim.network.set_link("broker1", "producer-1", mk.Link()), " are broker-1"),
     "kind": (lambda sim: sim.trace.of("sent", "apend"), "event kind 'apend'.* are append"),
@@ -33,13 +34,22 @@ def sim() -> mk.Simulator:
 
 
 @pytest.mark.parametrize(("call", "text"), MISTAKES.values(), ids=MISTAKES)
-def test_an_unknown_name_is_reported_at_its_line(call, text, sim):
-    with pytest.warns(UserWarning, match=text) as caught:
+def test_an_unknown_name_is_refused_and_changes_nothing(call, text, sim):
+    with pytest.raises(ValueError, match=text):
         call(sim)
-    assert [each.filename for each in caught] == [__file__]
+    assert not sim.network.held
+    assert sim.producer().send("orders", b"tea").result().offset == 0
 
 
-def test_known_names_cause_no_warning(sim):
+def test_a_users_node_may_not_have_emitted_its_kind_yet(sim):
+    class Quiet(mk.Node):
+        pass
+
+    sim.host(Quiet("quiet"))
+    assert sim.trace.of("greeted") == []
+
+
+def test_known_names_are_accepted(sim):
     sim.network.set_link("broker-1:9092", "producer-1", mk.Link())
     sim.record("test", "own_kind", {})
     assert len(sim.trace.of("own_kind", "truncate", "batch_failed")) == 1

@@ -78,11 +78,12 @@ def test_a_node_gets_the_simulators_rules_unless_it_has_its_own():
     assert [host.node.rules.acknowledges(1, 1, 0) for host in hosts] == [True, True, False]
 
 
-def test_a_hosted_node_warns_that_a_restart_keeps_its_memory():
+def test_a_hosted_node_cannot_restart_with_its_memory():
     host = mk.Simulator().host(mk.Node("n"))
     host.kill()
-    with pytest.warns(UserWarning, match="use sim.server"):
+    with pytest.raises(ValueError, match="would keep all its memory"):
         host.restart()
+    assert not host.alive
 
 
 @pytest.mark.parametrize(

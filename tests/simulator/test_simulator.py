@@ -13,6 +13,7 @@ from minikafka.engine.admin import NewTopic
 from minikafka.node import MS, NEVER, Channel, Closed, Message, Node, Request, Response
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.hardware import FREE, Hardware, Link
+from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Deadlock, Simulator
 
 PLAIN = Link(latency_us=1000, jitter_us=0, bytes_per_us=float("inf"))
@@ -173,11 +174,10 @@ def test_a_busy_node_handles_what_waited_in_one_turn() -> None:
     assert [time for time, _ in server.heard] == [1000, 2000, 2000, 2000, 2000]
 
 
-@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_a_crash_is_silent_until_the_restart_and_forgets_the_disk() -> None:
     sim = Simulator(hardware=FREE, network=PLAIN)
     disk = MemoryFiles(FREE)
-    server = sim.host(Echo(), listen="echo:1", files=disk)
+    server = sim._hosts["echo:1"] = SimulatedHost(sim, Echo, "echo:1", disk)
     caller = Caller()
     host = sim.host(caller)
     channel = Channel("caller", "echo:1")
@@ -202,18 +202,16 @@ def test_a_crash_is_silent_until_the_restart_and_forgets_the_disk() -> None:
     assert caller.heard[-1][1] == "c"
 
 
-@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_timers_run_again_after_a_restart() -> None:
     sim = Simulator(hardware=FREE)
-    node = Ticker(10)
-    host = sim.host(node)
+    host = sim.server(lambda: Ticker(10))
     sim.run(25)
     host.crash()
     sim.run(100)
-    assert node.times == [10_000, 20_000]
+    assert host.node.times == [10_000, 20_000]
     host.restart()
     sim.run(25)
-    assert node.times[2:] == [125_000, 135_000, 145_000]
+    assert host.node.times == [125_000, 135_000, 145_000]
 
 
 def test_a_dead_machine_does_not_answer() -> None:
@@ -229,7 +227,6 @@ def test_a_dead_machine_does_not_answer() -> None:
     assert [what for _, what in caller.heard] == ["connection reset"]
 
 
-@pytest.mark.filterwarnings("ignore:.* restarts with all its memory")
 def test_a_second_life_draws_other_numbers() -> None:
     class Draws(Echo):
         def start(self, now: int) -> None:
@@ -237,7 +234,7 @@ def test_a_second_life_draws_other_numbers() -> None:
 
     drawn: list[float] = []
     sim = Simulator()
-    host = sim.host(Draws())
+    host = sim.server(Draws)
     host.crash()
     host.restart()
     assert drawn[0] != drawn[1]
@@ -577,11 +574,11 @@ def test_a_new_connection_over_a_cut_link_waits() -> None:
     sim = Simulator(seed=3)
     broker = sim.broker()
     broker.crash()
-    with pytest.warns(UserWarning, match="no node 'producer-1'"):  # the cut still applies to it
-        sim.cut("producer-1", "broker-1")
+    producer = sim.producer()
+    sim.cut(producer, broker)
     sim.call_later(1_000, broker.restart)
     sim.call_later(2_000, sim.heal)
-    assert sold(sim, 1) == [0]
+    assert producer.send("orders", b"tea").result().offset == 0
     assert sim.now > 2_000_000
     assert sim.trace is not None
     assert not any(event.time < 2_000_000 for event in sim.trace.of("closed"))

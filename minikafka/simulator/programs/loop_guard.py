@@ -65,9 +65,14 @@ class Deadlock(Exception):
     """A blocking call or a loop can never end, because nothing that it waits for can happen."""
 
 
+def is_own(node: Node) -> bool:
+    """Whether the user has written this node's class."""
+    return not type(node).__module__.startswith("minikafka.")
+
+
 def longest_timeout_ms(node: Node) -> float:
     """The longest time that the user has set for a node. A node of the user's may do anything."""
-    if not type(node).__module__.startswith("minikafka."):
+    if is_own(node):
         return inf
     config: Any = getattr(node, "config", None)
     times = [

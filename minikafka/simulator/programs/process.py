@@ -37,14 +37,14 @@ from minikafka.simulator.interrupts import restore_signal_handlers, signal_handl
 from minikafka.simulator.listening.lock import refuse_beside_listener
 from minikafka.simulator.programs.aio import PATCHING, cancellation
 from minikafka.simulator.programs.deaths import Death, is_in_users_code
-from minikafka.simulator.programs.sleep_warning import SleepWatch
+from minikafka.simulator.programs.real_sleep import SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
 from minikafka.simulator.replay.recording import recorded
 from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.extras import MissingExtra
 from minikafka.support.numeric import plain
-from minikafka.trace import NO_CAUSE, warn_caller
+from minikafka.trace import NO_CAUSE
 
 CALLS_PER_MS = 1_000
 """After this many calls at one instant, a program waits for 1 ms. No loop can stop the clock."""
@@ -98,7 +98,8 @@ class Process(HidesInternals):
 
     A program is an application that the simulator can kill, pause and restart, usually an
     `async def program(app)`. When it ends, `result` holds its return value, or `error` holds the
-    exception that it failed with.
+    exception that it failed with. A failed `assert` also propagates from the call that advances
+    time, so that it fails your test. In a story, or with `supervise` or `on_exit`, it does not.
     """
 
     _INTERNAL = words_in(
@@ -311,6 +312,7 @@ class _Run:
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
         self._app = App(self, self._servers, self.name, random)
         self._sleep_watch = SleepWatch(process.program)
+        self._failed_check: AssertionError | None = None
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
         self._main = _Strand(_Wait(self, never, sim.now), None)
@@ -337,9 +339,7 @@ class _Run:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
             node.name = f"{self.name}-{node.name}"
         config = getattr(node, "config", None)
-        if problem := self._sim.problem_with(getattr(config, "bootstrap_servers", ())):
-            warn_caller(problem)
-        self._sim._separate.note_default(getattr(config, "client_id", ""), self._servers)
+        self._sim.check_servers(getattr(config, "bootstrap_servers", ()))
         host = self._sim.host_in_process(node, self.name, self.check_soon)
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process
@@ -377,6 +377,7 @@ class _Run:
         death.is_unhandled = lambda: not child._is_checked
         if is_in_users_code(error):
             self._process.deaths.append(death)
+        self._note_failure(error)
 
     def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
         from minikafka.simulator.programs.aio.node import start
@@ -503,6 +504,7 @@ class _Run:
             self._end(None, error)
             if isinstance(error, KeyboardInterrupt | RuleError | MissingExtra):
                 raise
+            self._note_failure(error)
         else:
             strand.wait = wait
             self._strands.append(strand)  # at the end, so that the strands take turns
@@ -521,6 +523,15 @@ class _Run:
             self.check_soon()
         if self.state in ("killed", "failed", "ended"):
             self.exit()
+        if mistake := self._sleep_watch.error or self._failed_check:
+            self._sleep_watch.error = self._failed_check = None
+            raise mistake
+
+    def _note_failure(self, error: BaseException) -> None:
+        """A failed `assert` fails the test, unless a story's verdict or a supervisor reports it."""
+        is_watched = self._sim._must_repeat or self._process.exit_calls
+        if isinstance(error, AssertionError) and not is_watched:
+            self._failed_check = error
 
     def _end(self, result: object, error: BaseException | None) -> None:
         if self.state == "killed":

@@ -29,7 +29,7 @@ class Playback:
 
     def __init__(self, original: Simulator, sim: Simulator) -> None:
         self._sim = sim
-        sim.warns_of_nesting = sim.warns_of_loops = sim._separate.warns = False
+        sim.warns_of_nesting = sim.warns_of_loops = False
         self._new: dict[int, Any] = {id(original): sim, id(original.network): sim.network}
         self._counts: dict[Callback, int] = {}
 

@@ -1,5 +1,7 @@
 """The account follows the records of another library through its requests alone."""
 
+from copy import copy
+
 import pytest
 
 import minikafka as mk
@@ -94,12 +96,13 @@ def test_with_acks_0_a_record_is_not_lost_because_its_library_hangs_up(sim):
     assert fates(sim) == ["stored", "waiting"]
 
 
-@pytest.mark.filterwarnings("ignore:library restarts with all its memory")
 def test_a_restarted_program_retries_nothing_and_has_no_group(sim):
     library = Library(sim)
     look_up_commit(library, "g")
     produce(library, "new")
     library.host.kill()
+    library = copy(library)  # as a new process with the same name
+    library.host._make = lambda: library
     library.host.restart()
     library.channel = Channel(library.name, sim.address())
     sim.admin().create_topics([mk.NewTopic("new")])

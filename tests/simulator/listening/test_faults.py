@@ -178,3 +178,19 @@ def test_a_broker_without_power_is_silent_until_it_restarts():
         wire.socket.settimeout(PATIENCE_MS / 1_000)
         broker.restart()
         assert wire.receive() is None
+
+
+@pytest.mark.parametrize("client_id", ["shop", "shpo"])
+def test_a_fault_may_wait_for_a_real_client_but_not_for_ever(client_id):
+    sim = mk.Simulator()
+    sim.broker()
+    with sim.listen() as kafka:
+        with pytest.raises(ValueError, match="no node 'shop'"):  # clients talk only to servers
+            sim.cut("shop", "brokr-1")
+        with pytest.warns(UserWarning, match="waits for a real client"):
+            sim.network.set_link("shop", "broker-1", mk.Link(latency_us=1_000))
+        with mk.Producer(kafka.bootstrap_servers, client_id=client_id) as producer:
+            producer.send("orders", b"tea").result()
+        if client_id != "shop":
+            with pytest.raises(ValueError, match=r"had no effect.*no node 'shop'.*shpo"):
+                kafka.close()

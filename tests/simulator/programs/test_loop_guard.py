@@ -214,20 +214,37 @@ def test_a_wait_without_a_timeout_gets_a_warning(sim):
         assert sim.run_until(lambda: sim.now > 70 * MINUTE_MS * 1_000)
 
 
+@pytest.mark.parametrize("caught", [(), (Exception,)])
 @pytest.mark.parametrize("work", [lambda: time.sleep(0.002), lambda: nap(0.002)])
-def test_time_sleep_in_a_program_gets_one_warning_and_no_virtual_time(sim, work):
+def test_time_sleep_in_a_program_fails_the_run(sim, work, caught):
     async def program(app):
-        began = app.now_ms
-        for _ in range(2):
+        with suppress(*caught):
             work()
-            await app.sleep(0)
-        return app.now_ms - began
+        await app.sleep(1)
 
-    real, process = time.sleep, sim.process(program)
-    with pytest.warns(UserWarning, match=r"await app\.sleep\(2\)") as warned:
+    real = time.sleep
+    sim.process(program)
+    with pytest.raises(RuntimeError, match=r"await app\.sleep\(2\)"):
         sim.run(10)
-    assert process.result == 0 and [each.filename for each in warned] == [__file__]
+    sim.run(10)
     assert time.sleep is nap is real
+
+
+@pytest.mark.parametrize("is_child", [False, True])
+def test_an_assert_in_a_program_fails_the_run(sim, is_child):
+    async def check(app):
+        await app.sleep(5)
+        assert app.now_ms < 0, "too late"
+
+    async def parent(app):
+        app.spawn(check)
+        await app.sleep(8)
+
+    process = sim.process(parent if is_child else check)
+    with pytest.raises(AssertionError, match="too late"):
+        sim.run(10)
+    sim.run(10)
+    assert process.state == ("ended" if is_child else "failed")
 
 
 def test_a_programs_own_mock_of_time_sleep_outlasts_its_step(sim):

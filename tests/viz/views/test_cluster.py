@@ -413,9 +413,9 @@ def test_a_consumer_without_a_group_is_shown_while_it_has_the_partition():
     assert "audit" not in labels_of(Cluster(sim))
 
 
-def test_a_stand_alone_broker_beside_a_cluster_is_another_cluster():
+def test_a_second_cluster_is_not_mixed_with_the_first():
     sim, _ = shop([1, 2])
-    alone = sim.broker(4)
+    [alone] = sim.cluster(1, name="west")
     for address in "broker-1:9092", alone.address:
         write(sim.producer(bootstrap_servers=address), 4)
     view = Cluster(sim)

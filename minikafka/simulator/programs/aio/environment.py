@@ -3,7 +3,7 @@
       clocks                      the simulator's; `time.sleep` blocks the program in virtual time
       random, uuid4, os.urandom   seeded
       signal handlers, alarms     the program's own, and not those of the user's process
-      sockets, processes, threads refused
+      sockets, processes, threads refused, and so are database drivers (databases.py)
       other waits                 end in an error (watchdog.py)
       aiokafka                    its sets are sorted, so string hashes do not decide its order
 
@@ -27,13 +27,13 @@ from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import cache, partial
 from importlib import import_module
-from inspect import unwrap
+from inspect import getattr_static, unwrap
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
 from minikafka.engine.consumer.lookups import CLOCK_ADVICE
-from minikafka.simulator.programs import sleep_warning
-from minikafka.simulator.programs.aio import PATCHING
+from minikafka.simulator.programs import real_sleep
+from minikafka.simulator.programs.aio import PATCHING, databases
 from minikafka.simulator.programs.aio.loop import FAKE, Loop
 from minikafka.simulator.programs.aio.patches import Patch, Patches
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger, watching
@@ -115,7 +115,7 @@ SIMULATED: dict[Any, Callable[..., Any]] = {
     time.perf_counter: Loop.time,
     time.monotonic_ns: lambda loop: loop.now * 1_000,
     time.perf_counter_ns: lambda loop: loop.now * 1_000,
-    **dict.fromkeys([time.sleep, sleep_warning.REAL_SLEEP, sleep_warning.sleep], _sleep),
+    **dict.fromkeys([time.sleep, real_sleep.REAL_SLEEP, real_sleep.sleep], _sleep),
     os.urandom: lambda loop, count: loop.random.randbytes(count),
     signal.signal: _set_handler,
     signal.getsignal: _get_handler,
@@ -254,7 +254,28 @@ def _replacement(value: object) -> Any:
     return _in_turn(value, lambda loop, *_, **__: loop.refuse(*CONFLUENT)) if is_client else None
 
 
-def _changes_for(main: Any) -> list[Patch]:
+def _database_changes(allowed: set[str], spaces: list[dict[str, Any]]) -> Iterator[Patch]:
+    refusals = {}
+    for driver, owner, name in databases.connects():
+        if driver in allowed:
+            continue
+        why = f"connect to a real database with {driver}", databases.ADVICE.format(driver)
+
+        def refuse(loop: Loop, *_: object, _why: tuple[str, str] = why, **__: object) -> None:
+            loop.refuse(*_why)
+
+        real = getattr_static(owner, name)
+        if isinstance(real, classmethod):
+            yield owner, name, classmethod(_in_turn(real.__func__, refuse))
+        else:
+            refusals[id(real)] = _in_turn(real, refuse)
+            yield owner, name, refusals[id(real)]
+    for space in spaces:  # for `from psycopg import connect`
+        names = [name for name, value in [*space.items()] if id(value) in refusals]
+        yield from ((_Space(space), name, refusals[id(space[name])]) for name in names)
+
+
+def _changes_for(main: Any, drivers: set[str]) -> list[Patch]:
     """A name from `from time import monotonic` is replaced too, in the user's own modules."""
     while isinstance(main, partial):
         main = main.func
@@ -267,7 +288,7 @@ def _changes_for(main: Any) -> list[Patch]:
         *users_modules(),
         *(vars(sys.modules[it]) for it in clients if it in sys.modules),
     ]
-    changes = [*_library_changes()]
+    changes = [*_library_changes(), *_database_changes(drivers, spaces)]
     for space in spaces:
         found = ((name, _replacement(value)) for name, value in [*space.items()])
         changes += [(_Space(space), name, new) for name, new in found if new]
@@ -295,11 +316,14 @@ def prepare() -> None:
     for name in ("aiokafka.admin", "anyio.to_thread", REGISTRATOR, *NATIVE_LOOPS):
         with suppress(ImportError):
             import_module(name)
+    databases.connects()
 
     def hook(event: str, arguments: Any) -> None:
         if _current and (running := _current.get(get_ident())):
             if event == "socket.getaddrinfo" and arguments[0] == "localhost" and is_in_debugger():
                 return  # `breakpoint()` looks it up
+            if event == "socket.getaddrinfo" and running.drivers:
+                return  # psycopg looks up its server in Python
             if event in REFUSED:
                 running.refuse(*REFUSED[event])
             if event == "import" and arguments[0] == "confluent_kafka":
@@ -318,13 +342,15 @@ class World:
         self._random_state = random.Random(loop.random.random()).getstate()
         self._patches, self._module_count = Patches(), 0
         prepare()
+        if getattr(main, "is_script", False):
+            loop.drivers = databases.real_among(main.command.stand_ins)
 
     @contextmanager
     def entered(self) -> Iterator[None]:
         loop, thread = self.loop, get_ident()
         with PATCHING, ExitStack() as undo:
             if self._module_count != len(sys.modules):  # the program may import a library later
-                self._patches = Patches(_changes_for(self._main))
+                self._patches = Patches(_changes_for(self._main, loop.drivers))
                 self._module_count = len(sys.modules)
             undo.enter_context(watching(loop))
             undo.enter_context(self._patches)

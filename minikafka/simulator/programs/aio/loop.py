@@ -158,6 +158,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.addresses: Collection[str] = ()
         self.refusals: Callable[[], dict[str, float]] = dict
         """Set during a turn. It returns the seconds that each dead broker's refusal takes."""
+        self.drivers: set[str] = set()  # the database drivers that may connect
         self.aliases: dict[str, list[str]] = {}
         """A script's own names for the cluster, each with the addresses of its brokers."""
         self.sleep: Callable[[float], None] | None = None  # a script's `time.sleep`

@@ -32,6 +32,7 @@ from types import FrameType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
+from minikafka.simulator.programs.aio.databases import connects
 from minikafka.simulator.programs.aio.patches import MISSING, Patch, Patches
 from minikafka.simulator.programs.scripts import asyncio_run, files, packages, system, threads
 from minikafka.simulator.programs.scripts.clients import Clients
@@ -158,13 +159,18 @@ class Surroundings:
                 self._shared_count -= 1
 
     def _fresh_among(self, modules: list[tuple[str, Any]]) -> dict[str, Any]:
-        """The modules that each start imports for itself."""
+        """The modules that each start imports for itself. A new copy of a driver could connect."""
+        drivers = {driver.partition(".")[0] for driver, _, _ in connects()}
         return {
             name: module
             for name, module in modules
             if name.startswith(self._fresh_libraries)
             or name.partition(".")[0] in self._services
-            or (type(module) is ModuleType and is_users(vars(module)))
+            or (
+                type(module) is ModuleType
+                and is_users(vars(module))
+                and name.partition(".")[0] not in drivers
+            )
         }
 
     def _attach(self, name: str, module: object) -> None:

@@ -62,8 +62,10 @@ def script(
 
     - `socket.create_connection` to the Kafka address succeeds as long as any broker is running, but
       the socket carries no data. Other ways of probing that port are refused.
+    - The common database drivers that are written in C, such as psycopg, mysqlclient and pyodbc,
+      cannot connect. To allow one, pass the real module: `modules={"psycopg": psycopg}`.
     - The simulator is not a sandbox. It does not intercept connections that were opened earlier, or
-      the sockets of a C library such as a database driver.
+      the sockets of other C libraries, such as gRPC.
     - Some process-wide settings, such as the locale and the umask, are not restored after the
       script changes them.
     - Calls in the script's own modules are compiled with a hook, which is visible in postponed

@@ -1,7 +1,7 @@
-"""Warns of `time.sleep` in a program, where it takes real time instead of virtual time.
+"""Refuses `time.sleep` in a program, where it would take real time instead of virtual time.
 
-It still sleeps, so the run stays the same. In a script or an asyncio program, `time.sleep` does
-take virtual time (programs/aio/environment.py).
+A coroutine can wait only at an `await`. In a script or an asyncio program, `time.sleep` does take
+virtual time (programs/aio/environment.py).
 """
 
 from __future__ import annotations
@@ -13,8 +13,7 @@ from functools import lru_cache, partial
 from inspect import unwrap
 from typing import Any
 
-from minikafka.support.origins import users_modules
-from minikafka.trace import warn_caller
+from minikafka.support.origins import package_of, users_modules
 
 Name = tuple[dict[str, Any], str]
 
@@ -23,14 +22,17 @@ _watch: ContextVar[SleepWatch | None] = ContextVar("sleep_watch", default=None)
 
 
 def sleep(seconds: float, /) -> None:
-    """Replaces `time.sleep` during a program's step. Anywhere else, it only sleeps."""
-    watch = _watch.get()
-    if watch is not None and not watch.has_warned and seconds > 0:
-        watch.has_warned = True
-        warn_caller(
-            "time.sleep takes no virtual time, so this run will not show the wait. In a program, "
-            f"write `await app.sleep({float(seconds) * 1_000:g})`, which counts milliseconds"
+    """Replaces `time.sleep` during a program's step. Anywhere else, it only sleeps.
+
+    It also sleeps for the standard library, which waits in this way for a real process or lock.
+    """
+    watch, caller = _watch.get(), package_of(sys._getframe(1).f_globals)
+    if watch is not None and seconds > 0 and caller not in sys.stdlib_module_names:
+        watch.error = RuntimeError(
+            "time.sleep takes no virtual time, so a simulated program cannot call it. Write "
+            f"`await app.sleep({float(seconds) * 1_000:g})`, which counts milliseconds"
         )
+        raise watch.error
     REAL_SLEEP(seconds)
 
 
@@ -45,7 +47,7 @@ class SleepWatch:
             program = program.func
         own = _names_in(getattr(unwrap(program), "__globals__", {}))
         self._names = [(vars(time), "sleep"), *own, *_users_names(len(sys.modules))]
-        self.has_warned = False
+        self.error: RuntimeError | None = None
 
     def __enter__(self) -> None:
         self._token = _watch.set(self)
