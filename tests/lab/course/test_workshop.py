@@ -9,11 +9,13 @@ import sys
 
 import pytest
 
+import minikafka as mk
 from minikafka.lab import real_brokers
 
 from .workshop import (
     AUDIT,
     CELLS,
+    EDITIONS,
     OPEN_TASK,
     RESTART,
     TASKS,
@@ -21,12 +23,18 @@ from .workshop import (
     python_in,
     solved,
     sources,
+    tasks_in,
 )
 
 NOTES = [" ".join(text.split()) for _, text in CELLS if 'class="notes"' in text]
 POLL = "billing.poll(timeout_ms=10_000)"
 APPEND = "billed.append(record.value)"
 LOOP = f"for record in {POLL}:\n    {APPEND}"
+SEND = '    shop.send("orders", order, key=customer)'
+TEA = 'shop.send("orders", b"tea", key=b"ann").result()'
+CAKE = 'shop.send("orders", b"cake", key=b"ann")'
+THREE = 'b"cake", b"soup", b"pie"'
+in_each_language = pytest.mark.parametrize("language", EDITIONS)
 
 
 def minutes(words, note):
@@ -39,10 +47,10 @@ def test_each_note_has_time_for_its_task():
         assert minutes("saves", note) <= minutes("Notes:", note)
 
 
-def verdict_of(code, world=None):
+def verdict_of(code, world=None, language="en"):
     """Run a task as the slides do, after the cells that only import and define things."""
     world = {} if world is None else world
-    for kind, text in CELLS:
+    for kind, text in EDITIONS[language]:
         if kind == "code" and re.search(r"(?m)^def ", text):
             exec(text, world)
     program, _, last = code.rpartition("\n")
@@ -50,11 +58,17 @@ def verdict_of(code, world=None):
     return eval(last, world)
 
 
+def attempt(task, edits, language="en"):
+    return verdict_of(edited(solved(task, language), edits), language=language)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("task", TASKS)
-def test_a_task_starts_from_working_code_and_accepts_its_answer(task):
-    for code, is_right in (TASKS[task][0], False), (solved(task), True):
-        verdict = verdict_of(code)
+@in_each_language
+def test_a_task_starts_from_working_code_and_accepts_its_answer(task, language):
+    given, _ = tasks_in(EDITIONS[language])[task]
+    for code, is_right in (given, False), (solved(task, language), True):
+        verdict = verdict_of(code, language=language)
         assert verdict.is_accepted == is_right
         assert not verdict.draw().missing
 
@@ -96,18 +110,35 @@ def test_the_open_task_counts_the_duplicate_once(capsys):
 @pytest.mark.parametrize(
     ("task", "edits"),
     [
+        ("send", {THREE: 'b"pie", b"Cake", b"soup"'}),
+        ("send", {THREE: '"김밥".encode(), "라면".encode(), "café".encode()'}),
+        ("send", {'"orders", order': '"orders", value=order, key=b"ann"'}),
+        ("send", {'"orders", order)': '"orders", order).result()', "shop.flush()": ""}),
+        ("send", {"shop.flush()": "shop.close()"}),
         ("read", {".value": ".value.decode()"}),
+        ("read", {LOOP: f"billed = {{record.value for record in {POLL}}}"}),
+        ("read", {'b"pie"': 'b"pie", b"bun"'}),
         ("read", {LOOP: f"billed = [record.value for record in {POLL}]"}),
         ("read", {LOOP: f"{LOOP}\n{LOOP}", '"earliest"': '"earliest", "max_poll_records": 3'}),
         ("key", {"key=customer": 'key=b"customer-" + customer'}),
         ("key", {'b"cancel"': 'b"soup"', ", batch_size=1": ""}),  # as in earlier copies
+        ("key", {"order, key=customer": "key=customer, value=order"}),
+        ("key", {"partitions=2": "partitions=3"}),
         ("group", {"[a, b]": "[b, a]"}),
+        ("group", {'b.subscribe("orders")': 'b.subscribe(["orders"])'}),
         ("kill", {"factor=3": "factor=2"}),
         ("safe", {', acks="all"': ""}),
+        ("safe", {'acks="all"': "acks=-1", 's": 2': 's": "2"'}),
+        (
+            "safe",
+            {", configs=configs": "", "controllers=1": "controllers=1, min_insync_replicas=2"},
+        ),
+        ("safe", {'s": 2': 's": 3', "brokers=3": "brokers=4", "factor=3": "factor=4"}),
     ],
 )
-def test_other_right_answers_are_accepted(task, edits):
-    assert verdict_of(edited(solved(task), edits)).is_accepted
+@in_each_language
+def test_other_right_answers_are_accepted(task, edits, language):
+    assert attempt(task, edits, language).is_accepted
 
 
 @pytest.mark.slow
@@ -119,6 +150,54 @@ def test_an_order_that_is_sent_after_the_takeover_has_not_waited_for_it():
 
 MISTAKES = [
     ("send", {'b"tea"': 'key=b"tea"'}, "has no value"),
+    ("send", {'"orders", order': '"orders", b""'}, "has no value"),
+    ("send", {'b"pie"': 'b" "'}, "has no value"),
+    ("send", {'"orders", order': '"orders", b"tea"'}, "sent “tea” 4 times"),
+    ("send", {'"orders", order': '"orders", b"tea", key=order'}, "sent “tea” 4 times"),
+    ("send", {'"orders", order': '"orders", b"order"'}, "sent “order” 3 times"),
+    ("send", {THREE: f'b"tea", {THREE}'}, "sent “tea” 2 times"),
+    ("send", {'b"pie"': 'b"Soup"'}, "sent “soup” 2 times"),
+    ("send", {THREE: '*["김밥".encode()] * 3'}, "sent “김밥” 3 times"),
+    ("send", {THREE: 'b"cake, soup, pie"'}, "has 2 orders. The goal is 4"),
+    ("send", {THREE: f'{THREE}, b"bun"'}, "has 5 orders. The goal is 4"),
+    ("send", {"shop.flush()": ""}, "has not reached the log"),
+    ("read", {f", {THREE}": ""}, "sent 1 of its 4 orders"),
+    ("read", {'"orders", order': '"orders", b"tea"'}, "sent “tea” 4 times"),
+    ("read", {LOOP: f'billed = [b"tea", {THREE}]'}, "has read 0 of 4"),
+    ("key", {SEND: f"{SEND}\n{SEND}"}, "sent “tea” 2 times"),
+    ("key", {SEND: f'    shop.send("orders", order)\n{SEND}'}, "sent “tea” 2 times"),
+    ("key", {SEND: f"    for customer, order in orders:\n    {SEND}"}, "sent “tea” 3 times"),
+    ("key", {"order, key": 'b"order", key'}, "sent “order” 3 times"),
+    ("key", {"order, key": 'b"", key'}, "has no value"),
+    ("key", {"order, key=customer": "key=customer"}, "has no value"),
+    ("key", {"order, key=customer": "customer, key=order"}, "“ann” is a customer"),
+    ("key", {"order, key": "customer + order, key"}, "the three given orders"),
+    ("key", {'(b"ann", b"cancel")': '(b"kim", b"pie")'}, "the three given orders"),
+    ("key", {"in orders": "in sorted(orders)"}, "has sent “cancel” before “tea”"),
+    ("key", {"key=customer": "key=customer, partition=0"}, "so that the key decides"),
+    ("key", {"key=customer": 'headers=[("key", customer)]'}, "“cancel” came before “tea”"),
+    ("group", {SEND: f"{SEND}\n{SEND}"}, "sent “tea” 2 times"),
+    ("group", {', (b"ann", b"soup")': ""}, "sent 2 of its 3 orders"),
+    ("group", {'b.subscribe("orders")': 'b.assign([("orders", 1)])'}, "is no member"),
+    ("group", {'b = sim.consumer(client_id="B", **reading)': "b = a"}, "two members"),
+    ("group", {"[a, b]": "[a]", "work(members)": "work([a]) + work([a])"}, "does all the work"),
+    ("group", AUDIT, "B is not in the group"),
+    ("kill", {CAKE: f"{CAKE}\n{CAKE}"}, "sent “cake” 2 times"),
+    ("kill", {CAKE: f"{CAKE}\n{TEA}"}, "sent “tea” 2 times"),
+    ("kill", {TEA: ""}, "sent 1 of its 2 orders"),
+    ("kill", {"factor=3": "factor=1", "brokers=3": "brokers=5"}, "The only copy"),
+    ("kill", {"factor=3": "factor=1", "controllers=1": "controllers=3"}, "The only copy"),
+    ("safe", {CAKE: f"{CAKE}\n{CAKE}"}, "sent “cake” 2 times"),
+    ("safe", {TEA: ""}, "sent 1 of its 2 orders"),
+    ("safe", {'acks="all"': "acks=1"}, "Look at `acks`"),
+    ("safe", {'acks="all"': "acks=1, linger_ms=60_000"}, "Change only the settings"),
+    ("safe", {'s": 2': 's": 1'}, "How many copies must be in sync?"),
+    ("safe", {'s": 2': 's": 3'}, "too few copies are left"),
+    (
+        "safe",
+        {'s": 2': 's": 1', "controllers=1": "controllers=1, replica_lag_time_max_ms=90_000"},
+        "never dropped its followers",
+    ),
     ("send", {'"shop")': '"shop", acks=0)'}, "`flush` waits for no answer"),
     ("send", {'"orders", order': '"order", order'}, "uses the topic `order`"),
     ("read", {'subscribe("orders")': 'subscribe("order")'}, "uses the topic `order`"),
@@ -162,9 +241,8 @@ WRONG_BILLS = [
     ("read", {LOOP: f"billed = {POLL}"}, "has whole records"),
     ("read", {LOOP: f"billed.append({POLL})"}, "has a list inside it"),
     ("read", {".value": ".offset"}, "has 0, which is not an order"),
-    ("key", {"order, key=customer": "customer, key=order"}, "value is not an order"),
-    ("key", {"order, key=customer": "key=customer"}, "value is not an order"),
-    ("key", {"in orders": "in sorted(orders)"}, "has sent “cancel” before “tea”"),
+    ("read", {APPEND: "billed.insert(0, record.value)"}, "has “cake” before “tea”"),
+    ("key", {"in records]": "in reversed(records)]"}, "has “cancel” before “tea”"),
     ("key", {"10_000": "1_000"}, "has read 0 of 3 orders"),
     ("key", {"records =": f"{POLL}\nrecords ="}, "Poll only in the given line"),
     ("group", {"billed =": "work(members)\nbilled ="}, "`billed` is empty"),
@@ -177,13 +255,14 @@ WRONG_BILLS = [
 @pytest.mark.slow
 @pytest.mark.parametrize(("task", "edits"), [each[:2] for each in WRONG_BILLS])
 def test_an_earlier_copy_that_passes_only_the_simulator_keeps_its_verdict(task, edits):
-    assert verdict_of(edited(solved(task), {**edits, "(sim, billed)": "sim"})).is_accepted
+    assert attempt(task, {**edits, "(sim, billed)": "sim"}).is_accepted
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("task", "edits", "said"), MISTAKES + WRONG_BILLS)
-def test_a_check_names_the_mistake(task, edits, said):
-    verdict = verdict_of(edited(solved(task), edits))
+@in_each_language
+def test_a_check_names_the_mistake(task, edits, said, language):
+    verdict = attempt(task, edits, language)
     assert not verdict.is_accepted
     assert said in verdict.why
 
@@ -191,6 +270,26 @@ def test_a_check_names_the_mistake(task, edits, said):
 @pytest.mark.slow
 def test_two_members_may_share_a_client_id():
     assert verdict_of(edited(solved("group"), {'client_id="B"': 'client_id="A"'})).is_accepted
+
+
+@pytest.mark.slow
+def test_below_the_minimum_an_order_with_acks_1_is_acknowledged_but_invisible():
+    """tests/notebooks/test_claims.py shows the same on Apache Kafka."""
+    sim = mk.Simulator(seed=7)
+    _, second, third, *_ = sim.cluster(brokers=3, controllers=1, min_insync_replicas=2)
+    sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+    shop = sim.producer(acks=1)
+    billing = sim.consumer(auto_offset_reset="earliest")
+    billing.assign([("orders", 0)])
+    shop.send("orders", b"tea").result()
+    sim.run(1_000)
+    second.kill()
+    third.kill()
+    sim.run(12_000)
+    assert shop.send("orders", b"cake").result().offset == 1
+    assert [it.value for _ in range(3) for it in billing.poll(20_000)] == [b"tea"]
+    second.restart()
+    assert [it.value for it in billing.poll(30_000)] == [b"cake"]
 
 
 @pytest.mark.real_time

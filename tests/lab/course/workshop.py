@@ -16,13 +16,18 @@ def python_in(markdown):
     return re.findall(r"(?s)```python\n(.*?)\n```", markdown)
 
 
-CELLS = sources()
-TASKS = {
-    found[1]: (code, python_in(CELLS[i + 1][1])[0])
-    for i, (_, code) in enumerate(CELLS)
-    if (found := re.search(r'check\("workshop\.(\w+)"', code))
-}
-"""Each task's code, and the lines of its answer."""
+def tasks_in(cells):
+    """Each task's code, and the lines of its answer."""
+    return {
+        found[1]: (code, python_in(cells[i + 1][1])[0])
+        for i, (_, code) in enumerate(cells)
+        if (found := re.search(r'check\("workshop\.(\w+)"', code))
+    }
+
+
+EDITIONS = {"en": sources(), "ko": sources("workshop.ko")}
+CELLS = EDITIONS["en"]
+TASKS = tasks_in(CELLS)
 
 OPEN_TASK = CELLS[-3][1].replace(
     "# TODO: Read the orders, and fill in the totals.", python_in(CELLS[-2][1])[0]
@@ -30,8 +35,6 @@ OPEN_TASK = CELLS[-3][1].replace(
 """The last slide's code, with its answer."""
 
 REPLACED = {
-    "send": ["# TODO: Send three more orders here."],
-    "read": ["# TODO: Poll here, and add each value to billed."],
     "key": ['    shop.send("orders", order)'],
     "group": ["members = [a]"],
     "kill": ['topic = mk.NewTopic("orders", replication_factor=1)'],
@@ -40,7 +43,10 @@ REPLACED = {
         'shop = sim.producer(client_id="shop", acks=1)',
     ],
 }
-"""What each answer tells participants to replace. Two places get one line of it each."""
+"""What each answer tells participants to replace, unless that is the comment.
+
+Two places get one line of the answer each.
+"""
 
 AUDIT = {"b = sim": 'reading["group_id"] = "audit"\nb = sim'}
 RESTART = {"billed =": "leader.restart()\nsim.run(20_000)\nbilled ="}
@@ -54,8 +60,8 @@ def edited(code, edits):
     return code
 
 
-def solved(task):
-    code, answer = TASKS[task]
-    places = REPLACED[task]
+def solved(task, language="en"):
+    code, answer = tasks_in(EDITIONS[language])[task]
+    places = REPLACED.get(task) or re.findall("# TODO: .*", code)
     lines = answer.splitlines() if len(places) > 1 else [answer]
     return edited(code, dict(zip(places, lines, strict=True)))

@@ -16,12 +16,14 @@ import reprlib
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 from minikafka.engine.consumer.records import ConsumerRecord
 from minikafka.lab.course.exercises.rule_check import draw, seconds
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
+from minikafka.rules.batching import partition_of_key
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Event
 from minikafka.viz.views.run import counted
@@ -35,6 +37,9 @@ LAG_MS = 30_000
 """A leader waits at least this long (`replica.lag.time.max.ms`) before it drops a follower."""
 CUT_MS = 50_000
 """By then, the leader has dropped its followers, but the producer has not given up."""
+
+ANNS = b"tea", b"cancel", b"soup"
+"""Ann's records in task 3. Earlier copies of the workshop have the soup for the cancellation."""
 
 POLL_AS_GIVEN = "Poll for 10_000 ms, and keep the two settings in `reading`."
 
@@ -51,9 +56,7 @@ def _send(sim: Simulator) -> Verdict:
             f"{_name(waiting[0])} has not reached the log. `send` only puts an order into the "
             "producer's buffer, and `flush` waits until the broker has answered."
         )
-    if any(order["value"] is None for order in orders):
-        return not_yet("A record has no value. Pass the order as the second argument of `send`.")
-    if len(orders) < 4:
+    if len(orders) != 4:
         return not_yet(f"The topic `orders` has {counted(len(orders), 'order')}. The goal is 4.")
     return accepted(f"The log has {len(orders)} orders, and each has its own offset.")
 
@@ -86,6 +89,9 @@ def _key(sim: Simulator) -> Verdict:
     orders = _orders(sim)
     if len(orders) < 3:
         return not_yet("Send all three orders. Is the line with `send` inside the loop?")
+    sent = [order["value"] for order in orders]
+    if not any({*sent} >= {b"tea", b"cake", other} for other in ANNS[1:]):
+        return not_yet("Send the three given orders, with `order` as the second argument.")
     keyless = {order["record"]: order["value"] for order in orders if order["key"] is None}
     got = [keyless.get(read["record"]) for read in sim.reads()]
     if [value for value in got if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
@@ -103,25 +109,24 @@ def _key(sim: Simulator) -> Verdict:
     keys = {order["key"] for order in orders}
     if len(keys) == 1:
         return not_yet("All orders have the same key. Use the variable `customer`, without quotes.")
-    anns = (b"tea", b"cancel", b"soup")  # in earlier copies of the workshop, she orders soup
-    if len({order["key"] for order in orders if order["value"] in anns}) > 1:
+    if len({order["key"] for order in orders if order["value"] in ANNS}) > 1:
         return not_yet("Two of the records are Ann's, so they need the same key.")
     if len({(order["key"], order["partition"]) for order in orders}) > len(keys):
         return not_yet("One key is in two partitions, because `partition=` overrules the key.")
+    topics = {it.what["topic"]: it.what["partitions"] for it in _events(sim, "topic_created")}
+    if any(it["partition"] != partition_of_key(it["key"], topics["orders"]) for it in orders):
+        return not_yet("`partition=` overrules the key. Remove it, so that the key decides.")
+    if [value for value in sent if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
+        return not_yet("The shop has sent “cancel” before “tea”. Keep the sequence of `orders`.")
     return accepted("Each customer's orders are in one partition, so they keep their sequence.")
 
 
 def _key_with_bill(sim: Simulator, billed: Any) -> Verdict:
     orders = _orders(sim)
-    if any(order["value"] in (None, b"ann", b"kim") for order in orders):
-        return not_yet("A record's value is not an order. Keep `order` as the second argument.")
     if not (verdict := _key(sim)):
         return verdict
     if (read := len({read["record"] for read in sim.reads()})) < len(orders):
         return not_yet(f"Billing has read {read} of {len(orders)} orders. {POLL_AS_GIVEN}")
-    sent = [order["value"] for order in orders]
-    if [value for value in sent if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
-        return not_yet("The shop has sent “cancel” before “tea”. Keep the sequence of `orders`.")
     return _with_bill(_key, sim, billed)
 
 
@@ -147,6 +152,8 @@ def _group(sim: Simulator) -> Verdict:
         )
     if len(members) < 2:
         return not_yet(f"{members[0]} does all the work. The goal is two members that both poll.")
+    if len(_events(sim, "member_joined")) < 2:
+        return not_yet("A consumer that calls `assign` is no member. Both must call `subscribe`.")
     if len(reads) > len(_orders(sim)):
         return not_yet("An order was read twice. Create both members before the first poll.")
     return accepted(f"{' and '.join(members)} have shared the work, and read each order once.")
@@ -179,7 +186,7 @@ def _safe(sim: Simulator) -> Verdict:
     if death is None or not cuts or round((death.time - cuts[0].time) / MS, -3) != CUT_MS:
         return not_yet(unchanged)
     since_ms, until_ms = cuts[0].time / MS, death.time / MS
-    at_risk = [order for order in _orders(sim) if since_ms <= order["sent_ms"] < until_ms]
+    at_risk = [order for order in _orders(sim) if since_ms <= (order["left_ms"] or 0) < until_ms]
     if not at_risk:
         return not_yet(unchanged)
     if harm := _harm(sim, death):
@@ -187,6 +194,9 @@ def _safe(sim: Simulator) -> Verdict:
     for order in at_risk:
         if (order["acknowledged_ms"] or until_ms) < until_ms:
             return not_yet(f"For a while, only the leader had the acknowledged {_name(order)}.")
+    isrs = [it.what["isr"] for it in _events(sim, "isr_changed") if it.time < death.time]
+    if all(len(isr) > 1 for isr in isrs):
+        return not_yet("The leader never dropped its followers. Change only the two settings.")
     return accepted("Billing got every order. The leader acknowledged nothing while it was alone.")
 
 
@@ -219,11 +229,28 @@ def _fault_in_bill(sim: Simulator, billed: Any, advice: str) -> str:
     if not values:
         return f"`billed` is empty, but billing has read the orders. {advice}"
     for order in orders:
-        surplus = values.count(order["value"]) - wanted.count(order["value"])
-        if surplus < 0:
+        if order["value"] not in values:
             return f"`billed` lacks {_name(order)}, but billing has read it. {advice}"
-        if surplus > 0:
+        if values.count(order["value"]) > 1:
             return f"`billed` has {_name(order)} too often. Add each record's `value` once."
+    in_logs = sorted(orders, key=lambda order: (order["partition"], order["offset"]))
+    for first, second in () if isinstance(billed, set) else pairwise(in_logs):
+        is_swapped = values.index(first["value"]) > values.index(second["value"])
+        if is_swapped and first["partition"] == second["partition"]:
+            return f"`billed` has {_name(second)} before {_name(first)}. Keep the log's sequence."
+    return ""
+
+
+def _fault_in_orders(orders: list[Row]) -> str:
+    """Why the records are not different orders. It is empty if they are."""
+    words = [(order["value"] or b"").strip().lower() for order in orders]
+    for order, word in zip(orders, words, strict=True):
+        if not word:
+            return "A record has no value. Pass the order as the second argument of `send`."
+        if word in (b"ann", b"kim"):
+            return f"{_name(order)} is a customer. Keep the order as the second argument of `send`."
+        if (count := words.count(word)) > 1:
+            return f"The shop has sent {_name(order)} {count} times. Send each order once."
     return ""
 
 
@@ -282,7 +309,10 @@ def _name(order: Row) -> str:
     return f"“{(order['value'] or b'').decode(errors='replace')}”"
 
 
-def _check(judge: Judge, view: str, answer: Any, with_bill: BillJudge | None = None) -> Verdict:
+def _check(
+    judge: Judge, view: str, count: int, answer: Any, with_bill: BillJudge | None = None
+) -> Verdict:
+    """Judge a task that has `count` orders."""
     has_bill = isinstance(answer, tuple) and len(answer) == 2
     sim = answer[0] if has_bill else answer
     if not isinstance(sim, Simulator):
@@ -290,18 +320,23 @@ def _check(judge: Judge, view: str, answer: Any, with_bill: BillJudge | None = N
     for created in _events(sim, "topic_created"):
         if (topic := created.what["topic"]) not in ("orders", "__consumer_offsets"):
             return not_yet(f"Your program uses the topic `{topic}`. Our topic is `orders`.")
-    if not _orders(sim):
+    if not (orders := _orders(sim)):
         return not_yet("Nothing was sent to the topic `orders`.")
-    verdict = with_bill(sim, answer[1]) if with_bill and has_bill else judge(sim)
+    if fault := _fault_in_orders(orders):
+        verdict = not_yet(fault)
+    else:
+        verdict = with_bill(sim, answer[1]) if with_bill and has_bill else judge(sim)
+    if verdict and len(orders) < count:
+        verdict = not_yet(f"The shop has sent {len(orders)} of its {count} orders. Keep them all.")
     picture = partial(draw, view, sim, "Your run")
     return replace(verdict, draw=picture, shows_untouched=True)
 
 
 EXERCISES: dict[str, Judge] = {
-    "workshop.send": partial(_check, _send, "Offsets"),
-    "workshop.read": partial(_check, _read, "Offsets", with_bill=_read_with_bill),
-    "workshop.key": partial(_check, _key, "Offsets", with_bill=_key_with_bill),
-    "workshop.group": partial(_check, _group, "Groups", with_bill=partial(_with_bill, _group)),
-    "workshop.kill": partial(_check, _kill, "Failover", with_bill=partial(_with_bill, _kill)),
-    "workshop.safe": partial(_check, _safe, "Failover", with_bill=partial(_with_bill, _safe)),
+    "workshop.send": partial(_check, _send, "Offsets", 4),
+    "workshop.read": partial(_check, _read, "Offsets", 4, with_bill=_read_with_bill),
+    "workshop.key": partial(_check, _key, "Offsets", 3, with_bill=_key_with_bill),
+    "workshop.group": partial(_check, _group, "Groups", 3, with_bill=partial(_with_bill, _group)),
+    "workshop.kill": partial(_check, _kill, "Failover", 2, with_bill=partial(_with_bill, _kill)),
+    "workshop.safe": partial(_check, _safe, "Failover", 2, with_bill=partial(_with_bill, _safe)),
 }
