@@ -214,6 +214,9 @@ LiveChart(alone, min_insync_replicas=IntSlider(2, min=1, max=3))
 # the leader answers `NOT_ENOUGH_REPLICAS`, so the producer keeps the cake, and tries again for up
 # to two minutes (`delivery.timeout.ms`). An honest "not now" is better than a false "yes".
 #
+# `acks=1` is no way around that. The leader would acknowledge the cake, but below the minimum the
+# high watermark stands still, so no consumer sees it until a follower is back in sync.
+#
 # This setting is often misunderstood, so test yourself. In the next run nothing fails, but broker 3
 # is far away.
 
@@ -419,9 +422,9 @@ with real_brokers(3) as address:
 #
 # An order is committed when every in-sync replica has it. Consumers and `acks=all` both wait for
 # that. A follower that falls behind leaves the ISR, so that it cannot stop the shop, and
-# `min.insync.replicas` says how many the leader needs to accept an order. That is why the usual
-# recipe is 3, 2 and `all`: the shop keeps working when one broker fails, and every acknowledged
-# order is on at least two.
+# `min.insync.replicas` says how many must remain for an order to be committed. That is why the
+# usual recipe is 3, 2 and `all`: the shop keeps working when one broker fails, and every
+# acknowledged order is on at least two.
 #
 # You can build replication yourself in [lesson B6](from_scratch/6_partitions.ipynb).
 #

@@ -268,8 +268,9 @@ check("16.3", (incident_3, cause_3, remedy_3))
 # ```
 #
 # There is no lag, because nothing is written. The topic demands all three replicas, so one stopped
-# broker is enough to block it. A minimum of 1, or `acks=1`, would go too far: the upgrade soon
-# stops a second broker, and some orders would have only one copy.
+# broker is enough to block it. A minimum of 1 would go too far: the upgrade soon stops a second
+# broker, and some orders would have only one copy. `acks=1` only hides the errors, because
+# consumers get no new orders below the minimum.
 # [A pull request of PostHog](https://github.com/PostHog/posthog/pull/17744) reports this problem
 # with two replicas.
 # </details>

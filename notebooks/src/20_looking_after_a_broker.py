@@ -97,15 +97,15 @@ picture()
 # - Three partitions are **under-replicated**: they have a leader, but one of their copies is
 #   missing. `orders` still works, but a second failure would stop it.
 # - One of the three, `ledger`, is also **under its minimum ISR**. It demands three copies, so it
-#   refuses every write with `acks=all`.
+#   refuses every write with `acks=all`, and consumers do not see those with `acks=1`.
 # - `clicks` is **offline**. Its only copy was on broker 2, so nobody can read it or write to it.
 #
 # Set two more alarms: one on the lag of your groups ([chapter 16](16_on_call.ipynb)), and one on
 # `ActiveControllerCount`, which must be exactly 1 in the whole cluster.
 #
 # Somebody chose `min.insync.replicas=3` to make the ledger extra safe, but now one dead broker
-# stops all its writes. You can change that setting while the cluster runs (it is a *dynamic
-# config*), and the second alarm stops although broker 2 is still dead.
+# stops it. You can change that setting while the cluster runs (it is a *dynamic config*), and the
+# second alarm stops although broker 2 is still dead.
 
 # %% tags=["needs-sockets", "nbval-ignore-output"]
 admin.alter_configs({("topic", "ledger"): {"min.insync.replicas": 2}})

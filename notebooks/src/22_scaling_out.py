@@ -190,6 +190,10 @@ Cluster(sim, since_ms=began_ms, title="Broker 1 retires")
 # No partition had fewer than three replicas in sync, and the clients found the new leaders by
 # themselves. But only one of the first three brokers is left, so update their `bootstrap.servers`.
 #
+# In a busy cluster, a new topic could get replicas on broker 1 while you empty it. Since Kafka 4.3,
+# you can *cordon* the broker first, with `cordoned.log.dirs` (KIP-1066). It keeps serving its
+# replicas, but gets no new ones. minikafka's brokers do not have this setting.
+#
 # ## Capacity planning: how many partitions and brokers?
 #
 # Next year, the shop expects 50,000 records of 1 kB per second at its peak, and 20,000 on average.
@@ -345,7 +349,15 @@ check("22.2", plan_without)
 #   --alter --add-config min.insync.replicas=2
 # ```
 #
-# **Replace or retire a broker.** List all topics in `topics.json`:
+# **Replace or retire a broker.** If it is still running, cordon it. `*` stands for all its log
+# directories.
+#
+# ```sh
+# kafka-configs.sh --bootstrap-server $KAFKA --entity-type brokers --entity-name 1 \
+#   --alter --add-config 'cordoned.log.dirs=*'
+# ```
+#
+# List all topics in `topics.json`:
 #
 # ```json
 # {"version": 1, "topics": [{"topic": "orders"}, {"topic": "__consumer_offsets"}]}

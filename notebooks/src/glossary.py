@@ -120,8 +120,8 @@
 #
 # ### committed record
 #
-# A record that enough replicas have, so that readers may see it: all in-sync replicas, or in the
-# metadata log a majority of the controllers.
+# A record that enough replicas have, so that readers may see it: all in-sync replicas, which must
+# be at least `min.insync.replicas`, or in the metadata log a majority of the controllers.
 # *커밋된 레코드*
 #
 # ### compaction

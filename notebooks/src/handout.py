@@ -66,14 +66,14 @@ Failover(sim, title="With acks=1, an acknowledged order can be lost")
 # | reads 2 next, lag | the offset that a consumer reads next, and how many records it is behind |
 # | committed 2 | the offset that a group has stored. A new reader continues there. |
 # | acknowledged | The producer has got the leader's answer that the record is stored. |
-# | high watermark | All in-sync copies have the records before it. Consumers see only these *committed* records. |
+# | high watermark | Consumers see only the *committed* records before it. All in-sync copies have them, and at least `min.insync.replicas`. |
 #
 # ## The settings
 #
 # | setting | choose | default | why |
 # |---|---|---|---|
 # | `replication.factor` (topic) | 3 | 1 | Another broker can take over only if it has a copy. |
-# | `min.insync.replicas` (topic) | 2 | 1 | With `acks=all`, a leader that is alone acknowledges nothing. |
+# | `min.insync.replicas` (topic) | 2 | 1 | A leader that is alone refuses `acks=all`, and commits nothing, even with `acks=1`. |
 # | `acks` (producer) | all | all, but **1** in aiokafka and kafka-python 2 | With 1, an acknowledged record can be lost. |
 # | `enable.idempotence` (producer) | true | true, but **false** in confluent-kafka, aiokafka and kafka-python 2 | A retry does not write a record twice. |
 # | `group.id` (consumer) | the service's name | none | Each group gets all records. |

@@ -733,10 +733,11 @@ for number in range(1, 5):
 #
 # If a consumer has stopped, look in its log for an exception that ended the poll loop, a record
 # that fails again and again, or constant rebalances. With `isolation.level=read_committed`, one
-# open transaction also holds back all later records of its partition. If records only arrive late,
-# first check the lag, because each one waits behind that backlog. Without lag, the end-to-end
-# latency comes from the producer's `linger.ms`, from replication, and from a `fetch.min.bytes` that
-# makes the broker wait.
+# open transaction also holds back all later records of its partition. A partition with fewer
+# in-sync replicas than `min.insync.replicas` shows no new records at all, even if a producer with
+# `acks=1` still writes them. If records only arrive late, first check the lag, because each one
+# waits behind that backlog. Without lag, the end-to-end latency comes from the producer's
+# `linger.ms`, from replication, and from a `fetch.min.bytes` that makes the broker wait.
 #
 # <!-- Also asked as: consumer stopped consuming; consumer hangs; high latency; messages arrive late
 # -->
@@ -1075,8 +1076,9 @@ print(*sorted(finished), sep="\n")
 # (ISR) are the leader and the followers that have caught up within the last 30 seconds
 # (`replica.lag.time.max.ms`), so a follower with an overloaded disk or network, or a long pause,
 # drops out until it has caught up again. The *high watermark* marks the end of what all in-sync
-# replicas have, and consumers read only up to it. They read from the leader, unless you configure
-# `replica.selector.class` and `client.rack` to use a nearby follower.
+# replicas have, but it stands still while they are fewer than `min.insync.replicas`. Consumers read
+# only up to it. They read from the leader, unless you configure `replica.selector.class` and
+# `client.rack` to use a nearby follower.
 #
 # <!-- Also asked as: how replication works; leader and follower; in-sync replicas; ISR shrinks;
 # replica out of sync; read from a follower; why replicate -->
@@ -1088,12 +1090,13 @@ print(*sorted(finished), sep="\n")
 # ### What is min.insync.replicas, and how many broker failures can Kafka tolerate?
 #
 # The replication factor says how many copies a partition has, and `min.insync.replicas` says how
-# many must be in sync for a write with `acks=all` to be accepted, which trades availability for
-# consistency. Kafka lowers a minimum that is above the replication factor to that number. With
-# three replicas and a minimum of two, writes continue when one broker goes down. When two go down,
-# those writes are refused, and you can read only if the third broker leads already, or is in sync
-# and a majority of the controllers is left to elect it. Set `broker.rack` (*rack awareness*), so
-# that the replicas of a partition are placed in different racks or availability zones.
+# many must be in sync for a record to be committed, which trades availability for consistency.
+# Kafka lowers a minimum that is above the replication factor to that number. With three replicas
+# and a minimum of two, writes continue when one broker goes down. When two go down, writes with
+# `acks=all` are refused, and those with `acks=1` or `0` stay invisible to consumers until a second
+# replica is in sync again. You can read the earlier records only if the third broker leads already,
+# or is in sync and a majority of the controllers is left to elect it. Set `broker.rack` (*rack
+# awareness*), so that a partition's replicas are placed in different racks or availability zones.
 #
 # <!-- Also asked as: replication factor versus min.insync.replicas; two of three brokers go down;
 # rack awareness; consistency versus availability; CAP theorem -->
@@ -1362,9 +1365,9 @@ for record in reader.poll(1_000):
 #
 # All three need a *partition reassignment*, because Kafka never moves or rebalances replicas by
 # itself. A new broker stays empty until you create topics, or move partitions to it with
-# `kafka-reassign-partitions.sh`. To decommission a broker, move its replicas away first, and then
-# stop and unregister it. To increase the replication factor of an existing topic, reassign its
-# partitions with longer lists of brokers.
+# `kafka-reassign-partitions.sh`. To decommission a broker, cordon it (`cordoned.log.dirs`, since
+# Kafka 4.3), move its replicas away, and then stop and unregister it. To increase the replication
+# factor of an existing topic, reassign its partitions with longer lists of brokers.
 #
 # <!-- Also asked as: scale or expand a cluster; rebalance partitions across brokers; reassign
 # partitions; decommission or replace a broker -->
@@ -1626,7 +1629,7 @@ print("a new one without:", [order.get("currency") for order in orders])
 # | Java: `SerializationException: Can't convert value of class`<br>confluent-kafka, aiokafka: `a bytes-like object is required`<br>kafka-python: `Unsupported type for serialized value` | **The value was not serialized.** Kafka stores only bytes. In Java, set a `value.serializer` that fits the value's class. In Python, send `json.dumps(order).encode()`. |
 # | Java: `BufferExhaustedException`<br>confluent-kafka: `BufferError: Local: Queue full` | **The producer's buffer is full.** You send faster than the brokers acknowledge, or they are unreachable. In confluent-kafka, call `poll(0)` after each `produce`, and after this error call `poll(1)` and try again ([chapter 04](04_the_producer.ipynb#Callbacks,-large-messages-and-forks)). |
 # | Java: `NOT_LEADER_OR_FOLLOWER`<br>kafka-python, aiokafka: `NotLeaderForPartitionError` | **The partition has a new leader.** This warning is normal during a restart or a reassignment, because the producer finds the new leader and retries ([chapter 08](08_failover.ipynb#What-does-the-shop-notice?)). If it never stops, check that each broker advertises its own address. |
-# | Java: `NOT_ENOUGH_REPLICAS`<br>kafka-python, aiokafka: `NotEnoughReplicasError`<br>librdkafka: `Local: Message timed out` | **Too few replicas are in sync.** With `acks=all`, the leader refuses writes while it has fewer than `min.insync.replicas`. Bring the missing broker back. Three replicas with a minimum of two tolerate one failure ([chapter 06](06_replication.ipynb#How-small-can-the-ISR-become?)). |
+# | Java: `NOT_ENOUGH_REPLICAS`<br>kafka-python, aiokafka: `NotEnoughReplicasError`<br>librdkafka: `Local: Message timed out` | **Too few replicas are in sync.** With `acks=all`, the leader refuses writes while it has fewer than `min.insync.replicas`. `acks=1` avoids the error, but consumers do not see those records either. Bring the missing broker back. Three replicas with a minimum of two tolerate one failure ([chapter 06](06_replication.ipynb#How-small-can-the-ISR-become?)). |
 # | Java: `ProducerFencedException`<br>confluent-kafka: `fenced by a newer instance`<br>kafka-python, aiokafka: `ProducerFenced` | **A newer producer has the same transactional id.** Close the old producer, because it cannot continue. Give each instance that runs at the same time its own `transactional.id`. confluent-kafka also says this when a transaction has outlasted `transaction.timeout.ms` ([chapter 12](12_exactly_once.ipynb#What-if-the-old-process-was-not-dead?)). |
 #
 # ### Errors when consuming

@@ -118,7 +118,7 @@ Offsets(sim, title="One broker stores the topic “orders”")
 # ## Task 1: send
 #
 # `mk` is minikafka, a Kafka that runs in a simulator. At first, only the tea is in the log. **Send
-# the cake, the soup and the pie, and press Run.**
+# three other orders, such as cake, soup and pie, and press Run.**
 
 # %%
 sim = mk.Simulator(seed=7)
@@ -544,7 +544,8 @@ Replication(sim, title="Three copies")
 # Press **step** several times, and read each sentence aloud. The leader's answer to the shop is the
 # *acknowledgement*. The line "high watermark" marks how far all in-sync copies have come, and
 # consumers read only up to there. The picture calls those records *committed*, which is not the
-# same as a group's commit.
+# same as a group's commit. The line stands still while fewer copies are in sync than
+# `min.insync.replicas`, which comes before task 6.
 #
 # One more server, the *controller*, is not in this picture. It watches the brokers, and chooses a
 # new leader when one is needed.
@@ -647,14 +648,15 @@ ask("workshop.billed", Failover(sim))
 # - **A follower can fall out of sync.** When it has been behind for 30 to 45 seconds, the leader
 #   stops waiting for it.
 # - **The topic sets `min.insync.replicas`.** If fewer copies are in sync, the leader acknowledges
-#   nothing with `acks="all"`. The leader counts as one copy.
+#   nothing with `acks="all"`, and consumers get no new records. The leader counts as one copy.
 
 # %% [markdown]
 # <details class="notes"><summary>Notes: 2 minutes</summary>
 #
 # Read the three points, but do not give the values away, because they are the next task. The limit
 # for a follower is 30 s, and the leader checks it every 15 s. An order without an acknowledgement
-# is not lost yet, because the producer keeps it, and tries again for two minutes.
+# is not lost yet, because the producer keeps it, and tries again for two minutes. Below the
+# minimum, an order with `acks=1` is acknowledged, but stays invisible until enough copies have it.
 # </details>
 
 # %% [markdown]
@@ -711,8 +713,8 @@ check("workshop.safe", (sim, billed))
 #
 # One setting is not enough. With only `acks="all"`, the check says "the leader stopped waiting for
 # its followers". (The small numbers on the orders let a broker recognise a retry.) With only the
-# minimum of 2, the cake is acknowledged "but lost", because that minimum applies only to
-# `acks="all"`.
+# minimum of 2, the cake is acknowledged "but lost", because `acks=1` does not wait for that
+# minimum.
 #
 # With the answer, the check says "Billing got every order". The dead broker has the cake too, and
 # the producer's retry has written it to the new leader.

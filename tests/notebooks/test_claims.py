@@ -103,6 +103,28 @@ def test_05_only_a_committed_offset_wins_over_earliest(cluster, kafka):
 
 
 @pytest.mark.soak
+def test_06_below_the_minimum_an_order_with_acks_1_is_acknowledged_but_invisible(cluster, kafka):
+    def in_sync():
+        return len(admin.describe_topics(["alone"])["alone"].partitions[0].in_sync_replicas)
+
+    def high_watermark():
+        return audit.get_watermark_offsets(client.TopicPartition("alone", 0), timeout=60)[1]
+
+    create(cluster, mk.NewTopic("alone", replicas=[[1, 3]]))
+    address = cluster.nodes[1].address
+    with mk.Admin(address) as admin, client.Consumer(kafka | {"group.id": "audit"}) as audit:
+        cluster.nodes[3].stop()
+        wait_until(lambda: in_sync() == 1, within_s=90)
+        with mk.Producer(address, acks=1) as shop:
+            assert shop.send("alone", b"cake").result().offset == 0
+        audit.assign([client.TopicPartition("alone", 0, 0)])
+        assert audit.poll(5) is None and high_watermark() == 0
+        cluster.nodes[3].start()
+        assert audit.poll(90).value() == b"cake"
+        assert in_sync() == 2 and high_watermark() == 1
+
+
+@pytest.mark.soak
 def test_08_which_option_lists_a_partition_without_a_spare_copy(cluster):
     def listed(option):
         arguments = "--bootstrap-server", cluster.nodes[1].address, "--topic", "one|two|three"

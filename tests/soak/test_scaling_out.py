@@ -129,6 +129,15 @@ class Operator:
         self.run("--election-type")
         wait_until(lambda: all(it.leader == it.replicas[0] for it in self.partitions()))
 
+    def fits(self, replicas):
+        """Whether a new topic can have this many replicas."""
+        try:
+            self.admin.create_topics([mk.NewTopic("new", 1, replicas)], validate_only=True)
+        except mk.KafkaError as error:
+            assert "INVALID_REPLICATION_FACTOR" in str(error)
+            return False
+        return True
+
     def remove(self, old, staying):
         Path("topics.json").write_text(blocks_of("json")[1], encoding="utf-8")
         printed = self.run("--generate", {"1,3,5,6": [",".join(map(str, staying))]})
@@ -184,7 +193,7 @@ def test_the_commands_of_chapter_22_take_its_steps_on_apache_kafka(operator):
     lists = enumerate([[1, 2, 3], [2, 3, 5], [3, 5, 1], [5, 1, 2]])
     longer = [{"topic": "orders", "partition": n, "replicas": each} for n, each in lists]
     operator.move(json.dumps({"version": 1, "partitions": longer}))
-    operator.run("--add-config")
+    operator.run("min.insync.replicas")
     (configs,) = admin.describe_configs([("topic", "orders")]).values()
     assert configs["min.insync.replicas"].value == "2"
     assert not configs["leader.replication.throttled.replicas"].value
@@ -198,6 +207,13 @@ def test_the_commands_of_chapter_22_take_its_steps_on_apache_kafka(operator):
     operator.remove(2, staying=[1, 3, 5, 6])
     assert operator.under_replicated() == 0
 
+    assert operator.fits(4)
+    before = [each.replicas for each in operator.partitions()]
+    operator.run("cordoned.log.dirs")
+    wait_until(lambda: not operator.fits(4), within_s=PATIENCE_S)
+    assert operator.fits(3) and operator.under_replicated() == 0
+    assert [each.replicas for each in operator.partitions()] == before
+    assert 1 in {each.leader for each in operator.partitions()}
     operator.remove(1, staying=[3, 5, 6])
     assert all(sorted(each.in_sync_replicas) == [3, 5, 6] for each in operator.partitions())
 

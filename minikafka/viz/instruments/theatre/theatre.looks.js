@@ -307,7 +307,7 @@ function* partitionLooks(state, partition) {
       3,
       leader,
       `Only broker ${idOf(leader)} is in sync for ${name}.`,
-      "It commits records alone if min.insync.replicas is 1. Otherwise it rejects acks=all.",
+      "It commits alone only if min.insync.replicas is 1. Otherwise it rejects acks=all.",
     ];
   // A reassignment can raise the epoch without changing the leader.
   const hasLedBefore = columns.role.some(([, role, its]) => role === "leads" && its === epoch - 1);
