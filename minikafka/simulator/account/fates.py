@@ -12,6 +12,9 @@
 A fate describes the end of the run. A lost record comes back if a later leader still has it, so
 `first_lost` answers another question: has any leader ever lacked it?
 
+A record that a power failure has erased from every replica is lost at once, even if no broker has
+restarted. After a torn power failure it is "waiting", because only the recovery shows what is left.
+
 With acks=0, a record counts as acknowledged when its request has left. It can be lost before it
 reaches any log: when its connection breaks, or when its broker no longer leads.
 """
@@ -133,6 +136,8 @@ class Fates:
             end = _end_of_topic(partition, latest, self._entries.last)
             write.kept = _copies_in(partition.log_at(end), write.appends, end)
             write.transaction = self._transaction_of(write, end)
+            if end == self._entries.last and partition.log_at(end).power_failure.at(end):
+                write.kept = [each for each in write.kept if _is_on_a_disk(partition, each, end)]
             if not write.is_binding:
                 continue
             write.repeats = _repeats_of(write)
@@ -196,6 +201,16 @@ class Fates:
             lost = inventories[log].missing(promised, log, moment).copy()
             for each in lost:
                 self._lose(each, moment)
+        for moment, write in promises:
+            if not write.kept and write.lost is None:
+                self._follow_power_failures(write, moment, end)
+
+    def _follow_power_failures(self, write: Write, promised: int, end: int) -> None:
+        """Note the loss of a batch whose replicas have all lost power before they flushed it."""
+        logs = write.partition.logs.values()
+        failures = [log.power_failure for log in logs if _copies_in(log, write.appends, end)]
+        if all(each.at(end) == "plain" for each in failures):
+            self._lose(write, max([promised, *(each.since(end) for each in failures)]))
 
     def _follow_request(self, write: Write) -> None:
         """Decide whether a batch with acks=0 that no log has is lost, or may still arrive.
@@ -267,6 +282,12 @@ def _repeats_of(write: Write) -> list[Batch]:
 
 def _copies_in(log: Log, batches: list[Batch], moment: int) -> list[Batch]:
     return [batch for batch in batches if _has(log, batch, moment)]
+
+
+def _is_on_a_disk(partition: Partition, batch: Batch, moment: int) -> bool:
+    """Whether a replica has a batch that no power failure can have erased since."""
+    logs = (log for log in partition.logs.values() if _has(log, batch, moment))
+    return any(not it.power_failure.at(moment) or batch.end <= it.flushed.at(moment) for it in logs)
 
 
 def _has(log: Log, batch: Batch, moment: int) -> bool:

@@ -376,7 +376,20 @@ class History:
             if self._is_outdated(node, partition.topic):
                 self._abandon(moment, partition.logs[node])
 
-    _on_crashed = _on_stopped = _on_killed
+    _on_stopped = _on_killed
+
+    def _on_crashed(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        """A tiny broker flushes each batch, and reports neither its flushes nor a topic id."""
+        self._on_killed(moment, node, what)
+        for partition in self.all_partitions() if self.topics else ():
+            if not (failure := partition.logs[node].power_failure).last:
+                failure.set(moment, "torn" if what.get("torn") else "plain")
+
+    def _on_flush(self, moment: int, node: str, what: dict[str, Any]) -> None:
+        if "partition" not in what:  # a reader's own node may flush something else
+            return
+        if partition := self.find((what["topic"], what["partition"]), node):
+            partition.logs[node].apply(moment, "flush", what)
 
     def _abandon(self, moment: int, log: Log) -> None:
         """Mark a dead broker's log of a deleted topic as gone, because it cannot report that."""
@@ -466,6 +479,9 @@ class History:
         self._dead.discard(node)
         self._known.pop(node, None)
         for partition in self.all_partitions():
+            if (log := partition.logs[node]).power_failure.last:
+                log.power_failure.set(moment, "")
+                log.flushed.set(moment, log.end.last)  # the recovery lowers it to what has survived
             if node == partition.leader.last:
                 partition.has_restarted.set(moment, True)
 

@@ -110,6 +110,8 @@ class Log:
         self.start = Timeline(ABSENT)  # the log start offset
         self.high_watermark = Timeline(ABSENT)
         self.end = Timeline(ABSENT)  # the log end offset
+        self.flushed = Timeline(ABSENT)  # a power failure spares the records below this offset
+        self.power_failure = Timeline("")  # "plain" or "torn", until its broker restarts
         self.copies: list[Copy] = []  # all that it has ever had, in the order of their appends
         self.segments: list[Segment] = []  # all that it has ever had
         self.compacted: dict[int, int] = {}  # an offset -> the moment when the cleaner removed it
@@ -226,6 +228,8 @@ class Log:
         match kind:
             case "high_watermark":
                 self.high_watermark.set(moment, what["offset"])
+            case "flush":
+                self.flushed.set(moment, what["offset"])
             case "log_start_offset":
                 self.start.set(moment, what["offset"])
             case "leads" | "follows":
@@ -262,7 +266,7 @@ class Log:
             self._first_open.set(moment, min(self._open[committed].values(), default=NOT_YET))
 
     def _move_to(self, moment: int, offset: int) -> None:
-        for timeline in self.start, self.high_watermark, self.end:
+        for timeline in self.start, self.high_watermark, self.end, self.flushed:
             timeline.set(moment, offset)
 
     def _roll(self, moment: int, base: int) -> None:
@@ -277,6 +281,7 @@ class Log:
         # A crash undoes the DeleteRecords requests since the last checkpoint.
         self.start.set(moment, min(what.get("log_start_offset", self.start.last), end))
         self.high_watermark.set(moment, min(self.high_watermark.last, end))
+        self.flushed.set(moment, min(self.flushed.last, end))
         self.end.set(moment, end)
         self._remove_batches(moment, end)
         self._remove_files(moment, end + 1)

@@ -251,3 +251,27 @@ def test_a_write_to_a_deposed_leader_belongs_to_the_transaction_that_has_sent_it
     sim.heal("shop")
     sim.run(500)
     assert fates(sim) == ["aborted", "aborted"]
+
+
+@pytest.mark.parametrize(("torn", "fate"), [(False, "lost"), (True, "waiting")])
+def test_a_power_failure_takes_the_unflushed_records_before_any_restart(torn, fate):
+    sim, broker = one_broker(log_flush_interval_messages=2)
+    producer = sim.producer()
+    for _ in range(3):
+        producer.send("t", b"tea", partition=0).result()
+    broker.crash(torn=torn)
+    assert fates(sim) == ["stored", "stored", fate]
+    assert [row["copies"] for row in sim.records()] == [1, 1, 0]
+    broker.restart()
+    sim.run(1_000)
+    assert fates(sim) == ["stored", "stored", "lost"]
+
+
+def test_a_record_is_stored_until_its_last_replica_loses_power():
+    sim, first, second = two_brokers()
+    sim.producer().send("t", b"tea").result()
+    first.crash()
+    second.kill()
+    assert fates(sim) == ["stored"]
+    second.crash()
+    assert fates(sim) == ["lost"]
