@@ -54,8 +54,8 @@ Failover(found.theatre().sim, title="The run that the search has found")
 #
 # `search` plays the story again and again, each time with another random
 # [seed](glossary.ipynb#seed), and with other faults. It stops when an acknowledged record is lost,
-# a record is written twice, or an `assert` in the story fails. Causing faults on purpose is called
-# *fault injection*, or *chaos testing*.
+# a record is written twice, or the story fails, for example at an `assert`. Causing faults on
+# purpose is called *fault injection*, or *chaos testing*.
 #
 # The picture shows the run that failed, with a stripe for each order. Broker 3 was cut off from
 # the other servers, but it still acknowledged "tea 16", which nobody else had. Then broker 1 was
@@ -133,10 +133,10 @@ rows = sweep(outage, {"seconds": [2, 4, 6, 8, 10, 12, 14]}, seeds=3)
 rows.figure("lost", against="seconds", title="How many orders does acks=1 lose?")
 
 # %% [markdown]
-# Each point is the median of three runs, and its bar shows the minimum and the maximum. A short
-# outage loses nothing. But if the outage is long enough for the controller to replace the leader,
-# every order since the cut is lost. A test with one short outage would have told you that `acks=1`
-# is safe.
+# Each point is the worst of three runs, because a median would hide a loss that only some runs
+# have. Its bar reaches down to the best run. A short outage loses nothing. But if the outage is
+# long enough for the controller to replace the leader, every order since the cut is lost. A test
+# with one short outage would have told you that `acks=1` is safe.
 #
 # Write `acks="all"` in `outage`, and then run that cell and the sweep again. To draw something
 # else, such as the latency, see the manual's page *Experiments*.

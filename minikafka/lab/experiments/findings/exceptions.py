@@ -4,12 +4,15 @@
       a program fails with its own error            a finding           a finding
       it fails with a KafkaError, and stays down    a finding           a finding
       it fails with a KafkaError, and restarts      a finding           expected
-      a thread, task, job or child dies unhandled   a finding           a warning
+      a thread, task, job or child dies unhandled   a finding           a finding
 
-In the last two rows, an error that the story has asked for counts as a fault: one from a script's
-fake module, or a KafkaError that the story's own code raises. For an error of fencing or of a
-rebalance, so does a second member of a group or a second producer with the same transactional id.
-A kill is never a failure.
+After a fault, a later kill or restart of the program excuses a KafkaError in a thread. It excuses
+any error of a task, a job or a child, because the program might still have asked for that result.
+
+An error that the story has asked for counts as a fault: one from a script's fake module, or a
+KafkaError that the story's own code raises. For an error of fencing or of a rebalance, so does a
+second member of a group or a second producer with the same transactional id. A kill is never a
+failure.
 
 A `KafkaError` counts as the cause if the program raises it, raises another error `from` it, or
 calls `sys.exit` soon after it.
@@ -71,11 +74,11 @@ def _is_asked_for(process: Process, death: Death) -> bool:
 
 
 def in_background(sim: Simulator) -> Iterator[Harm]:
-    """The last row of the table, unless the whole program has restarted after a KafkaError."""
+    """The last row of the table."""
     for process, death in unhandled(sim):
-        ends = events_of(sim, process.name, "process_failed", "process_started")
-        is_over = death.is_kafka_error and ends[-1].time >= death.time
-        if death.kind != "program" and not is_over:
+        ends = events_of(sim, process.name, "process_failed", "process_killed", "process_started")
+        is_excusable = death.is_kafka_error or death.kind in ("task", "job", "child")
+        if death.kind != "program" and not (is_excusable and ends[-1].time >= death.time):
             yield _harm(process, death)
 
 

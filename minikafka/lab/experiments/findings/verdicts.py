@@ -111,7 +111,7 @@ def explained(sim: Simulator, harm: Harm) -> Harm:
     sentences += [*_crashes(sim, harm), failed_login(sim), _unclean_stops(sim, harm)]
     for event in sim.trace.of("topic_widened"):
         sentences.append(f"The topic had {event.what['partitions']} partitions in this run.")
-        sentences.append(how_to_keep_one(sim))
+        sentences.append(_how_to_keep_one(sim))
     return harm._replace(details="\n".join(dict.fromkeys(filter(None, sentences))))
 
 
@@ -130,7 +130,7 @@ def _unclean_stops(sim: Simulator, harm: Harm) -> str:
     )
 
 
-def how_to_keep_one(sim: Simulator) -> str:
+def _how_to_keep_one(sim: Simulator) -> str:
     """The advice for a test that must not get three partitions."""
     topics = ", ".join(f'mk.NewTopic("{name}", 1)' for name in dict.fromkeys(fed_topics(sim)))
     return (

@@ -8,11 +8,9 @@ commit.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import cycle, islice
 from typing import Any
-from weakref import WeakSet
 
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.program import Program
@@ -32,12 +30,9 @@ BROKER = {
 }
 INTERVAL_MS, START_MS = 200, 60_000
 BURSTS = 4, 1  # the numbers of records that are sent at once, in turn
+PATIENT: dict[str, Any] = {"max_block_ms": 600_000, "delivery_timeout_ms": 600_000}
+"""For the producer of `feed`, which must outlast any outage of a search."""
 AUTO_COMMIT_MS = 5_000  # the default of auto.commit.interval.ms
-
-doubtful_counts: WeakSet[Simulator] = WeakSet()
-"""The runs with more partitions whose items may be offsets or running totals."""
-without_bursts: WeakSet[Simulator] = WeakSet()
-"""The runs whose records are sent one by one, so that they keep their order across partitions."""
 
 
 def feed(
@@ -82,8 +77,8 @@ def feed(
     happen between them.
 
     In some runs of a search, the topic has three partitions, and records without a key are
-    distributed round-robin. In those runs, order is checked only within each partition, and
-    anything that goes wrong after `feed` returns is ignored.
+    distributed round-robin. In those runs, `feed` checks the order only within each partition. If
+    the program or the story's own checks need one partition, create the topic first.
     """
     pairs = [each if isinstance(each, tuple) else (None, each) for each in records]
     if not pairs or not all(isinstance(value, bytes) for _, value in pairs):
@@ -110,13 +105,11 @@ def feed(
 
     process.on_exit(lambda: sim.call_later(RESTART_MS, restart_if_ended))
     fetched_ms = _await_first_fetch(sim, process.name)
-    shop, sent = sim.producer(client_id="feed"), list[Any]()
+    shop, sent = sim.producer(client_id="feed", **PATIENT), list[Any]()
     for burst in _on_time(sim, process.name, fetched_ms, pairs):
         for record_key, value in burst:
             partition = len(sent) % width if width and record_key is None else None
             sent.append(shop.send(topic, value, key=record_key, partition=partition))
-            if sim in without_bursts:
-                sim.run(1_000)
         sim.run(INTERVAL_MS * len(burst))
     places = [each.result().partition for each in sent]
     if len(items) != len(pairs):  # nothing tells which partition an item belongs to
@@ -124,16 +117,7 @@ def feed(
     elif key is None or width:
         keys = map(key, items) if key else (record_key for record_key, _ in pairs)
         key = dict(zip(items, zip(keys, places, strict=True), strict=True)).get
-    work = count_work(sim, items, done, key=key, may_repeat=may_repeat)
-    end = max(Counter(places).values())  # no partition has this offset, or a later one
-    is_derived = items != [value for _, value in pairs]
-    if width and is_derived and work.unexpected:
-        doubtful_counts.add(sim)
-    if width and work.lost and work.lost == items[end:]:
-        names_end = any(str(offset) in repr(items[end]) for offset in (end, end + 1))
-        if work.repeated or (wanted is not None and names_end):
-            doubtful_counts.add(sim)
-    return work
+    return count_work(sim, items, done, key=key, may_repeat=may_repeat)
 
 
 def _chosen_width(sim: Simulator) -> int | None:

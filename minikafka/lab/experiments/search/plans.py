@@ -20,6 +20,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from minikafka.lab.chaos.schedules import Fault, ProgramFault, invent_for
+from minikafka.lab.experiments.findings.failover import failover_ms, longest_ms
 from minikafka.lab.experiments.findings.traffic import (
     Commit,
     can_be_withdrawn,
@@ -40,8 +41,6 @@ AUTO_COMMIT_MS = 6_000
 """A story may end before its first automatic commit, which comes after 5 s by default."""
 RECOVERY_MS = 1_000
 """A story that waits for its faults continues this long after their repair."""
-ELECTION_MS = 3_000
-"""A failover takes this much longer if the node was also the active controller."""
 REJOIN_MS = 5_000
 """After a session has expired, the other members notice at their next heartbeat, and rejoin."""
 LONG_FAULTS = "isolate", "kill", None, "pause", None
@@ -59,12 +58,11 @@ class Aim(NamedTuple):
 
 
 class FinishedRun(NamedTuple):
-    """A finished run. `error` is what its story has raised."""
+    """A finished run, with the acts that repeat it."""
 
     acts: tuple[Act, ...]
     sim: Simulator
     harm: Harm | None
-    error: BaseException | None
     commit: Commit | None = None  # the one that its kill was aimed at
 
     @property
@@ -89,7 +87,7 @@ class Plan:
 
     def play(self, acts: Sequence[Act]) -> FinishedRun:
         """Play exactly these acts."""
-        return FinishedRun(tuple(acts), *replace(self.trial, acts=tuple(acts)).play())
+        return FinishedRun(tuple(acts), *replace(self.trial, acts=tuple(acts)).play()[:2])
 
     def play_with_faults(self, aim: Aim | None = None, pause: Sequence[Act] = ()) -> FinishedRun:
         trial, acts = self.trial, [*self.trial.acts]
@@ -116,8 +114,8 @@ class Plan:
             trial.story(sim, **settings)
 
         limit_ms = trial.limit_ms + sum(act.wait_ms for act in waits)
-        sim, harm, error = replace(trial, story=story, limit_ms=limit_ms).play()
-        return FinishedRun(tuple(acts), sim, harm, error)
+        sim, harm, _ = replace(trial, story=story, limit_ms=limit_ms).play()
+        return FinishedRun(tuple(acts), sim, harm)
 
     def _random_faults(self, last_ms: int) -> list[Fault]:
         trial = self.trial
@@ -234,18 +232,11 @@ def period(sim: Simulator) -> tuple[int, int]:
 def hold_ms(sim: Simulator) -> int:
     """How long this run's cluster needs for a failover, and then its groups for a rebalance."""
     assert sim.trace is not None
-    configs = [getattr(host.node, "config", None) for host in sim.cluster_hosts()]
-
-    def longest_ms(name: str, default: int) -> int:  # a reader's own node may lack the config
-        return max(getattr(config, name, default) for config in configs)
-
-    needed_ms = 0
-    if len(configs) > 1:  # the controller checks the sessions eight times per timeout
-        needed_ms = ELECTION_MS + longest_ms("broker_session_timeout_ms", 9_000) * 9 // 8
+    needed_ms = failover_ms(sim)
     bodies = [getattr(each.what, "body", None) for each in sim.trace.of("sent")]
     sessions = [body.session_timeout_ms for body in bodies if isinstance(body, JoinGroupRequest)]
     if any(isinstance(body, ConsumerGroupHeartbeatRequest) for body in bodies):
-        sessions.append(longest_ms("group_consumer_session_timeout_ms", 45_000))
+        sessions.append(longest_ms(sim, "group_consumer_session_timeout_ms", 45_000))
     if sessions:
         needed_ms += max(sessions) + REJOIN_MS
     if needed_ms + RECOVERY_MS > LONGEST_WAIT_MS and sim.now < 3 * needed_ms * MS:

@@ -26,10 +26,7 @@ from typing import Any, NamedTuple
 from minikafka.lab.experiments.findings.late_work import RESTART_MS
 from minikafka.lab.experiments.findings.traffic import Commit, is_arrival, is_commit, is_write
 from minikafka.lab.experiments.search.plans import Aim, FinishedRun, Plan
-from minikafka.lab.experiments.search.three_partitions import (
-    THREE_PARTITIONS,
-    may_need_one_partition,
-)
+from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS
 from minikafka.node import MS
 from minikafka.simulator.replay.fault_phrases import Act
 
@@ -119,9 +116,7 @@ def with_three_partitions(strike: Strike, plan: Plan, _: object) -> FinishedRun 
         return None
     wide = replace(plan, trial=replace(plan.trial, acts=(THREE_PARTITIONS,)))
     run = strike.play(wide, None)
-    if run is None or may_need_one_partition(run.sim, run.harm):
-        return None
-    return run if run.aimed_act or run.harm else None
+    return run if run and (run.aimed_act or run.harm) else None
 
 
 def _choose_commit(plan: Plan) -> Commit | None:

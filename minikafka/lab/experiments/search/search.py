@@ -37,7 +37,8 @@ from minikafka.engine.program import AsyncioProgram
 from minikafka.lab.chaos.invariants import Invariants, Violation
 from minikafka.lab.chaos.schedules import shrink
 from minikafka.lab.experiments.findings.count_work import LONG_PATIENCE_MS, counting
-from minikafka.lab.experiments.findings.exceptions import crashes, reporting_failures, unprovoked
+from minikafka.lab.experiments.findings.exceptions import crashes, first_failure, reporting_failures
+from minikafka.lab.experiments.findings.failover import require_outcome
 from minikafka.lab.experiments.findings.traffic import last_arrivals_ms
 from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_of_work
 from minikafka.lab.experiments.findings.verdicts import Harm as Harm
@@ -55,7 +56,7 @@ from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
-from minikafka.simulator.replay.stories import check_acts, notes_on, play, with_settings
+from minikafka.simulator.replay.stories import check_acts, play, with_settings
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely
 from minikafka.support.numeric import plain_scalar
@@ -71,6 +72,7 @@ PATIENCE = 20
 """After a broken invariant, this many more seeds may show what it costs the clients."""
 VISIBLE = ("lost", "duplicated", "assertion", "stuck", "failed", *WORK)
 """The kinds of harm that a client can see. The other kinds name an invariant or an exception."""
+UNCAUGHT = "The rest of the story did not run. If faults may cause this error, catch it there."
 MEANINGS = {
     "SingleLeader": "two nodes lead in the same epoch",
     "MonotonicEpoch": "a node returns to an earlier epoch",
@@ -171,24 +173,11 @@ class Trial:
                 self.story(sim, **self.settings)
         except RuleError:
             raise
-        except BaseException as error:
-            if self._end_of_feed(sim) and not isinstance(error, KeyboardInterrupt):
-                return None
-            if isinstance(error, Exception | _Stuck):
-                return error
-            raise
+        except (Exception, _Stuck) as error:
+            return error
         return None
 
-    def _end_of_feed(self, sim: Simulator) -> float | None:
-        """With more partitions than its own, a story's later checks may expect another order."""
-        assert sim.trace is not None
-        is_wide = any(act.what == "widen" for act in self.acts)
-        counts = sim.trace.of("work_counted") if is_wide else []
-        return counts[0].time / MS if counts else None
-
-    def play(
-        self, *, has_faults: bool = True
-    ) -> tuple[Simulator, Harm | None, BaseException | None]:
+    def play(self) -> tuple[Simulator, Harm | None, BaseException | None]:
         """Returns the finished simulator, the most visible harm, and what the story has raised."""
         harms: list[Harm] = []
         raised = []
@@ -206,18 +195,16 @@ class Trial:
             harms.append(Harm(time / MS, "lost", _records(count, "acknowledged record", "lost")))
         for time, _, count in tally.repeats[:1]:
             harms.append(Harm(time / MS, "duplicated", _records(count, "record", "written twice")))
-        if error is not None and not (has_faults and isinstance(error, KafkaError)):
+        if error is not None:
             harms.append(Harm(sim.now / MS, *_describe(error)))
         if not any(harm.kind in VISIBLE for harm in harms):  # or else it explains that harm
-            harms += unprovoked(sim, self.acts)
-        if end_ms := self._end_of_feed(sim):
-            harms = [harm for harm in harms if harm.at_ms <= end_ms]
+            harms += filter(None, [first_failure(sim, self.acts)])
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
         return sim, explained(sim, first) if first else None, error
 
     def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
         """Play without faults, to learn the nodes and the length. Raises the story's mistakes."""
-        sim, harm, error = self.play(has_faults=False)
+        sim, harm, error = self.play()
         if error is not None and not isinstance(error, AssertionError):
             ours = replace(self, rules={}).play()[2] if self.rules else error
             if ours is not None:
@@ -261,13 +248,16 @@ def _records(count: int, noun: str, fate: str) -> str:
     return f"1 {noun} is {fate}" if count == 1 else f"{count} {noun}s are {fate}"
 
 
-def _describe(error: BaseException) -> tuple[str, str]:
+def _describe(error: BaseException) -> tuple[str, ...]:
     text = str(error).partition("\n")[0].rstrip(".")
     if isinstance(error, _Stuck):
         return "stuck", "the story is still waiting, long after it should have ended"
     if isinstance(error, AssertionError):
         return "assertion", text or "an assertion of the story fails"
-    return type(error).__name__, f"the run ends with {type(error).__name__}: {text}"
+    words = f"the run ends with {type(error).__name__}: {text}"
+    if isinstance(error, KafkaError):
+        return type(error).__name__, words, UNCAUGHT
+    return type(error).__name__, words
 
 
 @dataclass(frozen=True, repr=False)
@@ -277,7 +267,7 @@ class Finding:
     - `harm`: what went wrong, or None.
     - `summary`, `tried`: if no harm was found, a short and a full description of the runs.
     - `doubt`: a warning if the run may not be reproducible in a new process.
-    - `notes`: warnings about a single run without harm, such as that it may have ended too early.
+    - `notes`: warnings about a single run without harm, such as a slow shutdown.
     """
 
     trial: Trial
@@ -381,16 +371,22 @@ def verify(
         verify(shop, acts=["3 s: kill broker-1"])
 
     Use it in a test to reproduce what `search` found. A story is a function that takes a simulator
-    and runs a scenario. Harm includes a lost acknowledged record, a duplicated record and a failed
-    assertion. See `search` for what does not count as harm.
+    and runs a scenario. Harm includes a lost acknowledged record, a duplicated record, a failed
+    assertion and an exception that ends the story. It does not include a lost record that was sent
+    with `acks=0`.
+
+    Raises ValueError if the story ends during a failover that may still lose acknowledged records.
 
     - `acts`: timed faults and repairs, such as `["3 s: kill broker-1"]`.
     - `seed`: the simulator's seed.
     - `settings`, `rules`, `network`: as for `search`.
     """
     __tracebackhide__ = True  # pytest then points at the caller
-    if found := judge(story, settings, rules=rules, seed=seed, acts=acts, network=network):
-        raise AssertionError(repr(found))
+    with closing_programs():
+        found, sim = _judge(Trial.of(story, settings, rules, seed, network), acts)
+        if found:
+            raise AssertionError(repr(found))
+        require_outcome(sim)
 
 
 @closing_programs()
@@ -404,7 +400,11 @@ def judge(
     network: Link | str | None = None,
 ) -> Finding:
     """Play one schedule, and return its harm as `search` does."""
-    trial, rehearsal, harm = Trial.of(story, settings, rules, seed, network).rehearse()
+    return _judge(Trial.of(story, settings, rules, seed, network), acts)[0]
+
+
+def _judge(trial: Trial, acts: Iterable[str | Act]) -> tuple[Finding, Simulator]:
+    trial, rehearsal, harm = trial.rehearse()
     trial = replace(trial, acts=parse_acts(acts))
     sim, was_clear = rehearsal, harm is None
     if trial.acts:
@@ -412,9 +412,8 @@ def judge(
         check_acts(trial.acts, [rehearsal, sim])
     if harm:
         harm = check_libraries(replace(trial, acts=()), rehearsal, harm, was_clear)
-    tried = f"Tried seed {seed} with {len(trial.acts)} acts, and nothing else."
-    notes = () if harm else (*warnings_of(sim), *notes_on(sim))
-    return Finding(trial, harm, tried, notes=notes)
+    tried = f"Tried seed {trial.seed} with {len(trial.acts)} acts, and nothing else."
+    return Finding(trial, harm, tried, notes=() if harm else (*warnings_of(sim),)), sim
 
 
 def search(
@@ -437,10 +436,10 @@ def search(
         print(search(shop, {"acks": 1}, seeds=20, workers=1))
 
     A story is a function that takes a simulator and runs a scenario. Harm includes a lost
-    acknowledged record, a duplicated record and a failed assertion. It does not include a lost
-    record that was sent with `acks=0`, or a `KafkaError` that the story raises in a run with
-    faults. Returns a `Finding`, which is truthy if there was harm, and lists the seed and the
-    faults that caused it.
+    acknowledged record, a duplicated record, a failed assertion and an exception that ends the
+    story, even a `KafkaError`. It does not include a lost record that was sent with `acks=0`.
+    Returns a `Finding`, which is truthy if there was harm, and lists the seed and the faults that
+    caused it.
 
     - `story`: the function to run, which is called as `story(sim, **settings)`.
     - `settings`: keyword arguments for the story.
@@ -454,7 +453,8 @@ def search(
     Some faults last long enough for a failover and a rebalance. If the story is too short for that,
     the search pauses the story's own code near its end, while the cluster, the programs and
     `sim.arrivals` continue. A finding lists that as an act, such as "3.6 s: let 12000 ms pass".
-    Raises ValueError if the story fails merely because of that wait.
+    Raises ValueError if the story fails merely because of that wait, or if none of its records is
+    acknowledged in a run without faults.
 
     Pass `workers=1` if you changed a variable inside an installed package, because worker processes
     may not see the change. If you pass your own executor, its workers also miss environment
@@ -511,6 +511,12 @@ def _search(
         if best.harm is not None:
             check_libraries(trial, sim, best.harm, was_clear=harm is None)
             return _shrunk(best.trial, best.harm)
+    assert sim.trace is not None
+    if (tally := Tally(sim.trace)).sent and not tally.acknowledged:
+        raise ValueError(
+            "no record of this story is acknowledged even without faults, so none can be lost; "
+            "sim.records() shows why they fail or wait"
+        )
     summary, tried = describe(plan, sim, reports, len(chosen), narrow)
     return Finding(trial, None, tried, summary=summary)
 

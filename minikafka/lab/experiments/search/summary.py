@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from minikafka.engine.broker.member import Member
-from minikafka.lab.experiments.findings.exceptions import in_background
 from minikafka.lab.experiments.findings.traffic import events_of, has_records, is_commit, is_write
-from minikafka.lab.experiments.findings.verdicts import (
-    Harm,
-    failed_stops,
-    how_to_keep_one,
-    lateness,
-)
+from minikafka.lab.experiments.findings.verdicts import Harm, failed_stops, lateness
 from minikafka.lab.experiments.search.plans import FinishedRun, Plan
 from minikafka.lab.experiments.search.program_faults import (
     AFTER_A_COMMIT,
@@ -26,7 +19,7 @@ from minikafka.lab.experiments.search.program_faults import (
     WIDE_STEP,
     Strike,
 )
-from minikafka.lab.experiments.search.three_partitions import UNDECIDED, fed_ends
+from minikafka.lab.experiments.search.three_partitions import fed_ends
 from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.programs.source_lines import Line
 from minikafka.simulator.replay.fault_phrases import FOR_MESSAGES, WORDS, Act
@@ -48,7 +41,6 @@ class Report(NamedTuple):
     strike: str
     acts: tuple[Act, ...]
     harm: Harm | None
-    has_raised: bool
     killed_at: list[Line]
     notes: list[str]
 
@@ -56,13 +48,12 @@ class Report(NamedTuple):
     def of(cls, seed: int, strike: Strike, run: FinishedRun) -> Report:
         lines = [line for each in run.sim.processes.values() for line in each.killed_at if line]
         notes = warnings_of(run.sim)
-        return cls(seed, strike.name, run.acts, run.harm, run.error is not None, lines, notes)
+        return cls(seed, strike.name, run.acts, run.harm, lines, notes)
 
 
 def warnings_of(sim: Simulator) -> list[str]:
     """What has gone wrong in a run without harm."""
-    deaths = [f"In the background, {harm.words}." for harm in in_background(sim)]
-    return [*dict.fromkeys(filter(None, [*failed_stops(sim), *deaths[:1], lateness(sim)]))]
+    return [*dict.fromkeys(filter(None, [*failed_stops(sim), lateness(sim)]))]
 
 
 def describe(
@@ -87,19 +78,8 @@ def describe(
     lines += [_faults(reports), *_places(reports), *_checks(plan, sim, strikes)]
     lines += _untried_with_scripts(plan, sim, narrow)
     lines.append(GAPS if programs else "The search tried nothing else.")
-    cut_short = len({report.seed for report in reports if report.has_raised})
-    early = "runs ended early, because the story did not catch a KafkaError."
-    if cut_short > seeds / 2:
-        warning = f"{cut_short} of {seeds} {early} Catch it, or the search tests very little."
-        warnings.warn(warning, stacklevel=4)  # a test that passes shows no verdict
-        head.insert(0, f"But {warning}")
-    elif cut_short:
-        lines.append(f"{cut_short} {early}")
     cautions = [*_warnings_by_seed(reports), *_blind_spots(sim)]
     shown = cautions[:MAX_WARNINGS]
-    if narrow.startswith(UNDECIDED):
-        blame = "The cause may be the program or the test, so the other runs had one partition."
-        head = [f"But {narrow}.", blame, how_to_keep_one(sim), *head]
     return "\n".join([*head, *shown, NOT_EVERYTHING]), "\n".join([*head, *cautions, *lines])
 
 
@@ -173,9 +153,7 @@ def _untried_with_scripts(plan: Plan, sim: Simulator, narrow: str) -> Iterator[s
     for name in scripts:
         if name not in plan.stoppable:
             yield f"{name} has no handler for SIGTERM, so that signal ends it as a kill does."
-    if not narrow:
-        yield "A run with three partitions is judged only up to the end of the first feed."
-    elif len(fed_ends(sim)) == 1:
+    if narrow and len(fed_ends(sim)) == 1:
         yield f"All records were in one partition, because {narrow}."
 
 

@@ -1,12 +1,7 @@
-"""Plays the story of `feed` with three partitions, and decides who is to blame if that goes wrong.
+"""Plays the story of `feed` with three partitions, if the story leaves their number to `feed`.
 
-A program that crashes or loses work there is wrong. But some tests can judge only one partition,
-and a run cannot tell them from a wrong program. So in these cases, the search keeps one partition,
-and its verdict begins with what has happened with three:
-
-- The items may be offsets or running totals.
-- A fake module asserts something, or the story's code raises only if records overtake each other.
-- The story's other topics may need three partitions too.
+Whatever goes wrong there is a finding. The cause may be a test that can judge only one partition,
+but a run cannot tell that from a wrong program, so the finding says how to keep one partition.
 """
 
 from __future__ import annotations
@@ -14,10 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from minikafka.lab.experiments.findings.exceptions import unhandled, unprovoked
 from minikafka.lab.experiments.findings.traffic import events_of
 from minikafka.lab.experiments.findings.verdicts import Harm
-from minikafka.lab.experiments.search.feed import doubtful_counts, without_bursts
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import fed_topics
@@ -27,7 +20,6 @@ from minikafka.wire.messages.fetch import FetchRequest
 from minikafka.wire.messages.join_group import JoinGroupRequest
 
 THREE_PARTITIONS = Act(0, "widen", 3)
-UNDECIDED = "with three partitions and no fault"
 
 
 def fed_ends(sim: Simulator) -> dict[int, int]:
@@ -60,12 +52,6 @@ def rehearse_wider(trial: Any, rehearsal: Simulator) -> Harm | str:
         return why
     trial = replace(trial, acts=(THREE_PARTITIONS,))
     sim, harm, _ = trial.play()
-    if harm and (
-        may_need_one_partition(sim, harm)
-        or _may_need_equal_topics(rehearsal, sim)
-        or _needs_one_order(trial, sim)
-    ):
-        return f"{UNDECIDED}, {harm.words}"
     if isinstance(harm, Harm):
         return harm
     if len(fed_ends(sim)) == 1:
@@ -73,41 +59,3 @@ def rehearse_wider(trial: Any, rehearsal: Simulator) -> Harm | str:
     if not any(each.script for each in sim.processes.values()):
         return "only a script gets more under faults. Without faults, three did no harm"
     return ""
-
-
-def may_need_one_partition(sim: Simulator, harm: Harm | None) -> bool:
-    """Whether the story itself may be unable to judge a run with three partitions."""
-    assert sim.trace is not None
-    deaths = [death for each in sim.processes.values() if each.script for death in each.deaths]
-    if any(each.is_from_story and each.is_assertion for each in deaths):
-        return True
-    if any("Unrecognized partition" in each.summary for each in deaths):  # both clients say so
-        return True
-    if (harm and harm.kind == "failed") or any(unprovoked(sim)):
-        return False
-    return not sim.trace.of("work_counted") or sim in doubtful_counts
-
-
-def _may_need_equal_topics(rehearsal: Simulator, wide: Simulator) -> bool:
-    """Whether a function reads a second topic, as in a join, or a library may have refused one."""
-    assert rehearsal.trace is not None
-    topics = {each.what["topic"] for each in rehearsal.trace.of("topic_created")}
-    others = {name for name in topics if not name.startswith("__")} - {*fed_topics(rehearsal)}
-    if not others or any(each.script for each in wide.processes.values()):
-        return False
-    reads = (each for name in wide.processes for each in events_of(wide, name, "position"))
-    is_refused = any(death.is_from_library for _, death in unhandled(wide))
-    return is_refused or any(each.what["topic"] in others for each in reads)
-
-
-def _needs_one_order(trial: Any, wide: Simulator) -> bool:
-    """Whether the story's code has raised, but does not if all records keep their order."""
-    if not any(death.is_from_story for _, death in unhandled(wide)):
-        return False
-
-    def story(sim: Simulator, **settings: Any) -> None:
-        without_bursts.add(sim)
-        trial.story(sim, **settings)
-
-    _, harm, _ = replace(trial, story=story).play()
-    return harm is None

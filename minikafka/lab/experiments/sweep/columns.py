@@ -12,19 +12,21 @@ A producer's start can take 100 ms, which would be the 99th percentile of a shor
 settings are. So its records are left out, with two exceptions. After a fault, a slow start is part
 of the fault's cost. And if a producer sends most of its records at once, there is no other time.
 
-`records_per_s` always counts from the first send. Steady arrivals continue during the start, so
-it does not change their rate. But a burst waits for it, even after a warm-up, and a note says so.
+A record that is never acknowledged always counts, or a setting would look faster for giving up. If
+it has failed, its latency is infinite. If it still waits, it counts with its wait so far.
+
+`records_per_s` begins when the records of the start are acknowledged. If they are the majority, as
+in a burst, it begins at the first acknowledgement. It never leaves out the time after a fault.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from copy import copy
 from functools import partial
-from itertools import pairwise
-from math import ceil
-from statistics import mean, median
+from math import ceil, inf
+from statistics import mean
 from typing import Any
 
 from minikafka.engine.consumer.node import ConsumerNode
@@ -34,6 +36,7 @@ from minikafka.lab.experiments.findings.verdicts import failed_stops, harms_of_w
 from minikafka.lab.experiments.sweep.consumer_columns import Readers
 from minikafka.node import MS, NEVER, Node
 from minikafka.simulator.account import Account, account_of
+from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally, total
@@ -86,20 +89,13 @@ FAILURE = "program_failure"
 FAULTS = "killed", "crashed", "paused", "cut", "slowed", "dropped", "process_killed"
 
 WITHOUT_START = (
-    "The percentiles cover the acknowledged records, except for a producer's start: those that it "
-    "sent before its first acknowledgement."
+    "The percentiles leave out a producer's start: the acknowledged records that it sent before "
+    "its first acknowledgement."
 )
 WITH_START = (
     "The percentiles include the start of a producer that began after a fault, or that sent most "
     "of its records before its first acknowledgement."
 )
-THROUGHPUT_NOTE = (
-    "records_per_s includes a producer's start and any warm-up, so it can be far too low. To "
-    "measure without them, send a record to each partition, flush, and set began = sim.now. Then "
-    'send n records, flush, and return {"warm_per_s": n * 1e6 / (sim.now - began)}.'
-)
-SLOWDOWN = 1.1
-"""A start gets that note if the producer's rate is this many times higher without it."""
 RESTART_NOTE = "In some runs, a program failed with a KafkaError, and was restarted."
 UNFINISHED_NOTE = (
     "In some runs, work_lost counts work that was still not done, and may be only late."
@@ -108,22 +104,18 @@ LATE_NOTE = (
     "Arrivals are served one at a time, so a call that blocked has made others wait "
     "(late_arrivals). The latencies include that wait."
 )
-MISSED_NOTE = (
-    "Some arrivals were still waiting for their call at the end (missed_arrivals). No other column "
-    "counts them."
-)
 LOOP_NOTE = (
     "A record that is not sent inside a call of sim.arrivals is timed from its send. The latencies "
     "leave out any earlier wait, such as in your own queue or behind a blocked send."
 )
-NESTED_NOTE = (
-    "Blocking calls have overlapped, and held each other up, because a story has one thread. Times "
-    "and lags can be too high, and failed too low. Write such clients as programs (sim.process)."
+NESTED = (
+    "blocking calls have held each other up, because a story has one thread, so the measured times "
+    "would be wrong; write such clients as programs (sim.process)"
 )
 NESTED_MS = 200
 """Below this, the overlap is usually only a first send that waits for metadata."""
 MANY = 0.05
-"""A note names a share of records or arrivals above this. Most runs have a few."""
+"""A note names a share of late arrivals above this. Most runs have a few."""
 OTHER_PRODUCERS_NOTE = (
     "A record of aiokafka or kafka-python counts only once its request has left. The latency "
     "of kafka-python begins only then."
@@ -140,7 +132,7 @@ WITH_JOIN = (
     "Where a group began with a backlog, or has joined after a fault or after most sends, the poll "
     "times include the records that were sent until then."
 )
-DEFINITIONS = WITHOUT_START, WITH_START, WITHOUT_JOIN, WITH_JOIN, THROUGHPUT_NOTE
+DEFINITIONS = WITHOUT_START, WITH_START, WITHOUT_JOIN, WITH_JOIN
 """These notes only say how our columns are counted, so they do not concern a story's own."""
 
 
@@ -168,14 +160,14 @@ class Meter:
         return host
 
     def read(self, acts: Sequence[Act] = ()) -> Row:
+        """Raises ValueError if the run cannot be measured."""
+        if self._sim.nested_us > NESTED_MS * MS:
+            raise ValueError(NESTED)
         account = account_of(self._trace)
         self._records = account.writes.sends
         first_fault = min((each.time for each in self._trace.of(*FAULTS)), default=NEVER)
         row = self._producing(account, first_fault) | self._arriving()
         row |= self._consuming(account, first_fault) | self._working()
-        for name in "failed", "waiting", "unpolled":
-            note = f"Over {MANY:.0%} of a run's records count as {name}. Percentiles omit them."
-            self._note(note, (row.get(name) or 0) > MANY * row["sent"])
         self.notes.update(failed_stops(self._sim))
         if failure := self._failure(acts):
             return row | {FAILURE: failure}
@@ -199,8 +191,7 @@ class Meter:
         unacknowledged = tally.sent - acknowledged
         row: Row = {"sent": tally.sent, "acknowledged": acknowledged}
         row["unacknowledged"] = unacknowledged
-        seconds = (self._sim.now - min(map(self._began, self._records), default=0)) / 1e6
-        row["records_per_s"] = round(acknowledged / seconds, 1) if seconds else 0.0
+        row["records_per_s"] = self._rate(account, first_fault)
         times = self._latencies(account, first_fault)
         row |= {f"p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 95, 99)}
         row["lost"] = total(tally.lost)
@@ -212,7 +203,6 @@ class Meter:
         has_others = any(write.is_foreign for write in writes)
         row["failed"] = None if has_others else failed
         row["waiting"] = None if has_others else unacknowledged - failed
-        self._note(THROUGHPUT_NOTE, self._count_slowed(account, first_fault) > MANY * acknowledged)
         self._note(ACKS_0_NOTE, tally.has_acks_0)
         self._note(OTHER_PRODUCERS_NOTE, has_others)
         return row
@@ -229,36 +219,47 @@ class Meter:
             return None
         return early
 
-    def _latencies(self, account: Account, first_fault: int) -> list[int]:
-        times = []
+    def _latencies(self, account: Account, first_fault: int) -> list[float]:
+        times: list[float] = []
         for ends in _acknowledgements(account):
             start = self._start_of(ends, min(ends.values()), first_fault)
             self.notes.add(WITH_START if start is None else WITHOUT_START)
             self._starts.update(start or ())
             times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
-        return times
+        for send in self._records:
+            outcome = send.write.outcome if send.write else fate_of(send, account.last)
+            if outcome != "acknowledged":
+                times.append(self._wait_of(send, outcome))
+        return [*times, *self._missed_waits()]
 
-    def _count_slowed(self, account: Account, first_fault: int) -> int:
-        """The number of acknowledged records from producers whose start has lowered their rate."""
-        producers = _acknowledgements(account)
-        return sum(len(ends) for ends in producers if self._is_slowed(ends, first_fault))
+    def _wait_of(self, send: Send, fate: str | None) -> float:
+        """The latency of a record that has not reached its goal by the end of the run."""
+        return inf if fate in ("failed", "dropped", "lost") else self._sim.now - self._began(send)
 
-    def _is_slowed(self, ends: dict[Send, int], first_fault: int) -> bool:
-        """Whether a producer has sent most records during its start, or much faster after it."""
-        times = sorted(map(self._began, ends))
-        early_count = bisect_left(times, min(ends.values()))
-        if 2 * early_count > len(times):
-            return True
-        if all(send.queued_us is not None for send in ends):
-            return False  # `sim.arrivals` sets the rate, so any difference is random
-        # A warm-up may continue after the first acknowledgement.
-        later = times[max(early_count, int(MANY * len(times))) :]
-        if times[0] < first_fault < later[0]:
-            return False  # an outage may have slowed the first records
-        # In a paced loop, the last record is followed by a pause, as all others are.
-        pause = median([after - before for before, after in pairwise(times)] or [0])
-        end = max(*ends.values(), min(times[-1] + pause, self._sim.now))
-        return (end - times[0]) / len(times) > SLOWDOWN * (end - later[0]) / len(later)
+    def _missed_waits(self) -> Iterator[float]:
+        """How long each user of `sim.arrivals` has waited for a call that has not begun."""
+        if all(send.queued_us is None for send in self._records):
+            return  # those calls send nothing
+        for arrivals in self._sim.all_arrivals:
+            due, random = arrivals._due, copy(arrivals._random)
+            for _ in range(arrivals.count_missed()):
+                yield self._sim.now - int(due)
+                due += arrivals._interval_us(random)
+
+    def _rate(self, account: Account, first_fault: int) -> float | None:
+        ends = {send: end for each in _acknowledgements(account) for send, end in each.items()}
+        if not ends:
+            return 0.0
+        first_end = min(ends.values())
+        started = max(end for send, end in ends.items() if self._began(send) <= first_end)
+        if first_fault < started or 2 * sum(end > started for end in ends.values()) <= len(ends):
+            started = first_end
+        if first_fault < started:
+            started = min(map(self._began, self._records))
+        count = sum(end > started for end in ends.values())
+        if self._sim.now == started or (not count and len(ends) == len(self._records)):
+            return None
+        return round(count * 1e6 / (self._sim.now - started), 1)
 
     def _arriving(self) -> Row:
         arrivals = self._sim.all_arrivals
@@ -266,11 +267,9 @@ class Meter:
         has_own_queue = arrivals and without_user and without_user == self._records
         has_blocked = any(send.write and send.blocked_by == "memory" for send in without_user)
         self._note(LOOP_NOTE, has_own_queue or has_blocked)
-        self._note(NESTED_NOTE, self._sim.nested_us > NESTED_MS * MS)
         late = sum(each.late_calls for each in arrivals)
         missed = sum(each.count_missed() for each in arrivals)
         self._note(LATE_NOTE, any(each.late_calls > MANY * each.calls for each in arrivals))
-        self._note(MISSED_NOTE, missed)
         return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
 
     def _consuming(self, account: Account, first_fault: int) -> Row:
@@ -283,10 +282,12 @@ class Meter:
         has_others = OTHER_PRODUCERS_NOTE in self.notes
         self._note(OTHER_CONSUMERS_NOTE, has_others or {*fetchers} - members)
         first_send = min(map(self._began, self._records), default=0)
-        times, gaps, peaks = [], [], []
+        times: list[float] = []
+        gaps, peaks = [], []
         for group in groups:
             lags = group.lags(account.history)
             peaks.append(max(lags))
+            times += [self._wait_of(*each) for each in group.awaited(account)]
             if group.started is not None:
                 start = self._start_of(group.polled, group.started, first_fault)
                 if group.had_backlog:
@@ -296,6 +297,7 @@ class Meter:
                 counted = group.polled.keys() - self._starts - (start or set())
                 times += [group.polled[each] - self._began(each) for each in counted]
                 gaps.append(group.longest_gap(first_send, self._sim.now, lags[-1]) / 1e6)
+        times += self._missed_waits() if times else ()
         row: Row = {f"poll_p{percent}_ms": _percentile_ms(times, percent) for percent in (50, 99)}
         row["fetches"] = len(fetchers)
         row["peak_lag"] = max(peaks, default=None)
@@ -348,5 +350,5 @@ def _batching(writes: list[Write]) -> Row:
     }
 
 
-def _percentile_ms(times_us: list[int], percent: int) -> float | None:
+def _percentile_ms(times_us: list[float], percent: int) -> float | None:
     return sorted(times_us)[ceil(percent * len(times_us) / 100) - 1] / MS if times_us else None

@@ -14,7 +14,7 @@ The polls come from the account. The rest needs a look at the running consumers,
 shows a subscription or a call of `assign`.
 
 The percentiles leave out the records that wait for a group's start, unless some were there before
-the consumer was created.
+the consumer was created. They include the records that no poll has returned.
 """
 
 from __future__ import annotations
@@ -23,11 +23,12 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import partial
-from itertools import accumulate
+from itertools import accumulate, islice
 from typing import Any
 
 from minikafka.engine.consumer.member import State
 from minikafka.simulator.account import Account
+from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.history import History, Key, Partition, Timeline, cluster_of
 from minikafka.simulator.account.sends import Send
 from minikafka.simulator.simulator import Simulator
@@ -65,15 +66,34 @@ class Group:
 
     def count_unpolled(self, records: list[Send]) -> int:
         """How many acknowledged records of its partitions no poll has returned."""
-        count = 0
-        for record in records:
-            write = record.write
-            if write and write.outcome == "acknowledged" and record not in self.polled:
-                key = write.partition.topic, write.partition.index
-                broker = next(iter(write.partition.logs), self.server)
-                is_here = cluster_of(broker) == cluster_of(self.server)
-                count += is_here and key in self.wanted.last
-        return count
+        unpolled = (each.write for each in records if each not in self.polled and self._wants(each))
+        return sum(write is not None and write.outcome == "acknowledged" for write in unpolled)
+
+    def awaited(self, account: Account) -> Iterator[tuple[Send, str | None]]:
+        """The records that a poll should have returned but has not, with their fates."""
+        own = _own_producers(account)
+        for send in account.writes.sends:
+            if send.producer in own and send not in self.polled and self._wants(send):
+                fate = fate_of(send, account.last)
+                if fate != "aborted" and not self._precedes(send, account):
+                    yield send, fate
+
+    def _wants(self, send: Send) -> bool:
+        if send.write is None:
+            return any(topic == send.topic for topic, _ in self.wanted.last)
+        partition = send.write.partition
+        is_here = cluster_of(next(iter(partition.logs), self.server)) == cluster_of(self.server)
+        return is_here and (partition.topic, partition.index) in self.wanted.last
+
+    def _precedes(self, send: Send, account: Account) -> bool:
+        """Whether a record is older than the group, and the group has begun to read after it."""
+        if send.write is None or send.began_us > self.created:
+            return False
+        timelines = (send.write.partition.positions[host.name] for host in self.hosts)
+        _, first = min(
+            (each for timeline in timelines for each in islice(timeline, 1)), default=(0, 0)
+        )
+        return first > max(offsets_of(send, account.last), default=0)
 
     def longest_gap(self, first_send: int, now: int, last_lag: int) -> int:
         """The longest time that a partition has had no reader.
@@ -141,13 +161,13 @@ class Readers:
         by_member = self._by_member
         if any(by_member[host.name] is not group for group in groups for host in group.hosts):
             return []  # the trace cannot tell two clients of one name apart
-        own = {call.node for call in account.calls if call.kind == "configure"}
+        own = _own_producers(account)
         for read in account.reads.all:
             if read.consumer not in by_member or read.batch not in account.writes.by_batch:
                 continue
             group = by_member[read.consumer]
             write = account.writes.by_batch[read.batch]
-            if write.producer in own:  # another library does not say when `send` was called
+            if write.producer in own:
                 group.polled.setdefault(write.sends[read.offset - read.batch.base], read.time_us)
                 if write.outcome == "acknowledged" and write.ended is not None:
                     group.had_backlog |= account.history.time_of(write.ended) <= group.created
@@ -192,3 +212,8 @@ class Readers:
         is_isolated = all((host.place, each.name) in cuts for each in brokers)
         is_removed = host.node.group is not None and host.node.group.state is State.LOST
         return host.alive and not (host.is_paused or is_isolated or is_removed)
+
+
+def _own_producers(account: Account) -> set[str]:
+    """Another library does not say when `send` was called, so its records cannot be timed."""
+    return {call.node for call in account.calls if call.kind == "configure"}

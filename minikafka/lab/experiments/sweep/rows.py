@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from html import escape
+from math import inf
 from numbers import Real
+from operator import itemgetter
 from statistics import median
 from textwrap import TextWrapper, fill, wrap
 from typing import TYPE_CHECKING, Any
@@ -19,7 +21,10 @@ if TYPE_CHECKING:
 
 MAX_FAILURES = 5
 """A table names the failure of this many combinations."""
-HARMS = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_reordered")
+DAMAGE = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_reordered")
+"""These are 0 in a healthy run, so a figure of any other column names them too."""
+HARMS = (*DAMAGE, "unacknowledged", "waiting", "unpolled", "missed_arrivals", "unavailable_s")
+"""Harm is rare, so its median would be 0. These columns show the worst run instead."""
 IDEAS = ("write", "commit", "read", "rule", "lost")
 NOTE_WIDTH = 58
 """The characters in a line of a figure's notes. Plotly cannot wrap text, so they fit a phone."""
@@ -28,8 +33,8 @@ NOTE_WIDTH = 58
 class Rows(list[Row]):
     """The result of `sweep`: a list with one dict per run.
 
-    Printing it shows a table of the medians across seeds. `notes` holds remarks on how to interpret
-    the numbers.
+    Printing it shows a table of the medians across seeds, except that a column which counts harm
+    shows its worst run. `notes` holds remarks on how to interpret the numbers.
     """
 
     notes: tuple[str, ...] = ()
@@ -63,17 +68,20 @@ class Rows(list[Row]):
             counts = (f"{len(Rows(rows)._failed)} of {len(rows)}" for rows in groups.values())
             columns.append([FAILURE, *counts])
         for name in self._results:
-            medians = [_median(rows, name) for rows in groups.values()]
-            texts = ["-" if each is None else f"{each:.10g}" for each in medians]
+            values = [_summary(rows, name) for rows in groups.values()]
+            texts = ["-" if each is None else f"{each:.10g}" for each in values]
             if len(groups) == 1 or len({*texts}) > 1:
                 columns.append([name, *texts])
             else:
                 same.append(f"{name}={texts[0]}")
-        lines = [*self._failures(), f"{len(self)} runs; the medians over the seeds:"]
+        title = f"{len(self)} runs; the medians over the seeds, but the worst run for harm:"
+        lines = [*self._failures(), title]
         lines += lines_of([*zip(self._settings, *groups, strict=True)], columns)
         if same:
             lines.append(fill(f"The same in every row: {', '.join(same)}.", WIDTH))
-        return "\n".join([*lines, *self._hidden_harms(), *self.notes])
+        if harms := [name for name in self._results if name in HARMS]:
+            lines.append(fill(f"The columns that count harm: {', '.join(harms)}.", WIDTH))
+        return "\n".join([*lines, *self.notes])
 
     @property
     def _alarm(self) -> str:
@@ -85,18 +93,26 @@ class Rows(list[Row]):
             return
         yield f"{self._alarm}, so the numbers of those runs can mislead."
         for row, *_ in groups[:MAX_FAILURES]:
-            run = ", ".join(f"{name}={row[name]}" for name in [*self._settings, "seed"])
-            yield f"  {run}: {row[FAILURE]}"
+            yield f"  {self._name_of(row)}: {row[FAILURE]}"
         if len(groups) > MAX_FAILURES:
             yield f"  The others are in the column {FAILURE} of each row."
         yield ""
 
-    def _hidden_harms(self) -> Iterator[str]:
-        groups = self._groups(self._settings).values()
-        for name in (each for each in HARMS if each in self._results):
-            runs = [row for rows in groups if _median(rows, name) == 0 for row in rows]
-            if count := sum(bool(row[name]) for row in runs):
-                yield f"Where its median is 0, {name} is above 0 in {count} of {len(runs)} runs."
+    def _damage(self, drawn: Sequence[str]) -> Iterator[str]:
+        """A line for each harm that a figure of other columns would hide."""
+        for name in (each for each in DAMAGE if each in self._results and each not in drawn):
+            if harmed := [row for row in self if row[name]]:
+                worst = max(harmed, key=itemgetter(name))
+                count = f"{name} is above 0 in {len(harmed)} of {len(self)} runs"
+                yield f"{count}, and {worst[name]} with {self._name_of(worst)}."
+
+    def _name_of(self, row: Row) -> str:
+        return ", ".join(f"{name}={row[name]}" for name in [*self._settings, "seed"])
+
+    def _ceiling(self, column: str) -> float:
+        """Where a figure draws an infinite value, which plotly would leave out."""
+        finite = [row[column] for row in self if row.get(column) not in (None, inf)]
+        return 1.5 * max([0, *finite]) or 1.0
 
     def figure(self, of: str = "p99_ms", *, against: str = "", title: str = "") -> Figure:
         """Plot the column `of` as a plotly figure.
@@ -108,6 +124,9 @@ class Rows(list[Row]):
         seeds. `against` selects the x axis, and is either a setting or another column. If it is a
         column, the curve has one point for each value of the first setting.
 
+        For a column that counts harm, such as `lost`, the curve goes through the worst runs. An
+        infinite value, such as the latency of failed records, is drawn on a line marked "∞".
+
         If a program failed, the title says so and a cross marks each affected run.
 
         The notes from the printed table appear below the chart, and are included in its
@@ -118,13 +137,17 @@ class Rows(list[Row]):
             from minikafka.viz.render.plots import Chart
 
         titles = {name: self.titles.get(name, name) for name in self._results}
+        titles |= {
+            name: f"{titles[name]} (worst run)" for name in HARMS if against and name in titles
+        }
+        settings = self._settings or ["seed"]
         if of not in titles:
             raise self._error(f"of must be one of {', '.join(titles)}, not {of!r}")
-        if against not in ("", *titles, *self._settings):
-            names = ", ".join([*titles, *self._settings])
+        if against not in ("", *titles, *settings):
+            names = ", ".join([*titles, *settings])
             raise self._error(f"against must be one of {names}, not {against!r}")
-        first = against if against in self._settings else self._settings[0]
-        others = [name for name in self._settings if name != first]
+        first = against if against in settings else settings[0]
+        others = [name for name in settings if name != first]
         layout: Row = {"showlegend": bool(others), "height": 360, "title": f"{of} by {first}"}
         layout["xaxis"] = {"title": first, "type": "category"}
         layout["yaxis"] = {"title": titles[of], "rangemode": "tozero"}
@@ -134,14 +157,19 @@ class Rows(list[Row]):
         elif against:
             layout["xaxis"] |= _axis([row[against] for row in self])
         traces, crosses = [], []
+        ceilings = {name: self._ceiling(name) for name in (of, against) if name in titles}
         for number, (values, rows) in enumerate(self._groups(others).items()):
-            trace = Rows(rows)._curve(first, of, against) if against else Rows(rows)._box(first, of)
+            runs = Rows(rows)
+            drawn = Rows(
+                row | {it: _capped(row[it], ceilings[it]) for it in ceilings} for row in rows
+            )
+            trace = runs._curve(first, of, against, ceilings) if against else drawn._box(first, of)
             trace.name = ", ".join(map("{} = {}".format, others, values, strict=False))
             trace.marker = {"color": LIGHT[IDEAS[number % len(IDEAS)]], "symbol": number % 20}
             traces.append(trace)
             if self._failed:
                 trace.offsetgroup = str(number)  # puts the crosses on their own box
-                failed = Rows(rows)._failed
+                failed = drawn._failed
                 crosses.append(failed._crosses(against or first, of, layout["xaxis"], str(number)))
         layout |= {"title": title or layout["title"], "boxmode": "group"}
         if crosses:
@@ -149,12 +177,15 @@ class Rows(list[Row]):
             layout["scattermode"] = "overlay" if against else "group"
             layout["scattergap"] = 0.3  # as between boxes
         draws_ours = of in self.titles or against in self.titles
-        notes = [*filter(None, self._failures()), *self._hidden_harms()]
+        notes = [*filter(None, self._failures()), *self._damage([of, against])]
         notes += [note for note in self.notes if draws_ours or note not in DEFINITIONS]
         if notes:
             is_category = layout["xaxis"].get("type") == "category"
             labels = {str(row[first]) for row in self if is_category}
             layout |= _footnotes(notes, layout, _axis_height(labels))
+        for name, axis in (of, "y"), (against, "x"):
+            if name in ceilings and any(row[name] == inf for row in self):
+                layout.setdefault("shapes", []).append(_infinity(axis, ceilings[name]))
         return Chart(traces + crosses, layout=layout)
 
     def _error(self, text: str) -> ValueError:
@@ -196,7 +227,7 @@ class Rows(list[Row]):
         x, y = [str(row[setting]) for row in self], [row[of] for row in self]
         return Box(x=x, y=y, text=[f"seed {row['seed']}" for row in self], boxpoints="all")
 
-    def _curve(self, setting: str, of: str, against: str) -> Any:
+    def _curve(self, setting: str, of: str, against: str, ceilings: Row) -> Any:
         from plotly.graph_objects import Scatter
 
         points = [*self._groups([setting]).values()]
@@ -204,15 +235,31 @@ class Rows(list[Row]):
         curve = Scatter(x=labels, mode="lines+markers")
         if against != setting:
             curve.update(mode="lines+markers+text", text=labels, textposition="top right")
-            curve.x = [_median(rows, against) for rows in points]
+            curve.x = [_capped(_summary(rows, against), ceilings[against]) for rows in points]
         elif _are_numbers([row[setting] for row in self]):
             points.sort(key=lambda rows: rows[0][setting])
             curve.x = [rows[0][setting] for rows in points]
-        runs = [[row[of] for row in rows if row[of] is not None] or [0] for rows in points]
-        above = [round(max(values) - median(values), 6) for values in runs]
-        below = [round(median(values) - min(values), 6) for values in runs]
+        top, heights, above, below = ceilings[of], [], [], []
+        for rows in points:
+            values = [_capped(row[of], top) for row in rows if row[of] is not None] or [0]
+            heights.append(height := _capped(_summary(rows, of), top))
+            above.append(round(max(0, max(values) - (height or 0)), 6))
+            below.append(round(max(0, (height or 0) - min(values)), 6))
         bars = {"array": above, "arrayminus": below, "symmetric": False}
-        return curve.update(y=[_median(rows, of) for rows in points], error_y=bars)
+        return curve.update(y=heights, error_y=bars)
+
+
+def _capped(value: Any, ceiling: float) -> Any:
+    return ceiling if value == inf else value
+
+
+def _infinity(axis: str, at: float) -> Row:
+    """The line across a figure on which the infinite values of one axis lie."""
+    other = "x" if axis == "y" else "y"
+    line = {"type": "line", "line": {"color": LIGHT["lost"], "dash": "dot", "width": 1}}
+    label = {"text": "∞ (never)", "textposition": "start", "font": {"color": LIGHT["lost"]}}
+    ends = {f"{axis}0": at, f"{axis}1": at, f"{other}0": 0, f"{other}1": 1, f"{other}ref": "paper"}
+    return {**line, "label": label, **ends}
 
 
 def _footnotes(notes: list[str], layout: Row, axis_height: int) -> Row:
@@ -260,9 +307,10 @@ def _axis(values: list[Any]) -> Row:
     return {"type": "linear"}
 
 
-def _median(rows: list[Row], column: str) -> float | None:
+def _summary(rows: list[Row], column: str) -> float | None:
+    """The worst run if a column counts harm, and otherwise the median."""
     values = [row[column] for row in rows if row.get(column) is not None]
     if not values:
         return None
-    middle: float = median(values)
+    middle: float = max(values) if column in HARMS else median(values)
     return round(middle, 2) if abs(middle) >= 0.1 else float(f"{middle:.2g}")

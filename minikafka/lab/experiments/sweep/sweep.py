@@ -2,7 +2,7 @@
 
     def shop(sim, linger_ms, acks): ...          a story (simulator/replay/stories.py)
     rows = sweep(shop, {"linger_ms": [0, 5, 50], "acks": [1, "all"]}, seeds=20)
-    rows                                         the medians, as a table
+    rows                                         the medians and the worst harm, as a table
     rows.figure("p99_ms")                        every run, and the spread
     pandas.DataFrame(rows)                       one row for each run; polars takes them too
 
@@ -20,6 +20,7 @@ from itertools import product
 from typing import Any
 
 from minikafka.lab.experiments.findings.exceptions import reporting_failures
+from minikafka.lab.experiments.findings.failover import require_outcome
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.search.search import Trial
 from minikafka.lab.experiments.sweep.columns import FAILURE, MEASURES, MORE, TITLES, Meter, Row
@@ -31,7 +32,7 @@ from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
-from minikafka.simulator.replay.stories import check_acts, notes_on, play
+from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import collecting_rarely
 from minikafka.support.numeric import plain_scalar
@@ -62,7 +63,8 @@ def sweep(
     A story is a function that takes a simulator and runs a scenario.
 
     - `story`: the function to run, which is called as `story(sim, **combination)`.
-    - `settings`: the values to try for each of the story's keyword arguments.
+    - `settings`: the values to try for each of the story's keyword arguments. With `{}`, the story
+      runs once for each seed.
     - `seeds`: the number of seeds to run for each combination, or the seeds themselves.
     - `acts`: timed faults for every run, such as `["3 s: kill the leader of orders-0"]`.
     - `rules`: replacements for functions in `minikafka.rules`.
@@ -80,12 +82,13 @@ def sweep(
     - `failed`, `waiting`, `unacknowledged`: the records for which the producer reported an error,
       the records with no outcome by the end of the run, and the sum of the two. These reflect what
       the producer saw, regardless of what is in the log.
-    - `records_per_s`: acknowledged records per second, from the first `send` to the end of the
-      story. This includes producer startup and any warm-up. The value depends on `mk.Hardware`, so
-      use it only to compare runs.
+    - `records_per_s`: acknowledged records per second, from the end of the first producer's startup
+      to the end of the story. It is None if all records were acknowledged at once. The value
+      depends on `mk.Hardware`, so use it only to compare runs.
     - `p50_ms`, `p95_ms`, `p99_ms`: latency percentiles, from `send` to the acknowledgement. With
-      `sim.arrivals`, latency is measured from the scheduled arrival. Records sent during a
-      producer's startup are normally excluded.
+      `sim.arrivals`, latency is measured from the scheduled arrival. A record that failed, or whose
+      producer died, counts as `math.inf`. A record or an arrival that is still waiting counts with
+      its wait so far. Acknowledged records from a producer's startup are normally excluded.
     - `lost`, `duplicated`: the number of lost records, and the number of extra copies of duplicated
       records. In `sim.records()`, their `fate` is "lost" and "written twice".
     - `unavailable_s`: the time during which a partition's leader was down, paused or isolated. It
@@ -99,10 +102,15 @@ def sweep(
       work without any fault. The column exists only if this happened in some run, and is "" for the
       other runs. The printed table and the figures report such failures first.
 
+    The printed table and the curves show the median over the seeds. For the columns that count
+    harm, such as `lost`, they show the worst run instead. A story that ends during a failover which
+    may still lose acknowledged records raises ValueError.
+
     A story with consumers has six more columns:
 
     - `poll_p50_ms`, `poll_p99_ms`: percentiles of the time from `send` to the first `poll` that
-      returns the record, across all groups.
+      returns the record, across all groups. A record that no `poll` returned counts as `math.inf`
+      if it failed or was lost, not at all if it was aborted, and otherwise with its wait so far.
     - `fetches`: the number of fetch requests from all consumers.
     - `peak_lag`: the highest lag of any group, summed over its partitions. Lag is measured from the
       consumer's position, not from the committed offset. Give a group seven seconds to start before
@@ -121,7 +129,8 @@ def sweep(
       In a delayed callback, `sim.now` (in µs) and the record's timestamp are later than the
       scheduled arrival, so use the latency columns rather than your own timing.
     - While one call is blocking, an earlier blocking call, such as the story's own `poll`, cannot
-      return. A note in the result warns you when this happens.
+      return. If that adds up to more than 200 ms, the sweep raises ValueError. Write such clients
+      as programs.
     - A program's record is timed from its `send`. If the record first waited in your own queue, you
       need to measure that wait yourself.
 
@@ -130,7 +139,7 @@ def sweep(
     measured from that point. For these two clients and the `minikafka.tiny` consumer, `fetches` is
     the only consumer column that is measured.
     """
-    if not isinstance(settings, Mapping) or not settings:
+    if not isinstance(settings, Mapping):
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")
     choices = {}
     for name, values in settings.items():
@@ -190,11 +199,12 @@ def _measure(
         check_acts(trial.acts, [sim])
         if not sim.cluster_hosts():
             raise ValueError("a story must start its brokers on the simulator that it is given")
+        require_outcome(sim)
+        row = meters[0].read(trial.acts)
     except Exception as error:
         error.add_note(f"in the run with {settings} and seed {seed}")
         raise
-    row = meters[0].read(trial.acts)
-    return row, own, [*meters[0].notes, *notes_on(sim)]
+    return row, own, [*meters[0].notes]
 
 
 def _own_columns(result: object, settings: Row) -> Row:

@@ -18,7 +18,7 @@ from minikafka.lab import search
 from tests.tiny import stories
 found = search(stories.{}, seeds=100, workers=1)
 assert not found, found
-print("ended early" not in found.tried)
+print(found)
 """
 
 
@@ -58,4 +58,4 @@ def test_the_answers_pass_the_tests_of_the_tiny_kafka(python):
 @pytest.mark.simulated
 @pytest.mark.parametrize("story", ["group", "own_clients", "roaming_reader", "damaged_disks"])
 def test_faults_do_the_answers_no_harm(python, story):
-    assert "True" in python("-c", SEARCH.format(story))
+    assert "Tried 100 seeds" in python("-c", SEARCH.format(story))

@@ -151,8 +151,8 @@ def test_a_function_gets_three_partitions_too():
         ("none", "No harm found. Tried"),
         ("asserts", "At "),
         ("skips", repr(ORDERS[1])),
-        ("copies the partition", "No harm found. But with three partitions"),
-        ("joins", "No harm found. But with three partitions"),
+        ("copies the partition", "At "),
+        ("joins", repr(ORDERS[1])),
     ],
 )
 def test_a_function_with_other_topics_gets_three_partitions(habit, words):
@@ -200,21 +200,36 @@ def test_a_second_member_excuses_an_error_of_a_rebalance(copies):
 def test_a_topics_change_is_a_fault_only_after_a_program_has_started(is_setup):
     async def bill(app):
         await app.sleep(1_000)
-        app.spawn(fail)
-        await app.sleep(9_000)
+        await app.admin().create_topics([mk.NewTopic("orders")])
 
     def story(sim):
         sim.cluster(brokers=3)
         admin = sim.admin()
         admin.create_topics([mk.NewTopic("orders"), mk.NewTopic("old")])
         if not is_setup:
-            sim.process(bill)
+            mk.supervise(sim, sim.process(bill))
         admin.delete_topics(["old"])
         admin.create_partitions({"orders": 2})
-        sim.process(bill)
+        mk.supervise(sim, sim.process(bill))
         sim.run(2_000)
 
     assert bool(judge(story)) == is_setup
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_fault_excuses_a_childs_error_only_if_it_kills_the_parent(is_killed):
+    async def parent(app):
+        await app.sleep(500)
+        app.spawn(fail)
+        await app.sleep(9_000)
+
+    def story(sim):
+        sim.broker()
+        sim.process(parent, "shop")
+        sim.run(1_000)
+
+    acts = ["100 ms: pause broker-1", *["700 ms: kill program shop"] * is_killed]
+    assert bool(judge(story, acts=acts)) != is_killed
 
 
 def skipping(sim, items, skips=1):

@@ -4,6 +4,7 @@ import linecache
 import sys
 import threading
 from concurrent.futures import Executor, Future, ProcessPoolExecutor
+from contextlib import suppress
 from multiprocessing import get_context
 
 import pytest
@@ -221,10 +222,26 @@ def test_a_search_that_finds_nothing_says_what_it_tried(cell):
 
 
 @pytest.mark.slow
-def test_a_call_that_fails_under_faults_is_no_harm_but_is_counted():
-    with pytest.warns(UserWarning, match="8 of 8 runs ended early"):
-        found = search(tiny, seeds=range(1, 9), workers=1)
-    assert not found and repr(found).startswith("No harm found. But 8 of 8 runs ended early")
+def test_a_kafka_error_that_ends_the_story_is_a_finding_unless_it_is_caught():
+    def careful(sim):
+        with suppress(mk.KafkaError):
+            tiny(sim)
+
+    found = search(tiny, seeds=2, workers=1)
+    assert found.harm.kind == "KafkaError" and "The rest of the story did not run" in repr(found)
+    with pytest.raises(AssertionError, match="the run ends with KafkaError"):
+        verify(tiny, seed=found.seed, acts=found.acts)
+    verify(careful, seed=found.seed, acts=found.acts)
+
+
+def test_a_story_whose_records_all_fail_is_refused():
+    def oversized(sim):
+        sim.broker(message_max_bytes=100)
+        sim.producer().send("t", bytes(200))
+        sim.run(1_000)
+
+    with pytest.raises(ValueError, match="no record of this story is acknowledged"):
+        search(oversized, seeds=1, workers=1)
 
 
 def test_a_story_that_waits_for_ever_is_stuck():
@@ -276,7 +293,7 @@ def test_a_broken_invariant_is_harm_too(cell):
         (lambda: sweep(tiny, {"after": "all"}), ValueError, "needs a list"),
         (lambda: sweep(tiny, {"seed": [1]}), ValueError, "is a column"),
         (lambda: sweep(lambda sim, a: None, {"a": [1]}, workers=1), ValueError, "its brokers"),
-        (lambda: sweep(tiny, {}), ValueError, "settings must look like"),
+        (lambda: sweep(tiny, [1]), ValueError, "settings must look like"),
     ],
 )
 def test_a_mistake_is_named(call, error, words):

@@ -1,6 +1,7 @@
 """A sweep counts everybody who waits, at both ends, and `count_work` waits for discoveries."""
 
 from contextlib import suppress
+from math import inf
 
 import pytest
 
@@ -115,7 +116,41 @@ def test_users_who_wait_for_their_results_are_late_or_missed():
 
     row = measure(patient)
     assert row["late_arrivals"] > 90 and row["missed_arrivals"] > 70
-    assert {columns.LATE_NOTE, columns.MISSED_NOTE} <= {*row["notes"]}
+    assert columns.LATE_NOTE in row["notes"]
+
+
+def test_the_users_behind_one_stalled_call_count_with_their_wait():
+    def patient(sim):
+        start(sim)
+        till = sim.producer(linger_ms=0)
+        sim.arrivals(0.1, lambda: till.send("orders").result())
+        sim.run(2_000)
+
+    row = measure(patient, acts=["1900 ms: pause broker-1", "2900 ms: resume broker-1"])
+    assert row["missed_arrivals"] > 70 and 700 < row["p95_ms"] < row["p99_ms"] < 1_001
+
+
+@pytest.mark.parametrize("timeout_ms", [400, 120_000])
+def test_a_failed_record_is_the_slowest_and_one_in_flight_counts_with_its_wait(timeout_ms):
+    def story(sim):
+        start(sim)
+        sim.process(reader())
+        timeouts = {"delivery_timeout_ms": timeout_ms, "request_timeout_ms": 300}
+        sell(sim, 4_000, metadata_recovery_strategy="none", **timeouts)
+
+    row = measure(story, acts=["3 s: pause broker-1"])
+    slowest = inf if timeout_ms == 400 else pytest.approx(960, abs=60)
+    assert row["p50_ms"] < 10 and row["p99_ms"] == slowest and row["poll_p99_ms"] == slowest
+
+
+def test_a_record_that_no_poll_has_returned_counts_with_its_wait():
+    def story(sim):
+        start(sim)
+        sim.process(reader())
+        sell(sim, 4_000)
+
+    row = measure(story, acts=["3 s: pause billing-1"])
+    assert row["p99_ms"] < 10 and row["poll_p99_ms"] == pytest.approx(960, abs=60)
 
 
 @pytest.mark.slow
@@ -205,6 +240,7 @@ def test_the_table_shows_what_differs_and_lists_the_rest():
         "    a            1",
         "   bb            2",
         "The same in every row: lost=3.",
+        "The columns that count harm: lost.",
     ]
     wide = repr(Rows([{"codec": "a", "seed": 0} | {f"column_{it}": it for it in range(20)}]))
     assert wide.count("column_") == 20 and max(map(len, wide.splitlines())) <= WIDTH
@@ -212,17 +248,17 @@ def test_the_table_shows_what_differs_and_lists_the_rest():
 
 def test_a_curve_over_a_setting_has_the_spread_over_the_seeds():
     rows = Rows(
-        {"acks": acks, "size": size, "seed": seed, "lost": size + more}
+        {"acks": acks, "size": size, "seed": seed, "sent": size + more}
         for acks in (1, "all")
         for size in (1_000, 1)
         for seed, more in enumerate([0, 1, 5])
     )
-    figure = rows.figure("lost", against="size")
+    figure = rows.figure("sent", against="size")
     curve, _ = figure.data
     assert (curve.name, curve.x, curve.y) == ("acks = 1", (1, 1_000), (2, 1_001))
     assert (curve.error_y.arrayminus, curve.error_y.array) == ((1, 1), (4, 4))
     assert figure.layout.xaxis.type == "log"
-    assert rows.figure("lost", against="acks").data[0].x == ("1", "all")
+    assert rows.figure("sent", against="acks").data[0].x == ("1", "all")
 
 
 def test_count_work_reads_the_new_partitions_of_its_topic_and_is_not_measured():
@@ -296,7 +332,7 @@ def test_a_late_user_with_a_new_producer_has_time_for_its_metadata():
 
 
 @pytest.mark.slow
-def test_a_note_names_blocking_calls_that_hold_each_other_up():
+def test_blocking_calls_that_hold_each_other_up_are_refused():
     def story(sim, tills):
         start(sim)
         for _ in range(tills):
@@ -304,8 +340,9 @@ def test_a_note_names_blocking_calls_that_hold_each_other_up():
             sim.arrivals(0.05, lambda till=till: till.send("orders").result())
         sim.run(1_000)
 
-    one, five = (sweep(story, {"tills": [count]}, **RACK) for count in (1, 5))
-    assert columns.NESTED_NOTE in {*five.notes} - {*one.notes}
+    assert sweep(story, {"tills": [1]}, **RACK)[0]["acknowledged"]
+    with pytest.raises(ValueError, match="held each other up"):
+        sweep(story, {"tills": [5]}, **RACK)
 
 
 @pytest.mark.slow
@@ -323,7 +360,7 @@ def test_a_closed_consumer_is_missed_but_not_one_that_has_moved_on(end, gap_s, g
     row = measure(story)
     assert row["no_reader_s"] == pytest.approx(gap_s, abs=0.05)
     assert row["unpolled"] == row["peak_lag"] == gap_s * row["acknowledged"]
-    assert any("count as unpolled" in note for note in row["notes"]) == gap_s
+    assert row["poll_p99_ms"] == (pytest.approx(1_000, abs=50) if gap_s else None)
 
 
 def test_a_gap_counts_from_the_first_send_and_covers_an_undiscovered_topic():

@@ -7,22 +7,21 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import sweep
-from minikafka.lab.experiments.sweep.columns import FAILURE, NESTED_NOTE, THROUGHPUT_NOTE
+from minikafka.lab.experiments.sweep.columns import FAILURE, LOOP_NOTE, WITH_START
 from minikafka.lab.experiments.sweep.rows import Rows
 from minikafka.viz import Theatre
-from tests.lab.experiments.sweep.test_columns import RACK, measure, sell, start
+from tests.lab.experiments.sweep.test_columns import RACK, measure, start
 
 MARKUP = "KeyError: '<b>$5 &amp; $6</b>'"
 
 
-def burst(sim, acks="all", is_warm=True, idle_ms=0):
+def burst(sim, acks="all", is_warm=True):
     sim.cluster(brokers=3, min_insync_replicas=2)
     sim.admin().create_topics([mk.NewTopic("orders", 6, replication_factor=3)])
     producer = sim.producer(acks=acks)
     for partition in range(6 if is_warm else 0):
         producer.send("orders", partition=partition)
     producer.flush()
-    sim.run(idle_ms)
     began = sim.now
     for _ in range(n := 5_000):
         producer.send("orders", bytes(100))
@@ -31,59 +30,46 @@ def burst(sim, acks="all", is_warm=True, idle_ms=0):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("acks", [0, 1, "all"])
-@pytest.mark.parametrize("options", [{"is_warm": False}, {}, {"idle_ms": 2_000}])
-def test_a_burst_gets_the_note_even_after_a_warm_up(acks, options):
-    assert THROUGHPUT_NOTE in measure(partial(burst, acks=acks, **options))["notes"]
+@pytest.mark.parametrize("acks", [1, "all"])
+def test_the_throughput_of_a_burst_leaves_out_the_start(acks):
+    cold, warm = sweep(partial(burst, acks=acks), {"is_warm": [False, True]}, **RACK)
+    assert warm["records_per_s"] == pytest.approx(warm["warm_per_s"], rel=0.01)
+    # The cold figure begins at the first acknowledgement, so it lacks one of a few round trips.
+    assert 1 < cold["records_per_s"] / warm["warm_per_s"] < 1.5
 
 
-@pytest.mark.slow
-def test_an_early_outage_is_not_blamed_on_the_start():
+def test_the_backlog_of_the_start_does_not_raise_a_steady_throughput():
     def story(sim):
-        sim.cluster(default_replication_factor=3)
-        producer = sim.producer(acks=1)
-        for number in range(300):
-            if number == 10:
-                sim.leader_of("orders").kill()
-            producer.send("orders").result()
+        sim.broker()
+        producer = sim.producer()
+        for _ in range(500):
+            producer.send("orders")
+            sim.run(1)
 
-    assert THROUGHPUT_NOTE not in measure(story)["notes"]
-
-
-@pytest.mark.slow
-def test_the_notes_advice_leaves_out_the_start():
-    one, every = rows = sweep(burst, {"acks": [1, "all"]}, **RACK | {"workers": 2})
-    assert one["records_per_s"] > 20 * every["records_per_s"] and THROUGHPUT_NOTE in str(rows)
-    assert 1.5 < one["warm_per_s"] / every["warm_per_s"] < 3.5
+    assert measure(story)["records_per_s"] == pytest.approx(1_000, rel=0.02)
 
 
-@pytest.mark.parametrize(
-    ("count", "pause_ms", "is_noted"),
-    [(0, 0, False), (1, 0, True), (2, 0, True), (2, 500, False), (10, 500, False)],
-)
-def test_a_few_records_get_the_note_unless_they_are_paced(count, pause_ms, is_noted):
+def test_an_outage_during_the_start_lowers_the_throughput():
     def story(sim):
-        start(sim)
-        producer = sim.producer(linger_ms=0)
-        for _ in range(count):
-            producer.send("orders").result()
-            sim.run(pause_ms)
-        producer.send("orders")  # this one is never acknowledged
+        broker = sim.broker()
+        broker.pause()
+        sim.call_later(1_000, broker.resume)
+        producer = sim.producer()
+        for _ in range(100):
+            producer.send("orders")
+        sim.run(2_000 - sim.now / 1_000)
 
-    assert (THROUGHPUT_NOTE in measure(story)["notes"]) == is_noted
+    assert measure(story)["records_per_s"] == 50
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("count", [0, 1, 100])
-def test_steady_arrivals_get_the_note_only_beside_a_large_burst(count):
+@pytest.mark.parametrize(("size", "rate"), [(10, None), (2_000, 0)])
+def test_one_acknowledgement_has_no_throughput_and_one_failure_has_0(size, rate):
     def story(sim):
-        start(sim)
-        other = sim.producer()
-        for _ in range(count):
-            other.send("orders")
-        sell(sim, 500)
+        start(sim, message_max_bytes=1_000)
+        sim.producer().send("orders", bytes(size))
+        sim.run(1_000)
 
-    assert (THROUGHPUT_NOTE in measure(story, seeds=10)["notes"]) == (count == 100)
+    assert measure(story)["records_per_s"] == rate
 
 
 def noted_rows(values=(1, "all")):
@@ -94,16 +80,16 @@ def noted_rows(values=(1, "all")):
         for seed, lost in enumerate([0, 4, 0])
     )
     rows[0][FAILURE] = MARKUP
-    rows.notes = NESTED_NOTE, THROUGHPUT_NOTE
+    rows.notes = LOOP_NOTE, WITH_START
     return rows
 
 
 @pytest.mark.slow
 def test_a_chart_of_the_storys_own_column_keeps_only_the_notes_about_the_run():
     rows = Rows([{"acks": 1, "seed": 0, "warm_per_s": 5}])
-    rows.notes = NESTED_NOTE, THROUGHPUT_NOTE
+    rows.notes = LOOP_NOTE, WITH_START
     (notes,) = rows.figure("warm_per_s").layout.annotations
-    assert " ".join(unescape(notes.text).replace("<br>", "").split()) == f"• {NESTED_NOTE}"
+    assert " ".join(unescape(notes.text).replace("<br>", "").split()) == f"• {LOOP_NOTE}"
 
 
 @pytest.mark.slow
@@ -113,7 +99,7 @@ def test_a_figure_has_every_note_of_the_table(against):
     (notes,) = rows.figure("lost", against=against).update_layout(title="Mine").layout.annotations
     shown = " ".join(unescape(notes.text.replace("<br>", " ")).split())
     lines = str(rows).splitlines()
-    assert all(line.strip() in shown for line in [*lines[:2], *lines[-3:]])
+    assert all(line.strip() in shown for line in [*lines[:2], *lines[-2:]])
 
 
 @pytest.mark.slow

@@ -3,7 +3,7 @@
 from collections import Counter
 from contextlib import suppress
 from functools import partial
-from math import ceil
+from math import ceil, inf
 from statistics import mean
 
 import pytest
@@ -154,11 +154,21 @@ class Shop:
         self.unavailable_ms += is_unavailable * passed_ms
         self.peaks |= Counter(lag=lag, unread_ms=max(self.unread_ms.values()))
 
-    def percentile(self, ends, percent):
+    def percentile(self, ends, never, percent):
+        """`ends` has the records that have reached their goal, and `never` those that cannot."""
         started = min(self.acknowledged.values())
-        began = {number: self.arrived[number] for number in ends}
-        times = sorted(ends[each] - time for each, time in began.items() if time >= started)
-        return times[ceil(len(times) * percent / 100) - 1] / 1_000
+        times = [
+            (inf if number in never - ends.keys() else ends.get(number, self.sim.now)) - time
+            for number, time in enumerate(self.arrived)
+            if time >= started
+        ]
+        return sorted(times)[ceil(len(times) * percent / 100) - 1] / 1_000
+
+    def rate(self):
+        first = min(self.acknowledged.values())
+        started = max(end for it, end in self.acknowledged.items() if self.arrived[it] <= first)
+        count = sum(end > started for end in self.acknowledged.values())
+        return round(count * 1e6 / (self.sim.now - started), 1)
 
     def stored(self):
         """How often each record is in the files of its leader."""
@@ -170,6 +180,9 @@ class Shop:
         writes = [each for each in self.requests if each.NAME == "Produce"]
         batches = [part.records for each in writes for part in each.topic_data[0].partition_data]
         absent = self.acknowledged.keys() - stored.keys()
+        # With acks=0, the last records may still be on their way.
+        lost = {each for each in absent if self.acknowledged[each] < self.sim.now - 2_500}
+        gone = lost | (self.failed - stored.keys())
         return {
             "sent": sent,
             "acknowledged": acknowledged,
@@ -178,11 +191,13 @@ class Shop:
             "waiting": len({*range(sent)} - self.failed - self.acknowledged.keys()),
             "late_arrivals": sum(map(int.__gt__, self.called, self.arrived, strict=False)),
             "missed_arrivals": len(self.arrived) - sent,
-            "records_per_s": round(acknowledged / (self.sim.now - self.arrived[0]) * 1e6, 1),
-            **{f"p{it}_ms": self.percentile(self.acknowledged, it) for it in (50, 95, 99)},
-            **{f"poll_p{it}_ms": self.percentile(self.polled, it) for it in (50, 99)},
-            # With acks=0, the last records may still be on their way.
-            "lost": sum(self.acknowledged[each] < self.sim.now - 2_500 for each in absent),
+            "records_per_s": self.rate(),
+            **{
+                f"p{it}_ms": self.percentile(self.acknowledged, self.failed, it)
+                for it in (50, 95, 99)
+            },
+            **{f"poll_p{it}_ms": self.percentile(self.polled, gone, it) for it in (50, 99)},
+            "lost": len(lost),
             "duplicated": stored.total() - len(stored),
             "unavailable_s": pytest.approx(self.unavailable_ms / 1_000, abs=0.003),
             "requests": len(writes),

@@ -1,12 +1,13 @@
 """A sweep measures what it says, and every result names the defaults that it depends on."""
 
 from functools import partial
+from math import inf
 
 import pytest
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.lab.experiments.sweep.columns import THROUGHPUT_NOTE, WITH_START, WITHOUT_START
+from minikafka.lab.experiments.sweep.columns import WITH_START, WITHOUT_START
 from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.replay.fault_phrases import Act
@@ -60,7 +61,7 @@ def test_a_burst_and_a_start_during_an_outage_are_not_left_out():
 
     burst, outage = rows = sweep(late, {"pause_ms": [0, 500]}, **REGION)
     assert 0 < burst["p99_ms"] < 500 < outage["p99_ms"]
-    assert rows.notes == (WITH_START, THROUGHPUT_NOTE)
+    assert rows.notes == (WITH_START,)
 
 
 @pytest.mark.slow
@@ -71,9 +72,72 @@ def test_the_table_shows_the_records_that_still_wait():
     assert shown["unacknowledged"] == str(row["unacknowledged"])
 
 
-def test_a_median_of_0_does_not_hide_a_loss():
-    rows = Rows({"acks": 1, "seed": seed, "lost": lost} for seed, lost in enumerate([0, 4, 0]))
-    assert repr(rows).endswith("Where its median is 0, lost is above 0 in 1 of 3 runs.")
+@pytest.mark.parametrize("harm", ["lost", "duplicated", "failed", "work_lost", "unpolled"])
+def test_the_table_and_a_curve_show_the_worst_run_for_harm(harm):
+    rows = Rows(
+        {"acks": acks, "seed": seed, "sent": 10 + seed, harm: count * (acks == 1)}
+        for acks in (1, "all")
+        for seed, count in enumerate([0, 4, 0])
+    )
+    table = [line.split() for line in repr(rows).splitlines()[1:4]]
+    assert table == [["acks", harm], ["1", "4"], ["all", "0"]] and "sent=11" in repr(rows)
+    figure = rows.figure(harm, against="acks")
+    assert figure.data[0].y == (4, 0) and figure.data[0].error_y.arrayminus == (4, 0)
+    assert figure.layout.yaxis.title.text.endswith("(worst run)")
+    assert rows.figure("sent", against=harm).data[0].x == (4, 0)
+
+
+def test_a_figure_of_the_latency_names_the_loss():
+    rows = Rows({"acks": 1, "seed": it, "p99_ms": 5, "lost": 4 * (it == 1)} for it in range(3))
+    (note,) = rows.figure().layout.annotations
+    text = " ".join(note.text.replace("<br>", " ").split())
+    assert text == "• lost is above 0 in 1 of 3 runs, and 4 with acks=1, seed=1."
+
+
+def test_a_figure_draws_an_infinite_latency_above_all_others():
+    latencies = {1: [10, 20, inf], 2: [inf, inf, inf]}
+    rows = Rows(
+        {"size": size, "seed": seed, "sent": 1, "p99_ms": ms}
+        for size in latencies
+        for seed, ms in enumerate(latencies[size])
+    )
+    assert repr(rows).splitlines()[3].split() == ["2", "inf"]
+    figure = rows.figure(against="size")
+    (curve,), (line,) = figure.data, figure.layout.shapes
+    assert (curve.y, curve.error_y.array, line.y0) == ((20, 30), (10, 0), 30)
+    assert "∞" in line.label.text and rows.figure().data[0].y == (10, 20, 30, 30, 30, 30)
+    assert rows.figure("sent", against="p99_ms").layout.shapes[0].x0 == 30
+
+
+def test_no_settings_make_one_run_for_each_seed():
+    rows = sweep(partial(returning, result={"cups": 2}), {}, seeds=3, workers=1)
+    assert [(row["seed"], row["cups"]) for row in rows] == [(0, 2), (1, 2), (2, 2)]
+    assert repr(rows).startswith("3 runs") and rows.figure("cups").data[0].x == ("0", "1", "2")
+    assert rows.figure("cups", against="seed").data[0].y == (2, 2, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("tool", ["sweep", "verify"])
+def test_a_story_must_outlast_a_failover_that_can_lose_records(tool):
+    def story(sim, acks, ms):
+        sim.cluster(brokers=3, controllers=1)
+        sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3]])])
+        till = sim.producer(acks=acks)
+        sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+        sim.run(ms)
+
+    def is_harmed(acks, ms):
+        acts = ["2 s: isolate broker-1"]
+        if tool == "sweep":
+            return sweep(story, {"acks": [acks], "ms": [ms]}, acts=acts, **ONCE)[0]["lost"] > 0
+        try:
+            return bool(verify(story, {"acks": acks, "ms": ms}, acts=acts))
+        except AssertionError:
+            return True
+
+    with pytest.raises(ValueError, match=r"during the failover of orders-0.* run 1[12] s longer"):
+        is_harmed(1, 4_000)
+    assert is_harmed(1, 16_000) and not is_harmed("all", 4_000)
 
 
 def test_a_sweep_says_that_missing_work_may_be_only_late():

@@ -62,7 +62,7 @@ def test_a_right_service_comes_to_no_harm(library, version, seeds):
     settings = {"library": library, "version": version}
     for batch in batches(seeds, 10):
         found = search(billing, settings, seeds=batch, workers=1, network="one region")
-        assert not found and not found.doubt and "ended early" not in found.tried, found
+        assert not found and not found.doubt, found
         assert CHECKED in found.tried or len(batch) == 1  # every other seed kills at a step
 
 

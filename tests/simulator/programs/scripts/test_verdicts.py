@@ -18,7 +18,7 @@ from .services import HEAD, ORDERS, SCRIPTS, written
 
 pytestmark = pytest.mark.slow
 RIGHT = HEAD + SCRIPTS["idempotent"]
-UNDECIDED = "No harm found. But with three partitions and no fault, "
+WIDE = ["0 s: let feed create 3 partitions"]
 RESTART = ["2 s: kill shop-1", "3 s: repair shop-1"]
 
 
@@ -95,14 +95,9 @@ def test_a_program_whose_name_begins_with_feed_is_not_taken_for_it():
     assert not found and "one partition" not in found.tried, found
 
 
-def in_order(billed):
-    if billed != ORDERS:
-        pytest.fail("another order")
-
-
 def test_a_right_script_passes_and_the_verdict_lists_what_was_tried(shop):
     handler = "import signal\nsignal.signal(signal.SIGTERM, lambda *_: ledger.close())"
-    settings = shop(handler + RIGHT, check=in_order, key=lambda _: "one order")
+    settings = shop(handler + RIGHT, key=lambda _: "one order")
     found = search(billing, settings, seeds=[4, 7], workers=1)
     assert not found, found
     assert "1 SIGTERM at a step" in found.tried and "2 kill with three partitions" in found.tried
@@ -120,11 +115,20 @@ def test_a_script_that_assigns_its_partition_gets_only_that(shop):
 @pytest.mark.sample(where=lambda add, first: (add, first) == ("add", 0))
 @pytest.mark.parametrize("add", ["add", "add_once"])
 @pytest.mark.parametrize("first", [0, 1])
-def test_a_story_that_counts_offsets_gets_one_partition(shop, add, first):
+def test_a_story_that_counts_offsets_fails_with_three_partitions(shop, add, first):
     text = RIGHT.replace("add_once(record.value)", f"{add}(record.offset + {first})")
     settings = shop(text, wanted=range(first, first + 20), may_repeat=True)
     found = search(billing, settings, seeds=[4], workers=1)
-    assert str(found).startswith(f"{UNDECIDED}{first + 7} and 12 other items were never done")
+    assert str(found).startswith(f"{first + 7} and 12 other items were never done")
+    assert found.acts == WIDE and "relies on unique offsets" in str(found)
+
+
+def test_the_checks_after_feed_also_count_with_three_partitions(shop):
+    def in_order(billed):
+        assert billed == ORDERS, "another order"
+
+    found = search(billing, shop(RIGHT, check=in_order), seeds=1, workers=1)
+    assert found.harm.kind == "assertion" and found.acts == WIDE, found
 
 
 @pytest.mark.parametrize(("group", "why"), [("None", "no group_id"), ("'g'", "had no commit")])
@@ -175,8 +179,7 @@ except ZeroDivisionError: time.sleep(9999)"""
     assert found.harm.words.endswith("fails with SystemExit: 1")
 
 
-@pytest.mark.parametrize(("key", "why"), [(None, "another order"), (b"ann", "their keys lead")])
-def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop, key, why):
+def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop):
     [path] = shop(RIGHT)["command"]
 
     def story(sim):
@@ -188,10 +191,11 @@ def test_three_partitions_are_not_claimed_if_they_were_not_tried(shop, key, why)
             billed[order] = True
 
         program = mk.script(path, modules={"ledger": SimpleNamespace(add_once=add_once)})
-        feed(sim, program, "orders", [(key, each) for each in ORDERS], lambda: [*billed])
+        feed(sim, program, "orders", [(b"ann", each) for each in ORDERS], lambda: [*billed])
 
     found = search(story, seeds=[4], workers=1)
-    assert not found and why in found.tried and "kill with three" not in found.tried, found
+    assert not found and "their keys lead" in found.tried, found
+    assert "kill with three" not in found.tried, found
 
 
 @pytest.mark.sample(where=lambda ending: ending in ("sys.exit(1)", "os._exit(1)"))
@@ -334,12 +338,12 @@ for record in consumer:
 def test_harm_from_three_partitions_alone_is_found_with_any_seed(shop, line, kind):
     settings = shop(with_line(line))
     found = search(billing, settings, seeds=1, workers=1)
-    assert found.harm.kind == kind and found.acts == ["0 s: let feed create 3 partitions"], found
+    assert found.harm.kind == kind and found.acts == WIDE, found
     assert judge(billing, settings, seed=found.seed, acts=found.acts).harm == found.harm
 
 
-@pytest.mark.parametrize(("field", "is_harm"), [("value", False), ("offset", True)])
-def test_a_stand_in_that_raises_excuses_only_another_order(shop, field, is_harm):
+@pytest.mark.parametrize("field", ["value", "offset"])
+def test_a_stand_in_that_raises_with_three_partitions_is_a_finding(shop, field):
     [path] = shop(with_line(f"ledger.check(int(record.{field}), record.value)"))["command"]
 
     def story(sim):
@@ -353,14 +357,14 @@ def test_a_stand_in_that_raises_excuses_only_another_order(shop, field, is_harm)
         feed(sim, mk.script(path, modules={"ledger": ledger}), "orders", ORDERS, lambda: [*billed])
 
     found = search(story, seeds=1, workers=1)
-    assert bool(found) == is_harm and (UNDECIDED in str(found)) != is_harm, found
+    assert found.harm.kind == "failed" and found.acts == WIDE, found
 
 
-def test_a_script_may_copy_the_partition_to_a_topic_that_has_only_one(shop):
+def test_copying_the_partition_to_a_topic_that_has_only_one_is_a_finding(shop):
     send = "producer.send('copies', b'', partition=record.partition)"
     text = with_line(send).replace("seen = set()", "producer = KafkaProducer()")
     found = search(billing, shop(text), seeds=[1], workers=1)
-    assert not found and UNDECIDED in str(found), found
+    assert "Unrecognized partition" in found.harm.words and found.acts == WIDE, found
 
 
 @pytest.mark.sample(where=lambda handler: handler != "signal.SIG_IGN")
@@ -426,9 +430,9 @@ def test_an_unhandled_error_in_the_background_is_a_finding(shop, line, subject):
         assert found.harm.words in str(rows)
 
 
-def test_a_job_that_the_story_makes_fail_is_only_a_warning(shop):
+def test_a_job_that_the_story_makes_fail_is_a_finding_if_nobody_asks_for_it(shop):
     found = judge(alone, shop(BACKGROUND + "ThreadPoolExecutor().submit(lambda: ledger.add())"))
-    assert not found and "a job of the program shop-1 fails with OSError" in str(found)
+    assert found and "a job of the program shop-1 fails with OSError" in found.harm.words
 
 
 @pytest.mark.parametrize("wait_ms", [0, 3_600_000])
@@ -506,8 +510,8 @@ def test_a_stand_in_that_needs_unique_offsets_gets_advice_that_helps(shop, asser
         program = mk.script(path, modules={"ledger": SimpleNamespace(add_once=add_once)})
         feed(sim, program, "orders", ORDERS, lambda: [*billed.values()])
 
-    text = str(search(story, seeds=[1], workers=1))
-    assert text.startswith(f"{UNDECIDED}the program shop-1 fails with AssertionError") == asserts
-    assert all(line in text for line in advice)
+    found = search(story, seeds=[1], workers=1)
+    assert ("shop-1 fails with AssertionError" in found.harm.words) == asserts
+    assert all(line in str(found) for line in advice)
     found = search(story, {"setup": "\n".join(advice)}, seeds=[1], workers=1)
     assert str(found).startswith("No harm found. Tried")
