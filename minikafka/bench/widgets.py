@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from statistics import median, quantiles
 from time import perf_counter
@@ -26,6 +26,8 @@ from typing import TYPE_CHECKING, Any
 from minikafka.bench.chromium import chromium
 from minikafka.bench.lab import in_jupyterlab
 from minikafka.engine.admin import Admin, NewTopic
+from minikafka.engine.broker.broker import Broker
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer
 from minikafka.simulator.machine import SimulatedBroker
@@ -190,7 +192,8 @@ def a_world(events: int, brokers: int = 1, producers: int = 1, consumers: int = 
     The brokers are independent, and each has its own clients.
     """
     sim = Simulator(seed=7)
-    hosts = [str(sim.broker(i + 1).address) for i in range(brokers)]
+    configs = [BrokerConfig.of(node_id=i + 1) for i in range(brokers)]
+    hosts = [str(sim.server(partial(Broker, it), it.node_id).address) for it in configs]
     assert sim.trace is not None
     for host in hosts:
         Admin(host, world=sim, client_id="admin").create_topics([NewTopic("orders")])

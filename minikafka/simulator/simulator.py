@@ -186,6 +186,7 @@ class Simulator(Transport, HidesInternals):
         self._names: dict[str, int] = {}
         self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
         self._ours: set[SimulatedHost] = set()  # the machines from `broker` and `cluster`
+        self._missed_acts: list[object] = []  # see replay/stories.py
         self._isolated: set[str] = set()  # ever; see growth.py
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
@@ -342,7 +343,6 @@ class Simulator(Transport, HidesInternals):
         host = SimulatedBroker(self, make, address, files)
         self._hosts[address] = host
         self._ours.add(host)
-        host.node.add_report("stands_alone")
         return host
 
     @recorded

@@ -288,3 +288,26 @@ def test_they_work_beside_a_listener(kafka):
         first.pause()
         assert sim.run_until(lambda: sim.active_controller() is not first, 30_000)
         first.resume()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("brokers", "act", "problem"),
+    [
+        (3, "1 s: kill broker-4", "too early"),
+        (3, "1 s: kill program late", "too early"),
+        (0, "1 s: isolate broker-1", "no other server"),
+    ],
+)
+def test_an_act_without_an_effect_is_refused(brokers, act, problem):
+    def story(sim):
+        sim.cluster(brokers) if brokers else sim.broker()
+        sim.producer().send("orders", b"tea").result()
+        sim.run(2_000)
+        if brokers:
+            sim.add_broker()
+        sim.process(idle, "late")
+        sim.run(1_000)
+
+    with pytest.raises(ValueError, match=problem):
+        lab.verify(story, acts=[act])

@@ -17,7 +17,6 @@ from itertools import product
 from typing import Any
 
 from minikafka.engine.admin import Admin
-from minikafka.engine.broker.member import Member
 from minikafka.engine.producer.producer import Producer
 from minikafka.node import MS
 from minikafka.ruleset import Rules
@@ -39,11 +38,6 @@ from minikafka.wire.messages.create_topics import CreateTopicsRequest
 Story = Callable[[Simulator], object]
 
 SLOW = Link(latency_us=400_000, jitter_us=100_000)
-
-SHORT_STORY_NOTE = (
-    "This story may end too early to show what a failover does, because a dead broker is replaced "
-    "only after {timeout_s:g} s (broker.session.timeout.ms). Let it run for {enough_s:g} s or more."
-)
 
 
 class Reached(BaseException):
@@ -76,20 +70,6 @@ def play(
     return sim
 
 
-def notes_on(sim: Simulator) -> tuple[str, ...]:
-    """A note if a node has died, and the run may have ended before it was replaced."""
-    assert sim.trace is not None
-    dead = {event.node for event in sim.trace.of("killed", "crashed")}
-    nodes = {host.name: host.node for host in sim.servers.values() if isinstance(host.node, Member)}
-    killed = [node for name, node in nodes.items() if name in dead]
-    has_failed_over = any(each.what["leader_epoch"] for each in sim.trace.of("leads"))
-    if not killed or len(nodes) == 1 or has_failed_over or killed[0].static.fast_failover_enable:
-        return ()
-    timeout_s = killed[0].static.broker_session_timeout_ms / 1_000
-    note = SHORT_STORY_NOTE.format(timeout_s=timeout_s, enough_s=3 * timeout_s)
-    return (note,) if sim.now / 1e6 < 2 * timeout_s else ()
-
-
 def with_settings(story: Callable[..., object], settings: Mapping[str, Any]) -> Story:
     """Raises ValueError if the story does not take these settings."""
     try:
@@ -110,6 +90,10 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
         if any(node not in ids for node in act.nodes):
             raise ValueError(f"cannot {act.words}: the nodes are {ids}")
+        if act.what != "mend" and any(act in sim._missed_acts for sim in sims):
+            raise ValueError(f"{act.spelled!r} is too early: its target starts later")
+        if act.what == "isolate" and not act.program and len(ids) == 1:
+            raise ValueError(f"cannot {act.words}: there is no other server. Pause it instead")
         if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
             raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")
         if act.what in FOR_RACKS and act.broker not in in_racks:
@@ -134,9 +118,10 @@ def fed_topics(sim: Simulator) -> list[str]:
 
 
 def begin(sim: Simulator, act: Act) -> None:
-    """Carry out an act. It has no effect if its nodes do not exist."""
+    """Carry out an act. It has no effect if its target does not exist (see `check_acts`)."""
     hosts = {host.node_id: host for host in sim.cluster_hosts()}
-    if any(node not in hosts for node in act.nodes):
+    if any(node not in hosts for node in act.nodes) or act.program not in ("", *sim.processes):
+        sim._missed_acts.append(act)
         return
     if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
         return
@@ -231,8 +216,7 @@ def _begin_on_message(sim: Simulator, act: Act, message: int) -> None:
 
 def _begin_on_program(sim: Simulator, act: Act) -> None:
     """A repair restarts a program, unless it has finished by itself."""
-    if (process := sim.processes.get(act.program)) is None:
-        return
+    process = sim.processes[act.program]
     has_no_signals = act.what == "stop" and not process._uses_asyncio  # so SIGTERM kills it
     match "kill" if has_no_signals else act.what:
         case "kill" if act.step:

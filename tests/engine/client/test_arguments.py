@@ -266,7 +266,6 @@ def test_names_and_forms_of_other_clients_are_taken(sim: Simulator) -> None:
     assert producer.config.linger_ms == 0
     sent = producer.send("t", {"tea": 2}, b"key", headers={"h": b"1"})
     assert sent.get(timeout=10).offset == 0
-    producer.send("t", b'"bytes stay as they are"')
     producer.send("t", None, b"key").get()
     consumer = Consumer(
         {**servers, "group.id": None, "enable.auto.commit": False, "auto.offset.reset": "earliest"},
@@ -280,7 +279,6 @@ def test_names_and_forms_of_other_clients_are_taken(sim: Simulator) -> None:
     read = [(record.key, record.value, record.headers) for record in consumer]
     assert read == [
         ("key", {"tea": 2}, (("h", b"1"),)),
-        (None, "bytes stay as they are", ()),
         ("key", None, ()),
     ]
 

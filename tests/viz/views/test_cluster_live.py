@@ -213,7 +213,7 @@ def test_only_the_first_cluster_is_followed():
     sim = mk.Simulator(seed=7)
     live = Live(sim, None, None)
     assert (live.snapshot().brokers, live.snapshot().rows) == ({}, [])
-    first, second = sim.broker(1), sim.broker(2)
+    first, second = sim.broker(1), sim.cluster(1, name="west")[0]
     for count, broker in enumerate([first, second], 1):
         write(sim.producer(bootstrap_servers=broker.address), count)
     snapshot = live.snapshot()

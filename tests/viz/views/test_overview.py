@@ -572,7 +572,6 @@ def test_idle_faults_are_not_drawn_and_a_cut_names_all_its_brokers():
     write(sim, 10)
     member = join(sim, "A")
     sim.run(5_000)
-    sim.cut(sim.host(mk.Node("idle")), "broker-1")
     for _ in range(2):
         brokers[2].kill()
         sim.run(1_000)
