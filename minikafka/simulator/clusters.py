@@ -11,6 +11,7 @@ from minikafka.engine.broker.settings.cluster_file import CONTROLLER, Membership
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.file import config_of
 from minikafka.engine.broker.settings.listeners import Endpoint, Listener
+from minikafka.engine.broker.settings.security import is_for_listener
 from minikafka.engine.config import ConfigError
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.wire.types import random_uuid, uuid_text
@@ -56,6 +57,12 @@ def numbered(brokers: int, controllers: int, racks: Sequence[str]) -> list[NodeL
     return nodes + [NodeLayout(brokers + n + 1, None, False, True) for n in range(controllers)]
 
 
+def broker_config(node_id: int, configs: Mapping[str, Any]) -> BrokerConfig:
+    """As with `minikafka broker --set`, Kafka must know each name, even if it has dots."""
+    named = {k if is_for_listener(k) else k.replace(".", "_"): v for k, v in configs.items()}
+    return config_of({"node.id": node_id, **named})
+
+
 class Blueprint:
     """What the nodes of one cluster share. `given` has configs of brokers and of the quorum."""
 
@@ -83,7 +90,7 @@ class Blueprint:
             raise ConfigError("node.id cannot be set, because the simulator numbers the nodes")
         quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
         quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
-        config = config_of({"node_id": node.id, **configs})
+        config = broker_config(node.id, configs)
         at = Endpoint("", 9093)
         membership = Membership(
             fixed_voters(self.voters),

@@ -146,6 +146,8 @@ def test_a_simulated_cluster_takes_kafkas_configs_as_a_real_broker_does(
     assert "settings_without_effect" in caplog.text
     with pytest.raises(ConfigError, match=r"unknown broker config num\.netwrok"):
         mk.Simulator().cluster(brokers=1, num_netwrok_threads=3)
+    with pytest.raises(ConfigError, match=r"unknown broker config linger\.ms"):
+        mk.Simulator().cluster(brokers=1, **{"linger.ms": 5})
     with pytest.raises(ConfigError, match="this security setting is not supported"):
         mk.Simulator().cluster(brokers=1, sasl_kerberos_service_name="kafka")
 

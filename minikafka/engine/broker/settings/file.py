@@ -270,7 +270,7 @@ def _check_listeners(settings: Mapping[str, str]) -> None:
     name = settings.get(key, "").strip().upper()
     if name in controllers and key == INTER_BROKER:
         raise ConfigError(f"{key} = {name}: must not be one of {CONTROLLER_NAMES}")
-    if "broker" in roles or (name and not roles):
+    if "broker" in roles or (name and not roles and "listeners" in settings):
         advertised = _protocols(settings, "advertised.listeners")
         if (name or PLAINTEXT) not in (advertised or listeners):
             raise ConfigError(
