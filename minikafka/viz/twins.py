@@ -24,15 +24,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from math import sqrt
+from math import ceil, sqrt
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from minikafka.node import MS
 from minikafka.ruleset import Rules, RuleSet
+from minikafka.simulator.account import account_of
+from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
-from minikafka.simulator.replay.stories import check_acts, notes_on, play
+from minikafka.simulator.replay.stories import check_acts, play
+from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.support.numeric import plain_argument
 from minikafka.viz.instruments.theatre.scene import Price
@@ -44,6 +48,9 @@ if TYPE_CHECKING:
 
 Z_95 = 1.96
 """The z-score of a 95 % confidence interval."""
+
+ELECTION_MS = 3_000
+"""A failover takes 9/8 of a broker's session at most, and this much more for a new controller."""
 
 MEASURES = {
     "lost": ("How often are acknowledged records lost?", "lost records"),
@@ -86,6 +93,8 @@ class Twin:
         if acknowledged:
             records = f"{sum(self.lost)} of {acknowledged} acknowledged"
             words = f"{losing} of {len(self.runs)} runs lose records ({records}); {words}"
+        if duplicates := sum(run.duplicates for run in self.runs):
+            words += f"; {duplicates} written twice"
         return f"{self.name}: {words}"
 
 
@@ -152,6 +161,8 @@ def twins(
     `acts` are the faults, such as `["3 s: kill broker-1"]`, if the story has none of its own.
     `rules` replaces rules on both sides, or is a pair with the rules for each side. `network` is
     "one rack", "one region", "two regions" or a `Link`; the default is the same as for `Simulator`.
+
+    Raises ValueError if a run ends during a failover, whose length and losses are not known yet.
     """
     a, b, seeds = map(plain_argument, (a, b, seeds))
     chosen = tuple(range(seeds) if isinstance(seeds, int) else seeds)
@@ -166,12 +177,32 @@ def twins(
             for each in sides
         ]
         check_acts(faults, sims)
+        for sim in sims:
+            _check_end(sim)
         scenes = [scene_of(sim) for sim in sims]
         prices.append([scene.price for scene in scenes])
-        notes.update(note for sim in sims for note in notes_on(sim))
         notes.update(ACKS_0_NOTE for scene in scenes if scene.counted == "sent")
     of_a, of_b = zip(*prices, strict=True)
     return Twins(Twin(sides[0].name, of_a), Twin(sides[1].name, of_b), tuple(sorted(notes)))
+
+
+def _check_end(sim: Simulator) -> None:
+    """Raise ValueError if a partition has no leader, and may still get one."""
+    assert sim.trace is not None
+    if len(hosts := sim.cluster_hosts()) < 2:
+        return
+    configs = [getattr(host.node, "config", None) for host in hosts]  # a reader's node has none
+    timeout_ms = max(getattr(each, "broker_session_timeout_ms", 9_000) for each in configs)
+    account = account_of(sim.trace)
+    outages = Outages(account.history)
+    for partition, intervals in outages.by_partition.items():
+        if intervals and outages.lacks_leader(partition, account.last):
+            left_ms = ELECTION_MS + timeout_ms * 9 / 8 - (sim.now - intervals[-1][0]) / MS
+            if left_ms > 0:
+                raise ValueError(
+                    f"the story ends during the failover of {partition.name}, so its length and "
+                    f"its losses are not known; let it run {ceil(left_ms / 1_000)} s longer"
+                )
 
 
 class Side(NamedTuple):

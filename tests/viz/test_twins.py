@@ -37,9 +37,31 @@ def test_the_faults_may_come_from_outside() -> None:
     def calm(sim: Simulator) -> None:
         sim.cluster(brokers=3)
         sim.admin().create_topics([NewTopic("orders", 1, 3)])
-        sim.run(5_000)
+        sim.run(18_000)
 
     assert twins(calm, {}, {}, seeds=1, acts=["4000k1", "4000k2", "4000k3"]).a.runs[0].leaderless_s
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["kill", "isolate", "pause"])
+def test_a_story_that_ends_during_a_failover_is_refused(fault: str) -> None:
+    def shop(sim: Simulator, ms: int) -> None:
+        sim.cluster(brokers=3, controllers=1)
+        sim.admin().create_topics([NewTopic("orders", replicas=[[2, 3, 1]])])
+        till = sim.producer(acks=1)
+        sim.arrivals(0.01, lambda: till.send("orders", b"tea"))
+        sim.run(ms)
+
+    acts = [f"2 s: {fault} broker-2"]
+    with pytest.raises(ValueError, match=r"failover of orders-0, .* run 12 s longer"):
+        twins(shop, {"ms": 15_500}, {"ms": 3_500}, seeds=1, acts=acts)
+    (run,) = twins(shop, {"ms": 15_500}, {"ms": 15_500}, seeds=1, acts=acts).a.runs
+    assert 7 < run.leaderless_s < 11 and bool(run.lost) == (fault == "isolate")
+
+
+def test_the_text_counts_duplicates() -> None:
+    runs = Price(9, 0, 0, duplicates=2), Price(9, 0, 0), Price(9, 0, 0, duplicates=1)
+    assert str(Twin("a", runs)).endswith("; 3 written twice")
 
 
 def test_few_runs_are_not_sure() -> None:
@@ -78,7 +100,7 @@ def test_five_controllers_replace_a_leader_at_once_after_two_of_them_have_failed
     def separate(sim: Simulator, controllers: int) -> None:
         sim.cluster(brokers=2, controllers=controllers, fast_failover_enable=True)
         sim.admin().create_topics([NewTopic("orders", replicas=[[2, 1]])])
-        sim.run(5_000)
+        sim.run(18_000)
 
     acts = ["3000k3", "3000k4", "5000k2"]
     both = twins(separate, {"controllers": 3}, {"controllers": 5}, seeds=[7], acts=acts)
