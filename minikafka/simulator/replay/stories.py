@@ -90,7 +90,7 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"cannot {act.words}: the programs are {programs}, the nodes {ids}")
         if any(node not in ids for node in act.nodes):
             raise ValueError(f"cannot {act.words}: the nodes are {ids}")
-        if act.what != "mend" and any(act in sim._missed_acts for sim in sims):
+        if act.what != "mend" and any(act in it._missed_acts and _exists(it, act) for it in sims):
             raise ValueError(f"{act.spelled!r} is too early: its target starts later")
         if act.what == "isolate" and not act.program and len(ids) == 1:
             raise ValueError(f"cannot {act.words}: there is no other server. Pause it instead")
@@ -109,6 +109,12 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"{act.spelled!r} is too late: the run ends at {end_ms} ms")
 
 
+def _exists(sim: Simulator, act: Act) -> bool:
+    """Whether the run has the act's nodes or its program by now."""
+    ids = {host.node_id for host in sim.cluster_hosts()}
+    return ids.issuperset(act.nodes) and act.program in ("", *sim.processes)
+
+
 def fed_topics(sim: Simulator) -> list[str]:
     """The topics that `feed` has created."""
     assert sim.trace is not None
@@ -119,10 +125,10 @@ def fed_topics(sim: Simulator) -> list[str]:
 
 def begin(sim: Simulator, act: Act) -> None:
     """Carry out an act. It has no effect if its target does not exist (see `check_acts`)."""
-    hosts = {host.node_id: host for host in sim.cluster_hosts()}
-    if any(node not in hosts for node in act.nodes) or act.program not in ("", *sim.processes):
+    if not _exists(sim, act):
         sim._missed_acts.append(act)
         return
+    hosts = {host.node_id: host for host in sim.cluster_hosts()}
     if act.what in FOR_THE_ENGINE and not _has_only_the_engine(sim):
         return
     names = [hosts[node].name for node in act.nodes]
