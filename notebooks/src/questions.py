@@ -1077,7 +1077,7 @@ print(*sorted(finished), sep="\n")
 # (`replica.lag.time.max.ms`), so a follower with an overloaded disk or network, or a long pause,
 # drops out until it has caught up again. The *high watermark* marks the end of what all in-sync
 # replicas have, but it stands still while they are fewer than `min.insync.replicas`. Consumers read
-# only up to it. They read from the leader, unless you configure `replica.selector.class` and
+# only up to it, and from the leader, unless you configure `replica.selector.class` and
 # `client.rack` to use a nearby follower.
 #
 # <!-- Also asked as: how replication works; leader and follower; in-sync replicas; ISR shrinks;
@@ -1094,9 +1094,11 @@ print(*sorted(finished), sep="\n")
 # Kafka lowers a minimum that is above the replication factor to that number. With three replicas
 # and a minimum of two, writes continue when one broker goes down. When two go down, writes with
 # `acks=all` are refused, and those with `acks=1` or `0` stay invisible to consumers until a second
-# replica is in sync again. You can read the earlier records only if the third broker leads already,
-# or is in sync and a majority of the controllers is left to elect it. Set `broker.rack` (*rack
-# awareness*), so that a partition's replicas are placed in different racks or availability zones.
+# replica is in sync again.
+#
+# You can then read the earlier records only if the third broker leads already, or is in sync and a
+# majority of the controllers is left to elect it. Set `broker.rack` (*rack awareness*), so that the
+# replicas of a partition are placed in different racks or availability zones.
 #
 # <!-- Also asked as: replication factor versus min.insync.replicas; two of three brokers go down;
 # rack awareness; consistency versus availability; CAP theorem -->

@@ -461,9 +461,10 @@ def test_a_moment_of_a_story_in_a_notebook_says_how_it_is_opened(
 
     here.__module__, here.__qualname__ = "__main__", "here"
     monkeypatch.setattr(sys.modules["__main__"], "here", here, raising=False)
-    opened = Opened.of(browser, Theatre("here.7.100"), tmp_path)
+    opened = Opened.of(browser, Theatre(here, at_ms=100), tmp_path)
     opened.page.get_by_role("button", name="Copy this moment").click()
     assert opened.page.get_by_text('Theatre("here.7.100") in this notebook').is_visible()
+    assert Theatre("here.7.100").at_ms == 100
     opened.close()
 
 
