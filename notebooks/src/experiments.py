@@ -22,6 +22,10 @@
 # columns to the result. `print(rows)` shows all columns, and `help(sweep)` explains them. [Chapter
 # 11](11_the_laboratory.ipynb) teaches this tool.
 #
+# **A setting must not look good because it has dropped orders.** So each story waits for all of its
+# orders. If one never arrives, its time is infinite or its throughput is 0. Keep that rule in your
+# own copy.
+#
 # In the network `"one region"`, a message takes about 0.6 ms. We have measured the last two
 # experiments on Apache Kafka too. **The first four come only from a model** of networks and
 # processors, because brokers that share one machine cannot show what a network costs.
@@ -72,6 +76,8 @@ chart.update_xaxes(type="log", dtick="D2", tickformat=",")
 # story sends a warm-up order before it starts the clock.
 
 # %%
+from math import inf
+
 from minikafka.lab import sweep
 
 
@@ -81,10 +87,10 @@ def burst(sim, orders, acks):
     producer.send("orders", b"warm-up").result()
     sim.run(100)
     began_us = sim.now
-    for _ in range(orders):
-        producer.send("orders", bytes(100))
-    producer.flush()
-    return {"burst_ms": (sim.now - began_us) / 1_000}
+    sent = [producer.send("orders", bytes(100)) for _ in range(orders)]
+    producer.flush()  # it also returns if orders have failed
+    has_failed = any(order.error() for order in sent)
+    return {"burst_ms": inf if has_failed else (sim.now - began_us) / 1_000}
 
 
 settings = {"orders": [1, 10, 100, 1_000, 10_000], "acks": [1, "all"]}
@@ -133,7 +139,9 @@ def upload(sim, mbit_per_s, codec):
         items = [{"item": random.randrange(10**6), "count": random.randrange(9)} for _ in range(30)]
         producer.send("orders", json.dumps(items).encode())
     producer.flush()
-    return {"per_s": 2_000 * 1e6 / (sim.now - began_us)}
+    while (fates := {row["fate"] for row in sim.records()}) == {"stored", "waiting"}:
+        sim.run((sim.now - began_us) / 20_000 + 1)  # with acks=0, they are still on the link
+    return {"per_s": 2_000 * 1e6 / (sim.now - began_us) if fates == {"stored"} else 0}
 
 
 settings = {"mbit_per_s": [10, 100, 300, 1_000, 3_000, 10_000], "codec": ["none", "gzip", "zstd"]}
@@ -167,19 +175,20 @@ def bill(sim, consumers, hot_share, orders=600):
         consumer = app.consumer(group_id="billing", max_poll_records=10)
         consumer.subscribe("orders")
         while True:
-            for _ in await consumer.poll(1_000):
+            for order in await consumer.poll(1_000):
                 await app.sleep(20)  # the work for one order, in ms
-                done_us.append(sim.now)
+                done_us.setdefault((order.partition, order.offset), sim.now)  # not its repeats
 
     sim.cluster(brokers=3, num_partitions=6)
-    shop, done_us = sim.producer(), []
+    shop, done_us = sim.producer(), {}
     for _ in range(consumers):
         sim.process(member)
     sim.run(20_000)  # the group starts
     for n in range(orders):
         shop.send("orders", b"tea", key=b"hot" if n < orders * hot_share else b"%d" % n)
-    sim.run_until(lambda: len(done_us) >= orders)
-    return {"orders per second": orders * 1e6 / (done_us[-1] - done_us[0])}
+    if not sim.run_until(lambda: len(done_us) == orders, timeout_ms=600_000):
+        return {"orders per second": 0}
+    return {"orders per second": orders * 1e6 / (sim.now - min(done_us.values()))}
 
 
 rows = sweep(bill, {"consumers": range(1, 9), "hot_share": [0, 0.5]}, seeds=1, network="one region")
@@ -206,6 +215,8 @@ rows.figure("orders per second", against="consumers", title="How many consumers 
 # result.
 
 # %%
+from math import inf
+
 from minikafka.lab import sweep
 
 
@@ -213,11 +224,15 @@ def failover(sim, session_s):
     configs = {"broker_session_timeout_ms": session_s * 1_000, "default_replication_factor": 3}
     sim.cluster(brokers=3, controllers=1, **configs)
     shop = sim.producer()
-    sim.arrivals(0.01, lambda: shop.send("orders", b"tea"))
+    stop = sim.arrivals(0.01, lambda: shop.send("orders", b"tea"))
     sim.run(sim.random_for("kill").uniform(2_000, 6_000))  # each seed kills at another time
     sim.leader_of("orders").kill()
     sim.run(session_s * 1_000 + 8_000)
-    waits_ms = [row["latency_ms"] for row in sim.records() if row["acknowledged_ms"]]
+    stop()
+    shop.flush()  # until each order is acknowledged or has failed
+    sim.run(1_000)
+    arrived = "stored", "written twice"
+    waits_ms = [row["latency_ms"] if row["fate"] in arrived else inf for row in sim.records()]
     return {"wait_s": max(waits_ms) / 1_000}
 
 
@@ -234,9 +249,11 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 # shorter session has a price: the controller then also replaces a broker that has only paused. And
 # it must be well above the 2 s between two heartbeats.
 #
-# **A leader that hangs costs more than a dead one** (`.pause()` instead of `.kill()`, and a longer
-# run). Its connections stay open, so the producer also waits for `request.timeout.ms`, which is 30
-# s.
+# **A leader that hangs costs more than a dead one** (`.pause()` instead of `.kill()`). Its
+# connections stay open, so the producer also waits for `request.timeout.ms`, which is 30 s.
+#
+# **With one replica, there is no failover** (`"default_replication_factor": 1`). No other broker
+# has the partition, so the orders fail, and the chart draws their wait on a line marked ∞.
 #
 # **How far to believe it:** Apache Kafka takes about as long, or a little longer. These are the
 # medians and the ranges, in seconds:
@@ -255,6 +272,8 @@ chart.update_yaxes(title="longest wait for an acknowledgement, s")
 # the other stays. [Chapter 09](09_groups.ipynb) introduces rebalances and their protocols.
 
 # %%
+from math import inf
+
 from minikafka.lab import sweep
 
 COOPERATIVE = {"partition_assignment_strategy": "cooperative-sticky"}
@@ -280,7 +299,8 @@ def rebalance(sim, protocol, partition, slow_ms=10_000):
     reader = {"stays": "quick", "moves": "new"}[partition]
     first_reads = {row["record"]: row for row in reversed(sim.reads())}.values()
     waits_ms = [row["latency_ms"] for row in first_reads if row["consumer"].startswith(reader)]
-    return {"longest wait, s": max(waits_ms) / 1_000}
+    has_read_all = len(first_reads) == len(sim.records())
+    return {"longest wait, s": max(waits_ms) / 1_000 if has_read_all else inf}
 
 
 settings = {"protocol": PROTOCOLS, "partition": ["stays", "moves"]}

@@ -1,13 +1,16 @@
 """Each chart of experiments.ipynb shows what its text says, also after the changes it proposes."""
 
 import json
+import re
 from collections import defaultdict
+from math import inf
 from pathlib import Path
 from statistics import median
 
 import pytest
 
 import minikafka as mk
+from minikafka.lab import sweep
 
 pytestmark = [pytest.mark.slow, pytest.mark.simulated]
 
@@ -17,9 +20,14 @@ CODE = ["".join(cell["source"]) for cell in CELLS if cell["cell_type"] == "code"
 TEXT = "".join(line for cell in CELLS if cell["cell_type"] == "markdown" for line in cell["source"])
 
 
+def code_of(story):
+    (code,) = (each for each in CODE if f"def {story}(" in each)
+    return code
+
+
 def run(story, old="", new=""):
     """Run the cell of this story alone, and return its variables. `chart` is its last line."""
-    (code,) = (each for each in CODE if f"def {story}(" in each)
+    code = code_of(story)
     if story == "rebalance":  # the next cell draws its chart
         code += f"\n{CODE[CODE.index(code) + 1]}"
     assert old in code
@@ -103,8 +111,7 @@ def test_a_failover_takes_about_one_session():
 
 
 def test_a_hung_leader_costs_the_request_timeout():
-    old = ".kill()\n    sim.run(session_s * 1_000 + 8_000)"
-    (waits_s,) = curves("failover", old, ".pause()\n    sim.run(35_000)")
+    (waits_s,) = curves("failover", ".kill()", ".pause()")
     assert [*waits_s.values()] == pytest.approx([30] * 3, abs=1)
 
 
@@ -140,10 +147,63 @@ def test_with_quick_members_eager_pauses_least():
 @pytest.mark.parametrize("protocol", ["eager", "cooperative", "KIP-848"])
 def test_the_new_member_takes_one_of_the_quick_members_two_partitions(protocol):
     """The story tells the partitions apart by their readers, which is right only then."""
-    (code,) = (each for each in CODE if "def rebalance(" in each)
-    exec(code.partition("\nsettings =")[0], names := {})
+    exec(code_of("rebalance").partition("\nsettings =")[0], names := {})
     names["rebalance"](sim := mk.Simulator(network="one region"), protocol, "moves")
     readers = defaultdict(set)
     for row in {row["record"]: row for row in reversed(sim.reads())}.values():  # first reads
         readers[row["partition"]].add(row["consumer"].partition("-")[0])
     assert sorted(map(sorted, readers.values())) == [["new", "quick"], ["quick"], ["slow"]]
+
+
+def adapted(story, changes, **settings):
+    """One run of a story in which each key of `changes` is replaced by its value."""
+    code = re.split(r"\n(?:settings|rows) =", code_of(story))[0]
+    for old, new in changes.items():
+        assert old in code
+        code = code.replace(old, new)
+    exec(code, names := {})
+    grid = {name: [value] for name, value in settings.items()}
+    return sweep(names[story], grid, seeds=1, workers=1, network="one region")[0]
+
+
+def test_orders_that_the_broker_refuses_do_not_look_fast():
+    limit = {"replication_factor=3": 'replication_factor=3, configs={"max.message.bytes": "1000"}'}
+    assert adapted("shop", limit, linger_ms=0, batch_size=16_384)["p99_ms"] == inf
+
+
+def test_a_burst_that_fails_does_not_look_fast():
+    changes = {"brokers=3": "brokers=3, message_max_bytes=150"}
+    assert adapted("burst", changes, orders=10, acks="all")["burst_ms"] == inf
+
+
+def test_an_upload_counts_only_the_orders_that_arrive():
+    link = {"mbit_per_s": 100, "codec": "none"}
+    every, none = (
+        adapted("upload", {"sim.producer(": f"sim.producer(acks={acks}, "}, **link)["per_s"]
+        for acks in (-1, 0)
+    )
+    assert none == pytest.approx(every, rel=0.1)
+    assert (
+        adapted("upload", {"brokers=3": "brokers=3, message_max_bytes=500"}, **link)["per_s"] == 0
+    )
+
+
+def test_a_group_that_repeats_its_orders_does_not_look_fast():
+    group = {"consumers": 2, "hot_share": 0}
+    healthy = adapted("bill", {}, **group)
+    expelled = adapted("bill", {"max_poll_records=10": "max_poll_interval_ms=1_000"}, **group)
+    assert expelled["orders per second"] < healthy["orders per second"] / 2
+
+
+@pytest.mark.parametrize("acks", [0, 1, -1])
+@pytest.mark.parametrize("replicas", [1, 2, 3])
+def test_one_replica_never_fails_over(replicas, acks):
+    changes = {'factor": 3': f'factor": {replicas}', "sim.producer()": f"sim.producer(acks={acks})"}
+    wait_s = adapted("failover", changes, session_s=4)["wait_s"]
+    assert wait_s == (inf if replicas == 1 else pytest.approx(4, abs=1.5))
+
+
+def test_a_group_that_never_reads_some_orders_does_not_look_fast():
+    changes = {'group_id="billing"': 'group_id="billing", max_poll_records=1'}
+    row = adapted("rebalance", changes, protocol="cooperative", partition="stays")
+    assert row["longest wait, s"] == inf
