@@ -1,6 +1,5 @@
 """`leader_of`, `active_controller` and `isolate`, and faults that are given objects."""
 
-import warnings
 from itertools import product
 
 import pytest
@@ -230,20 +229,15 @@ def test_a_tiny_client_can_be_isolated():
 
 
 @pytest.mark.slow
-def test_a_search_does_not_report_that_its_fault_has_left_no_controller():
+def test_a_search_reports_a_story_that_ends_for_lack_of_a_controller():
     def story(sim):
         sim.cluster()
         for _ in range(20):
             sim.run(500)
-            try:
-                sim.active_controller()
-            except ValueError as error:
-                errors.append(error)
-                raise
+            sim.active_controller()
 
-    errors = []
-    with warnings.catch_warnings(action="ignore"):  # that most runs have ended early
-        assert not lab.search(story, seeds=10, workers=1) and errors
+    found = lab.search(story, seeds=10, workers=1)
+    assert found.acts and "The rest of the story did not run" in found.harm.details
 
 
 @pytest.mark.slow
