@@ -298,6 +298,8 @@ class Producer(Facade):
         if pending.is_over:  # another `send` has handled it
             return True
         with self._quietly() as now:
+            if pending.is_over:  # a signal handler or a thread has done so just now
+                return True
             for waiting in line.copy() if pending in line else [pending]:
                 self._place(now, waiting)
                 if waiting in line:

@@ -64,6 +64,25 @@ def test_a_handler_may_use_the_batch_that_send_is_filling(address: str, sends: b
         assert (int(values[future.offset]), future.result().timestamp_ms) == (number, number)
 
 
+def test_a_blocked_record_that_another_send_has_just_placed_is_written_once(monkeypatch):
+    """A handler or a thread can serve the queue just before the blocked call takes the lock."""
+    sim = mk.Simulator()
+    sim.broker()
+    producer = sim.producer(batch_size=500, buffer_memory=1_000, linger_ms=60_000)
+    quietly = producer._quietly
+
+    def served_by_another():
+        with quietly() as now:
+            for waiting in producer._node.accumulator.line.copy():
+                producer._place(now, waiting)
+        return quietly()
+
+    monkeypatch.setattr(producer, "_quietly", served_by_another)
+    futures = [producer.send("orders", b"%120d" % number) for number in range(12)]
+    producer.flush()
+    assert [future.result().offset for future in futures] == [*range(12)]
+
+
 def test_under_a_debugger_a_handler_may_flush_at_any_bytecode_of_send(address: str) -> None:
     def step(frame: FrameType, event: str, argument: object) -> Any:
         frame.f_trace_opcodes = True
