@@ -60,6 +60,8 @@ def numbered(brokers: int, controllers: int, racks: Sequence[str]) -> list[NodeL
 def broker_config(node_id: int, configs: Mapping[str, Any]) -> BrokerConfig:
     """As with `minikafka broker --set`, Kafka must know each name, even if it has dots."""
     named = {k if is_for_listener(k) else k.replace(".", "_"): v for k, v in configs.items()}
+    if named.keys() & {"node_id", "broker_id"}:
+        raise ConfigError("node.id cannot be set, because the simulator numbers the nodes")
     return config_of({"node.id": node_id, **named})
 
 
@@ -86,8 +88,6 @@ class Blueprint:
         replaced = {key.replace(".", "_") for key in own}
         configs = {k: v for k, v in self.configs.items() if k.replace(".", "_") not in replaced}
         configs |= own
-        if any(key.replace(".", "_") in ("node_id", "broker_id") for key in configs):
-            raise ConfigError("node.id cannot be set, because the simulator numbers the nodes")
         quorum_keys = [key for key in configs if key.replace(".", "_") in QuorumConfig.DEFAULTS]
         quorum = QuorumConfig.of({key: configs.pop(key) for key in sorted(quorum_keys)})
         config = broker_config(node.id, configs)

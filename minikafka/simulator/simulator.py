@@ -59,7 +59,13 @@ from minikafka.node import (
 from minikafka.ruleset import Rules, RuleSet
 from minikafka.simulator import growth, leaders, targets
 from minikafka.simulator.arrivals import Arrivals
-from minikafka.simulator.clusters import MAIN_CONFIGS, Blueprint, NodeLayout, numbered
+from minikafka.simulator.clusters import (
+    MAIN_CONFIGS,
+    Blueprint,
+    NodeLayout,
+    broker_config,
+    numbered,
+)
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.hardware import Hardware, Link
@@ -332,7 +338,7 @@ class Simulator(Transport, HidesInternals):
         address = f"broker-{plain(node_id)}:9092"
         self._require_free(address)
         self._require_no_cluster("")
-        config = BrokerConfig.of(node_id=node_id, **configs)
+        config = broker_config(node_id, configs)
         files = MemoryFiles(self.hardware)
 
         def make() -> Broker:

@@ -43,7 +43,6 @@ EVENTS = {
     "topic_deleted": (BROKER, Level.INFO),
     "partitions_created": (BROKER, Level.INFO),
     "settings_without_effect": (BROKER, Level.WARN),
-    "stays_alone": (BROKER, Level.WARN),
     "join_problem": (BROKER, Level.WARN),
     "quorum_role": (BROKER, Level.INFO),
     "quorum_truncated": (BROKER, Level.WARN),

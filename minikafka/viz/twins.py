@@ -34,6 +34,7 @@ from minikafka.simulator.account import account_of
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.hardware import Link
+from minikafka.simulator.replay.failover import failover_ms
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
@@ -49,8 +50,6 @@ if TYPE_CHECKING:
 Z_95 = 1.96
 """The z-score of a 95 % confidence interval."""
 
-ELECTION_MS = 3_000
-"""A failover takes 9/8 of a broker's session at most, and this much more for a new controller."""
 
 MEASURES = {
     "lost": ("How often are acknowledged records lost?", "lost records"),
@@ -189,15 +188,11 @@ def twins(
 def _check_end(sim: Simulator) -> None:
     """Raise ValueError if a partition has no leader, and may still get one."""
     assert sim.trace is not None
-    if len(hosts := sim.cluster_hosts()) < 2:
-        return
-    configs = [getattr(host.node, "config", None) for host in hosts]  # a reader's node has none
-    timeout_ms = max(getattr(each, "broker_session_timeout_ms", 9_000) for each in configs)
     account = account_of(sim.trace)
     outages = Outages(account.history)
     for partition, intervals in outages.by_partition.items():
         if intervals and outages.lacks_leader(partition, account.last):
-            left_ms = ELECTION_MS + timeout_ms * 9 / 8 - (sim.now - intervals[-1][0]) / MS
+            left_ms = failover_ms(sim) - (sim.now - intervals[-1][0]) / MS
             if left_ms > 0:
                 raise ValueError(
                     f"the story ends during the failover of {partition.name}, so its length and "

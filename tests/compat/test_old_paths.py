@@ -27,7 +27,11 @@ def test_an_old_path_leads_to_todays_object_and_hides_no_file(old):
     assert not exists(f"minikafka.{old}".partition(":")[0])
 
 
-REMOVED = {"minikafka.viz.views.offsets.copies"}
+REMOVED = {
+    "minikafka.simulator.programs.sleep_warning",
+    "minikafka.simulator.separate_clusters",
+    "minikafka.viz.views.offsets.copies",
+}
 """The internal modules of the latest release that no longer exist under any name."""
 
 

@@ -194,8 +194,7 @@ class History:
         self._servers: dict[str, str] = {}  # the address that each client has used last
 
         # Replicas
-        self._alone = {report.node for report in trace.reports if report.kind == "stands_alone"}
-        self._clashes = _find_clashes(trace, self.cluster_of)
+        self._clashes = _find_clashes(trace)
         self._replicas = self._find_replicas()
         self.replicas = {
             key: sorted(brokers)
@@ -294,14 +293,9 @@ class History:
 
     def _other_cluster(self, key: Key, broker: str) -> str | None:
         """A broker's cluster if an older cluster has a topic of the same name, or else None."""
-        if self._clashes and broker and (self.cluster_of(broker), key[0]) in self._clashes:
-            return self.cluster_of(broker)
+        if self._clashes and broker and (cluster_of(broker), key[0]) in self._clashes:
+            return cluster_of(broker)
         return None
-
-    def cluster_of(self, server: str) -> str:
-        """Like the function `cluster_of`, but each stand-alone broker is a cluster of its own."""
-        name = server.partition(":")[0]
-        return name if name in self._alone else cluster_of(name)
 
     def _apply(self, moment: int, node: str, kind: str, what: dict[str, Any]) -> None:
         """Apply a broker's event to its log, unless the event only recovers a deleted topic.
@@ -351,7 +345,7 @@ class History:
         for partition in self.all_partitions():
             if partition.topic != what["topic"]:
                 continue
-            if any(self.cluster_of(broker) != self.cluster_of(node) for broker in partition.logs):
+            if any(cluster_of(broker) != cluster_of(node) for broker in partition.logs):
                 continue
             if node in partition.logs:
                 partition.logs.add(node).apply(moment, "topic_deleted", what)
@@ -612,7 +606,7 @@ class History:
         The event of the same kind comes before the replication and has no "shard", so it is
         ignored.
         """
-        shard = self.cluster_of(node), what.get("shard")
+        shard = cluster_of(node), what.get("shard")
         if "shard" in what and what["epoch"] >= self._shard_epochs.get(shard, 0):
             key = what["topic"], what["partition"]
             self._stored[shard].add((what["group"], key))
@@ -621,7 +615,7 @@ class History:
     def _on_offsets_loaded(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Set the committed offsets to those that a new coordinator has loaded from its log."""
         self._coordinators.add(node)
-        shard = self.cluster_of(node), what["shard"]
+        shard = cluster_of(node), what["shard"]
         if what["epoch"] >= self._shard_epochs.get(shard, 0):
             self._shard_epochs[shard] = what["epoch"]
             self._stored[shard].update(what["offsets"])  # the commits that it lacks are lost
@@ -707,7 +701,7 @@ def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
     return _broker_names(node, sorted(what.get("isr", ())))
 
 
-def _find_clashes(trace: Trace, cluster_of: Callable[[str], str]) -> set[tuple[str, str]]:
+def _find_clashes(trace: Trace) -> set[tuple[str, str]]:
     """The pairs of a cluster and a topic for which an older cluster has a topic of that name."""
     events = trace.of("topic_created", "leads", "append")
     found = {(event.node, event.what["topic"]) for event in events}

@@ -25,5 +25,5 @@ def test_each_cluster_has_its_own_topics_clients_and_invariants():
     assert len({each.describe_cluster().cluster_id for each in admins}) == 2
     with pytest.raises(ValueError, match="no such cluster"):
         sim.consumer(cluster="east")
-    with pytest.raises(ValueError, match="already in use"):
+    with pytest.raises(ValueError, match="needs its own name"):
         sim.cluster()

@@ -162,12 +162,12 @@ def test_a_reassignment_that_replaces_another_one_starts_from_the_same_replicas(
 
 
 def test_the_overview_says_whether_a_dead_broker_has_lost_records():
-    def verdict_after(fault, *, restarts, acks="all"):
+    def verdict_after(fault, *, restarts, acks="all", **how):
         sim = mk.Simulator(seed=7)
         broker = sim.broker()
         sim.producer(acks=acks).send("orders", b"tea").result()
         sim.run(100)
-        getattr(broker, fault)()
+        getattr(broker, fault)(**how)
         if restarts:
             broker.restart()
         return [each for each in sentences_of(sim) if "lost" in each]
@@ -175,7 +175,8 @@ def test_the_overview_says_whether_a_dead_broker_has_lost_records():
     assert verdict_after("kill", restarts=True) == ["No acknowledged record is lost."]
     assert verdict_after("crash", restarts=True) == ["1 acknowledged record was lost."]
     unknown = "No acknowledged record is known to be lost so far."
-    assert verdict_after("crash", restarts=False) == [unknown]
+    assert verdict_after("crash", restarts=False) == ["1 acknowledged record was lost."]
+    assert verdict_after("crash", restarts=False, torn=True) == [unknown]
     assert verdict_after("kill", restarts=True, acks=0) == []
     assert verdict_after("close", restarts=True) == []
 

@@ -20,7 +20,6 @@ from random import Random
 from typing import Any, NamedTuple
 
 from minikafka.lab.chaos.schedules import Fault, ProgramFault, invent_for
-from minikafka.lab.experiments.findings.failover import failover_ms, longest_ms
 from minikafka.lab.experiments.findings.traffic import (
     Commit,
     can_be_withdrawn,
@@ -30,6 +29,7 @@ from minikafka.lab.experiments.findings.traffic import (
 from minikafka.lab.experiments.findings.verdicts import Harm
 from minikafka.node import MS
 from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.replay.failover import failover_ms, longest_ms
 from minikafka.simulator.replay.fault_phrases import LONGEST_WAIT_MS, Act
 from minikafka.simulator.replay.stories import begin
 from minikafka.simulator.simulator import Simulator

@@ -38,7 +38,6 @@ from minikafka.lab.chaos.invariants import Invariants, Violation
 from minikafka.lab.chaos.schedules import shrink
 from minikafka.lab.experiments.findings.count_work import LONG_PATIENCE_MS, counting
 from minikafka.lab.experiments.findings.exceptions import crashes, first_failure, reporting_failures
-from minikafka.lab.experiments.findings.failover import require_outcome
 from minikafka.lab.experiments.findings.traffic import last_arrivals_ms
 from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_of_work
 from minikafka.lab.experiments.findings.verdicts import Harm as Harm
@@ -55,6 +54,7 @@ from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.replay.failover import require_outcome
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play, with_settings
 from minikafka.simulator.simulator import Simulator

@@ -20,7 +20,6 @@ from itertools import product
 from typing import Any
 
 from minikafka.lab.experiments.findings.exceptions import reporting_failures
-from minikafka.lab.experiments.findings.failover import require_outcome
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.search.search import Trial
 from minikafka.lab.experiments.sweep.columns import FAILURE, MEASURES, MORE, TITLES, Meter, Row
@@ -31,6 +30,7 @@ from minikafka.lab.experiments.sweep.rows import Rows as Rows
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.programs.process import closing_programs
+from minikafka.simulator.replay.failover import require_outcome
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator

@@ -10,7 +10,14 @@ from itertools import pairwise
 from typing import Any
 
 from minikafka.simulator.account.clients import short_names
-from minikafka.simulator.account.history import ABSENT, Log, Partition, Timeline, in_order
+from minikafka.simulator.account.history import (
+    ABSENT,
+    Log,
+    Partition,
+    Timeline,
+    cluster_of,
+    in_order,
+)
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.reads import Read
 from minikafka.trace import Call, Event
@@ -47,7 +54,7 @@ class Past:
 
         clusters = defaultdict(list)
         for host in dict.fromkeys(run.sim._hosts.values()):
-            clusters[run.history.cluster_of(host.name)].append(host.name)
+            clusters[cluster_of(host.name)].append(host.name)
         holders = {broker for partition in run.partitions for broker in partition.logs}
         nodes = max(clusters.values(), key=lambda it: not holders.isdisjoint(it), default=[])
         self._has_other_clusters = len(clusters) > 1
