@@ -70,8 +70,7 @@ def test_every_script_has_its_notebook() -> None:
 def test_cells_are_short_and_their_outputs_stable(path: Path) -> None:
     for cell in cells(path):
         if cell["cell_type"] == "code":
-            runs_alone = re.search(r"def (rebalance|upload)\(sim", source(cell))
-            most = 30 if runs_alone else 25
+            most = 30 if path.stem == "experiments" else 25  # each of those has to run alone
             assert 0 < len(source(cell).splitlines()) <= most, "give a cell 1 to 25 lines"
             assert not UNSTABLE.search(source(cell)), "remove this call, whose output varies"
             tags = set(cell["metadata"].get("tags", []))
