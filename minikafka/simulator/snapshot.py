@@ -4,7 +4,7 @@
      "nodes": [{"id": 1, "rack": "a", "is_broker": true, "is_controller": true}, …],
      "configs": {"broker.session.timeout.ms": "9000", …},
      "topics": {"orders": {"replicas": [[1, 2, 3], [2, 3, 1]], "configs": {…}}},
-     "not_copied": ["…"]}
+     "not_copied": ["…"], "down": [3]}
 
 Taking one sends only requests that read. It holds no address and no record, and only the configs
 that are listed here, so it holds no secret. People may edit it, so loading checks every field.
@@ -73,6 +73,8 @@ class Snapshot:
     topics: Mapping[str, TopicLayout]
     configs: Mapping[str, str] = field(default_factory=dict)
     not_copied: Sequence[str] = ()
+    down: Sequence[int] = ()
+    """The brokers that were down when it was taken. They run in a copy."""
 
     def __post_init__(self) -> None:
         ids = [node.id for node in self.nodes]
@@ -91,6 +93,8 @@ class Snapshot:
             raise ValueError(f"at most {MAX_NODES} nodes can be simulated, not {len(ids)}")
         if not isinstance(self.not_copied, list | tuple):
             raise ValueError(f"not_copied must be a list, not {self.not_copied!r}")
+        if not isinstance(self.down, list | tuple) or not brokers >= {*self.down}:
+            raise ValueError(f"down must list some of the brokers, not {self.down!r}")
         _check_configs("the cluster", self.configs, BROKER_CONFIGS)
         for name, topic in self.topics.items():
             try:
@@ -240,7 +244,7 @@ def _take(admin: Admin, wanted: Sequence[str]) -> Snapshot:
         )
     if len(topics) < len(names):
         notes.append(f"{len(names) - len(topics)} other topics")
-    return Snapshot(nodes, topics, first, notes)
+    return Snapshot(nodes, topics, first, notes, sorted(brokers - cluster.brokers.keys()))
 
 
 def _values(

@@ -185,8 +185,8 @@ def rehearse(
     The copy can differ from the real cluster:
 
     - A partition that is being reassigned is copied with its target replicas.
-    - A broker that is down is running in the copy. Apache Kafka reports the rack of such a broker
-      only in version 4.0 and later.
+    - A broker that is down is running in the copy, and is reported as a weakness. Apache Kafka
+      reports the rack of such a broker only in version 4.0 and later.
     - The copy always uses eligible leader replicas (KIP-966).
     - The times assume a fast network, and clients with Java's defaults. A machine without power is
       silent, so a client that is waiting for it turns to the new leader only after
@@ -208,6 +208,11 @@ def rehearse(
         for name, topic in snapshot.topics.items()
         if snapshot.setting(name, unclean, "") == "true" and max(map(len, topic.replicas)) > 1
     ]
+    if snapshot.down:
+        reason = "the cases assume that they run, so a failure today does more harm; restart them"
+        risks.append(
+            Weakness(None, "is already degraded", f"brokers {[*snapshot.down]} are down", reason)
+        )
     return Rehearsal(snapshot, tuple(cases), tuple(risks))
 
 

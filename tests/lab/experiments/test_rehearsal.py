@@ -205,6 +205,19 @@ def test_the_name_of_a_rack_cannot_control_the_terminal():
     assert "\x1b" not in repr(rehearse(snapshot))
 
 
+@pytest.mark.slow
+def test_a_broker_that_is_already_down_is_a_weakness(tmp_path):
+    real = mk.Simulator()
+    hosts = real.cluster(3, min_insync_replicas=2)
+    real.admin().create_topics([mk.NewTopic("orders", 1, 3)])
+    assert not rehearse(real.admin()).findings
+    hosts[2].close()
+    real.run(1_000)
+    Snapshot.of(real.admin()).save(tmp_path / "shop.json")
+    [finding] = rehearse(tmp_path / "shop.json").findings
+    assert finding.setting == "brokers [3] are down"
+
+
 def test_what_cannot_be_copied_is_named():
     real = mk.Simulator()
     hosts = real.cluster(3, controllers=1)
