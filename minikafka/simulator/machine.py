@@ -20,6 +20,7 @@ from minikafka.simulator.event_limit import spend
 from minikafka.simulator.leaders import NO_METADATA, newest_metadata
 from minikafka.simulator.listening.lock import Hold, exclusive, exclusively, is_beside
 from minikafka.simulator.network import message_bytes
+from minikafka.simulator.programs.deaths import is_failed_check
 from minikafka.simulator.programs.loop_guard import LoopGuard, is_own, longest_timeout_ms
 from minikafka.simulator.replay.recording import recorded
 from minikafka.support.completion import HidesInternals, words_in
@@ -64,7 +65,7 @@ class SimulatedHost(HidesInternals):
 
     _INTERNAL = words_in(
         "arriving boot busy_until calling channels deliver due finish_sending guard is_engine "
-        "lock monotonic_us place process recording stop turn unlock"
+        "lock monotonic_us place process recording report stop turn unlock"
     )
 
     process: str | None = None
@@ -297,6 +298,15 @@ class SimulatedHost(HidesInternals):
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return sim.now
+
+    def report(self, error: BaseException) -> None:
+        """A check that fails in a callback fails the test, as soon as this turn is complete."""
+
+        def fail() -> None:
+            raise error
+
+        if is_failed_check(error):
+            self._sim.push(self._sim.now, fail, None, NO_CAUSE)
 
     def unlock(self) -> None:
         if self._holds:

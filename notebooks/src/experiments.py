@@ -22,8 +22,8 @@
 # columns to the result. `print(rows)` shows all columns, and `help(sweep)` explains them. [Chapter
 # 11](11_the_laboratory.ipynb) teaches this tool.
 #
-# **A setting must not look good because it has dropped orders.** So each story waits for all of its
-# orders. If one never arrives, its time is infinite or its throughput is 0. Keep that rule in your
+# **A setting must not look good because it has dropped orders.** So each story counts all of its
+# orders. If one fails, its time is infinite or its throughput is 0. Keep that rule in your
 # own copy.
 #
 # In the network `"one region"`, a message takes about 0.6 ms. We have measured the last two
@@ -87,10 +87,12 @@ def burst(sim, orders, acks):
     producer.send("orders", b"warm-up").result()
     sim.run(100)
     began_us = sim.now
-    sent = [producer.send("orders", bytes(100)) for _ in range(orders)]
+    for _ in range(orders):
+        producer.send("orders", bytes(100))
     producer.flush()  # it also returns if orders have failed
-    has_failed = any(order.error() for order in sent)
-    return {"burst_ms": inf if has_failed else (sim.now - began_us) / 1_000}
+    while (fates := {row["fate"] for row in sim.records()}) == {"stored", "waiting"}:
+        sim.run((sim.now - began_us) / 20_000 + 0.1)  # with acks=0, they are still on their way
+    return {"burst_ms": (sim.now - began_us) / 1_000 if fates == {"stored"} else inf}
 
 
 settings = {"orders": [1, 10, 100, 1_000, 10_000], "acks": [1, "all"]}

@@ -273,6 +273,13 @@ def test_a_failed_start_leaves_the_publication_of_a_running_connector(db, copy):
     assert running.ops() == [("c", 3)]
 
 
+@pytest.mark.parametrize("excluded", ["secrets", "public.secret"])
+def test_a_mistyped_exclusion_publishes_nothing(db, copy, excluded):
+    with pytest.raises(ConfigError, match=r"public\.secrets would be published"):
+        copy(f"{PLAIN}; CREATE TABLE secrets (id int PRIMARY KEY)", table_exclude_list=excluded)
+    assert published(db) == []
+
+
 def test_the_first_start_does_not_skip_a_table_without_a_key(db, copy):
     with pytest.raises(ConfigError, match=r"public\.notes needs a primary key.*table\.exclude"):
         copy(f"{PLAIN}; CREATE TABLE notes (n int)")

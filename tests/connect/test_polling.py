@@ -78,10 +78,11 @@ def test_a_blacklist_takes_every_spelling(name, postgres, read):
     assert read(postgres, table_blacklist=name, table_whitelist="public.secrets") == []
 
 
-def test_a_blacklist_errs_on_the_safe_side_and_reports_a_misspelling(db, read, caplog):
+def test_a_blacklist_errs_on_the_safe_side_and_refuses_a_misspelling(db, read):
     fill(db, "orders", '"Secrets"')
-    assert read(db, table_blacklist="secrets,oders") == [("orders", 1)]
-    assert "table.blacklist names oders, but there is no such table" in caplog.text
+    assert read(db, table_blacklist="secrets,dropped_long_ago") == [("orders", 1)]
+    with pytest.raises(ConfigError, match=r"secret in table\.blacklist .* Secrets would be publ"):
+        read(db, table_blacklist="secret")
 
 
 def test_two_tables_never_share_a_topic(postgres, read):

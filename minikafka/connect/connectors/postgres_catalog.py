@@ -39,6 +39,7 @@ from psycopg.errors import InsufficientPrivilege
 from psycopg.rows import kwargs_row
 from psycopg.sql import SQL, Identifier
 
+from minikafka.connect.connectors.exclusions import check_exclusion
 from minikafka.connect.connectors.postgres_config import PostgresConfig, matches
 from minikafka.engine.config import ConfigError
 
@@ -276,6 +277,10 @@ class Catalog:
         self, is_known: Callable[[Relation], bool], is_start: bool, is_first: bool
     ) -> list[Relation]:
         """Add the chosen tables to the publication, and return those that are captured."""
+        for pattern in self.config.table_exclude_list if is_first else ():
+            if not any(matches((pattern,), each.title) for each in self.relations.values()):
+                titles = [each.title for each in self.tables.values()]
+                check_exclusion("table.exclude.list", pattern, titles)
         missing: list[Relation] = []
         for table in self.tables.values():
             if self.adds and not self.is_published(table) and not self.obstacle(table):

@@ -66,6 +66,7 @@ from minikafka.connect.connectors.columns import (
     topic_of,
 )
 from minikafka.connect.connectors.database_configs import SqlSourceConfig
+from minikafka.connect.connectors.exclusions import check_exclusion
 from minikafka.connect.connectors.sql import Database, quoted
 from minikafka.connect.converters import EPOCH, MICROSECOND, STRING
 from minikafka.connect.originals import log
@@ -136,11 +137,11 @@ class Poller(Database):
         config, pattern = self.config, {"pattern": self.config.schema_pattern or None}
         query = SQLITE_CATALOG if self.is_sqlite else POSTGRES_CATALOG
         catalog = [Entry(*row) for row in self.connection.execute(sa.text(query), pattern)]
-        banned = set()
+        banned, unknown = set(), []
         for name in config.table_blacklist:
             banned |= (found := self._find(name, catalog) or self._find(name, catalog, True))
             if not found:
-                self.warn_once(f"table.blacklist names {name}, but there is no such table")
+                unknown.append(name)
         chosen = [(name, it) for name in config.table_whitelist for it in self._need(name, catalog)]
         if not config.table_whitelist:
             chosen = [(it.name, it) for it in catalog if it.is_table and it.is_wanted]
@@ -157,6 +158,13 @@ class Poller(Database):
                 )
             if not chosen:
                 self.warn_once("there is no table to read")
+        for name in unknown:  # a table that was dropped, or that comes later, does no harm
+            unread = [
+                other
+                for other, entry in chosen
+                if entry not in banned and not self.context.offset({"table": other})
+            ]
+            check_exclusion("table.blacklist", name, unread)
         by_topic: dict[str, tuple[str, Entry]] = {}
         for name, entry in [pair for pair in chosen if pair[1] not in banned]:
             # A topic is spelt as in table.whitelist, because sinks name it so.

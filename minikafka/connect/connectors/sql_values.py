@@ -76,7 +76,7 @@ def parameter(value: Any, declared: str, zone: tzinfo, is_sqlite: bool) -> Any:
     except ArithmeticError:
         name = "SQLite" if is_sqlite else "PostgreSQL"
         why = f"{name} would round, cut or change a value in a column of type {declared}"
-        raise DataError(f"{why}; use a wider type, or TEXT") from None
+        raise DataError(f"{why}; use a wider type if there is one, TEXT, or a transform") from None
 
 
 @lru_cache(maxsize=256)

@@ -673,6 +673,8 @@ class Producer(Facade):
             if isinstance(error, KeyboardInterrupt) and not in_own_thread:
                 raise  # Ctrl-C is meant for the program, not for this callback
             self._node.emit("callback_failed", error=repr(error))
+            if not self._is_real:
+                self._host.report(error)  # type: ignore[attr-defined]
             warn(self.name, f"a callback of {future} raised {error!r}", error)
 
 

@@ -89,3 +89,12 @@ def is_kafka_error(error: BaseException | None) -> bool:
     if error is None or isinstance(error, AssertionError) or error.__cause__ is error:
         return False
     return is_kafka_error(error.__cause__)
+
+
+def is_failed_check(error: BaseException) -> bool:
+    """Whether an `assert` is false or could not be evaluated, or pytest has failed the test."""
+    is_from_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
+    if is_from_pytest or isinstance(error, AssertionError):
+        return True
+    line = line_of_error(error) if isinstance(error, Exception) else None
+    return bool(line and line.text.startswith("assert "))

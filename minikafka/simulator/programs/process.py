@@ -36,7 +36,7 @@ from minikafka.ruleset import RuleError
 from minikafka.simulator.interrupts import restore_signal_handlers, signal_handlers
 from minikafka.simulator.listening.lock import refuse_beside_listener
 from minikafka.simulator.programs.aio import PATCHING, cancellation
-from minikafka.simulator.programs.deaths import Death, is_in_users_code
+from minikafka.simulator.programs.deaths import Death, is_failed_check, is_in_users_code
 from minikafka.simulator.programs.real_sleep import SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
@@ -312,7 +312,7 @@ class _Run:
         random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
         self._app = App(self, self._servers, self.name, random)
         self._sleep_watch = SleepWatch(process.program)
-        self._failed_check: AssertionError | None = None
+        self._failed_check: BaseException | None = None
         self._hosts: list[Any] = []
         self._asyncio_hosts: list[Any] = []  # those among them that run an event loop
         self._main = _Strand(_Wait(self, never, sim.now), None)
@@ -530,7 +530,7 @@ class _Run:
     def _note_failure(self, error: BaseException) -> None:
         """A failed `assert` fails the test, unless a story's verdict or a supervisor reports it."""
         is_watched = self._sim._must_repeat or self._process.exit_calls
-        if isinstance(error, AssertionError) and not is_watched:
+        if not is_watched and is_failed_check(error):
             self._failed_check = error
 
     def _end(self, result: object, error: BaseException | None) -> None:

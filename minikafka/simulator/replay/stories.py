@@ -92,7 +92,7 @@ def check_acts(acts: Iterable[Act], sims: Sequence[Simulator]) -> None:
             raise ValueError(f"cannot {act.words}: the nodes are {ids}")
         if act.what != "mend" and any(act in it._missed_acts and _exists(it, act) for it in sims):
             raise ValueError(f"{act.spelled!r} is too early: its target starts later")
-        if act.what == "isolate" and not act.program and len(ids) == 1:
+        if act.what in ("isolate", "slow") and not act.program and len(ids) == 1:
             raise ValueError(f"cannot {act.words}: there is no other server. Pause it instead")
         if act.what in FOR_THE_ENGINE and not all(map(_has_only_the_engine, sims)):
             raise ValueError(f"cannot {act.words}: that works only with the engine's brokers")

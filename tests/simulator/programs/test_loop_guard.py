@@ -247,6 +247,40 @@ def test_an_assert_in_a_program_fails_the_run(sim, is_child):
     assert process.state == ("ended" if is_child else "failed")
 
 
+def is_false(_):
+    assert _ is None
+
+
+def has_a_typo(_):
+    assert _.valu
+
+
+def does_not_raise(_):
+    with pytest.raises(KeyError):
+        pass
+
+
+CHECKS = {
+    is_false: AssertionError,
+    has_a_typo: AttributeError,
+    does_not_raise: pytest.fail.Exception,
+}
+
+
+@pytest.mark.parametrize("place", ["callback", "program"])
+@pytest.mark.parametrize("check", CHECKS)
+def test_a_check_that_fails_or_cannot_run_fails_the_run(sim, check, place):
+    async def program(app):
+        check(app)
+
+    if place == "program":
+        sim.process(program)
+    else:
+        sim.producer().send("orders", b"tea").add_callback(check)
+    with pytest.raises(CHECKS[check]):
+        sim.run(1_000)
+
+
 def test_a_programs_own_mock_of_time_sleep_outlasts_its_step(sim):
     async def program(app):
         with patch("time.sleep") as mock:

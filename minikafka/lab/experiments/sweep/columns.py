@@ -13,10 +13,11 @@ settings are. So its records are left out, with two exceptions. After a fault, a
 of the fault's cost. And if a producer sends most of its records at once, there is no other time.
 
 A record that is never acknowledged always counts, or a setting would look faster for giving up. If
-it has failed, its latency is infinite. If it still waits, it counts with its wait so far.
+it has failed, or is lost with `acks=0`, its latency is infinite. If it still waits, it counts with
+its wait so far.
 
-`records_per_s` begins when the records of the start are acknowledged. If they are the majority, as
-in a burst, it begins at the first acknowledgement. It never leaves out the time after a fault.
+`records_per_s` begins when the producer has its metadata and its id. It leaves out the records from
+before that, unless they are the majority, as in a burst. It never leaves out time after a fault.
 """
 
 from __future__ import annotations
@@ -43,6 +44,8 @@ from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally, total
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
+from minikafka.wire.messages.metadata import MetadataRequest
 
 Row = dict[str, Any]
 
@@ -227,7 +230,7 @@ class Meter:
             self._starts.update(start or ())
             times += [ends[send] - self._began(send) for send in ends if send not in self._starts]
         for send in self._records:
-            outcome = send.write.outcome if send.write else fate_of(send, account.last)
+            outcome = _outcome_of(send.write) if send.write else fate_of(send, account.last)
             if outcome != "acknowledged":
                 times.append(self._wait_of(send, outcome))
         return [*times, *self._missed_waits()]
@@ -247,19 +250,28 @@ class Meter:
                 due += arrivals._interval_us(random)
 
     def _rate(self, account: Account, first_fault: int) -> float | None:
-        ends = {send: end for each in _acknowledgements(account) for send, end in each.items()}
-        if not ends:
+        writes = [it for it in account.writes.all if _outcome_of(it) == "acknowledged"]
+        if not writes:
             return 0.0
-        first_end = min(ends.values())
-        started = max(end for send, end in ends.items() if self._began(send) <= first_end)
-        if first_fault < started or 2 * sum(end > started for end in ends.values()) <= len(ends):
-            started = first_end
-        if first_fault < started:
-            started = min(map(self._began, self._records))
-        count = sum(end > started for end in ends.values())
-        if self._sim.now == started or (not count and len(ends) == len(self._records)):
-            return None
-        return round(count * 1e6 / (self._sim.now - started), 1)
+        first = min(writes, key=lambda write: write.ended or 0)
+        sends = [send for write in writes for send in write.sends]
+        started = min(map(self._began, self._records))
+        ready = self._ready_us(first, account)
+        if started < ready <= first_fault:
+            started = ready
+            later = [send for send in sends if self._began(send) >= ready]
+            sends = later if 2 * len(later) > len(sends) else sends
+        time_us = self._sim.now - started
+        return round(len(sends) * 1e6 / time_us, 1) if time_us else None
+
+    def _ready_us(self, first: Write, account: Account) -> int:
+        """When a producer could have sent its first batch, however long that batch has lingered."""
+        left = account.history.time_of(first.attempts[-1].left)
+        if len(first.attempts) > 1:
+            return left
+        asked = self._requests(MetadataRequest | InitProducerIdRequest)
+        times = [each.time for each in asked if each.node == first.producer and each.time <= left]
+        return max(times, default=0)
 
     def _arriving(self) -> Row:
         arrivals = self._sim.all_arrivals
@@ -318,7 +330,7 @@ class Meter:
             row[f"work_{name}"] = sum(each[name] for each in counts) if is_counted else None
         return row
 
-    def _requests(self, kind: type) -> list[Any]:
+    def _requests(self, kind: Any) -> list[Any]:
         sent = self._trace.of("sent")
         return [each for each in sent if isinstance(getattr(each.what, "body", None), kind)]
 
@@ -327,11 +339,16 @@ class Meter:
             self.notes.add(note)
 
 
+def _outcome_of(write: Write) -> str | None:
+    """With `acks=0`, a producer calls a batch acknowledged although no broker may ever store it."""
+    return "lost" if write.acks == 0 and write.lost is not None else write.outcome
+
+
 def _acknowledgements(account: Account) -> list[dict[Send, int]]:
     """For each start of a producer, the times at which its records were acknowledged."""
     by_producer: dict[object, dict[Send, int]] = defaultdict(dict)
     for write in account.writes.all:
-        if write.ended and write.outcome == "acknowledged":
+        if write.ended and _outcome_of(write) == "acknowledged":
             ends = by_producer[write.producer, id(write.sends[0].settings)]
             ends |= dict.fromkeys(write.sends, account.history.time_of(write.ended))
     return [*by_producer.values()]

@@ -83,8 +83,7 @@ def sweep(
       the records with no outcome by the end of the run, and the sum of the two. These reflect what
       the producer saw, regardless of what is in the log.
     - `records_per_s`: acknowledged records per second, from the end of the first producer's startup
-      to the end of the story. It is None if all records were acknowledged at once. The value
-      depends on `mk.Hardware`, so use it only to compare runs.
+      to the end of the story. The value depends on `mk.Hardware`, so use it only to compare runs.
     - `p50_ms`, `p95_ms`, `p99_ms`: latency percentiles, from `send` to the acknowledgement. With
       `sim.arrivals`, latency is measured from the scheduled arrival. A record that failed, or whose
       producer died, counts as `math.inf`. A record or an arrival that is still waiting counts with

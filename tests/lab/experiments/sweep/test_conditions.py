@@ -33,9 +33,21 @@ def burst(sim, acks="all", is_warm=True):
 @pytest.mark.parametrize("acks", [1, "all"])
 def test_the_throughput_of_a_burst_leaves_out_the_start(acks):
     cold, warm = sweep(partial(burst, acks=acks), {"is_warm": [False, True]}, **RACK)
-    assert warm["records_per_s"] == pytest.approx(warm["warm_per_s"], rel=0.01)
-    # The cold figure begins at the first acknowledgement, so it lacks one of a few round trips.
-    assert 1 < cold["records_per_s"] / warm["warm_per_s"] < 1.5
+    for row in cold, warm:  # the burst takes only a few round trips, and each adds one or two
+        assert 0.6 < row["records_per_s"] / warm["warm_per_s"] < 1.1
+
+
+@pytest.mark.parametrize("linger_ms", [0, 700])
+@pytest.mark.parametrize("batch_size", [16_384, 100_000, 1_000_000])
+def test_large_batches_do_not_lower_the_throughput(batch_size, linger_ms):
+    def story(sim):
+        sim.broker()
+        producer = sim.producer(batch_size=batch_size, linger_ms=linger_ms)
+        for _ in range(1_000):
+            producer.send("orders", bytes(100))
+        sim.run(1_000)
+
+    assert measure(story)["records_per_s"] == pytest.approx(1_000, rel=0.02)
 
 
 def test_the_backlog_of_the_start_does_not_raise_a_steady_throughput():
@@ -62,14 +74,15 @@ def test_an_outage_during_the_start_lowers_the_throughput():
     assert measure(story)["records_per_s"] == 50
 
 
-@pytest.mark.parametrize(("size", "rate"), [(10, None), (2_000, 0)])
-def test_one_acknowledgement_has_no_throughput_and_one_failure_has_0(size, rate):
+@pytest.mark.parametrize("acks", [0, 1])
+def test_a_refused_record_has_no_throughput_and_an_infinite_latency(acks):
     def story(sim):
         start(sim, message_max_bytes=1_000)
-        sim.producer().send("orders", bytes(size))
+        sim.producer(acks=acks).send("orders", bytes(2_000))
         sim.run(1_000)
 
-    assert measure(story)["records_per_s"] == rate
+    row = measure(story)
+    assert (row["records_per_s"], row["p50_ms"]) == (0, float("inf"))
 
 
 def noted_rows(values=(1, "all")):

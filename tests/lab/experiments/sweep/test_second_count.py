@@ -25,7 +25,7 @@ class Shop:
 
     def __init__(self, sim):
         self.sim, self.dice = sim, sim.random_for("shop")
-        self.arrived, self.called, self.requests = [], [], []
+        self.arrived, self.called, self.requests, self.setups = [], [], [], []
         self.acknowledged, self.polled, self.failed = {}, {}, set()
         self.owned, self.consumers, self.positions = {}, {}, {}
         self.unread_ms, self.peaks, self.leaders = Counter(), Counter(), {}
@@ -88,6 +88,8 @@ class Shop:
     def tap(self, send, host, message, sent):
         if type(message).__name__ == "Request" and not host.name.startswith(("broker", "contr")):
             self.requests.append(message.body)
+            if host.name == "producer-1" and message.body.NAME in ("Metadata", "InitProducerId"):
+                self.setups.append(self.sim.now)
         send(host, message, sent)
         if self.leaders:
             self.look(0)  # a peak of the lag can be shorter than a millisecond
@@ -165,10 +167,19 @@ class Shop:
         return sorted(times)[ceil(len(times) * percent / 100) - 1] / 1_000
 
     def rate(self):
-        first = min(self.acknowledged.values())
-        started = max(end for it, end in self.acknowledged.items() if self.arrived[it] <= first)
-        count = sum(end > started for end in self.acknowledged.values())
+        started = max(time for time in self.setups if time <= min(self.acknowledged.values()))
+        count = sum(self.arrived[it] >= started for it in self.kept())
         return round(count * 1e6 / (self.sim.now - started), 1)
+
+    def lost(self):
+        """With acks=0, the last records may still be on their way."""
+        absent = self.acknowledged.keys() - self.stored().keys()
+        return {each for each in absent if self.acknowledged[each] < self.sim.now - 2_500}
+
+    def kept(self):
+        """The acknowledgements that count. With acks=0, those of lost records do not."""
+        void = self.lost() if self.acks == 0 else ()
+        return {it: end for it, end in self.acknowledged.items() if it not in void}
 
     def stored(self):
         """How often each record is in the files of its leader."""
@@ -179,9 +190,7 @@ class Shop:
         sent, acknowledged, stored = len(self.called), len(self.acknowledged), self.stored()
         writes = [each for each in self.requests if each.NAME == "Produce"]
         batches = [part.records for each in writes for part in each.topic_data[0].partition_data]
-        absent = self.acknowledged.keys() - stored.keys()
-        # With acks=0, the last records may still be on their way.
-        lost = {each for each in absent if self.acknowledged[each] < self.sim.now - 2_500}
+        lost = self.lost()
         gone = lost | (self.failed - stored.keys())
         return {
             "sent": sent,
@@ -193,7 +202,7 @@ class Shop:
             "missed_arrivals": len(self.arrived) - sent,
             "records_per_s": self.rate(),
             **{
-                f"p{it}_ms": self.percentile(self.acknowledged, self.failed, it)
+                f"p{it}_ms": self.percentile(self.kept(), self.failed | lost, it)
                 for it in (50, 95, 99)
             },
             **{f"poll_p{it}_ms": self.percentile(self.polled, gone, it) for it in (50, 99)},
