@@ -12,7 +12,7 @@ from .test_script import run  # noqa: F401
 
 # ruff: noqa: F811
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.real_time
 
 
 @pytest.fixture
