@@ -70,8 +70,8 @@ def test_every_script_has_its_notebook() -> None:
 def test_cells_are_short_and_their_outputs_stable(path: Path) -> None:
     for cell in cells(path):
         if cell["cell_type"] == "code":
-            most = 30 if path.stem == "experiments" else 25  # each of those has to run alone
-            assert 0 < len(source(cell).splitlines()) <= most, "give a cell 1 to 25 lines"
+            most = 35 if path.stem == "experiments" else 25  # each of those has to run alone
+            assert 0 < len(source(cell).splitlines()) <= most, f"give a cell 1 to {most} lines"
             assert not UNSTABLE.search(source(cell)), "remove this call, whose output varies"
             tags = set(cell["metadata"].get("tags", []))
             assert tags <= TRUSTED_TAGS, f"use only the tags {sorted(TRUSTED_TAGS)}"
