@@ -332,19 +332,20 @@ class Host(Protocol):
         """
         ...
 
-    def lock(self) -> int:
-        """Take exclusive access to the node until `unlock`, without a turn; returns `now`.
+    def _acquire(self) -> int:
+        """Take exclusive access to the node until `_release`, without a turn; returns `now`.
 
-        The caller has to call `turn` if the node has something to do. `Producer.send` uses these
-        methods for each record, because `entered` is too slow. They do not defer signal handlers.
+        The caller has to call `_take_turn` if the node has something to do. `Producer.send` uses
+        these methods for each record, because `entered` is too slow. They do not defer signal
+        handlers.
         """
         ...
 
-    def turn(self) -> None:
-        """Give the node a turn. Valid only between `lock` and `unlock`."""
+    def _take_turn(self) -> None:
+        """Give the node a turn. Valid only between `_acquire` and `_release`."""
         ...
 
-    def unlock(self) -> None: ...
+    def _release(self) -> None: ...
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         """Wait until `done()` is true or the timeout expires. `done` runs with exclusive access.
@@ -353,11 +354,11 @@ class Host(Protocol):
         """
         ...
 
-    def monotonic_us(self) -> int:
+    def _monotonic_us(self) -> int:
         """The clock that `wait` uses. Unlike `now`, it does not jump with the wall clock."""
         ...
 
-    def calling(self) -> bool:
+    def _is_calling(self) -> bool:
         """Whether the caller is in one of the node's `calls`, and so must not `wait`."""
         ...
 

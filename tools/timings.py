@@ -37,7 +37,7 @@ ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "notebooks/src"
 PLANS = ROOT / "docs/teaching.md"
 TIME = re.compile(r"(\*\*Time:\*\*[\s#]+)\d+")
-WIDGETS = {*viz.__all__, "LiveChart"} - {"picture"}
+WIDGETS = {*dir(viz), "LiveChart"} - {"picture"}
 
 
 class Length(NamedTuple):

@@ -83,7 +83,7 @@ def is_view(name: str) -> bool:
 
 def main(names: list[str]) -> None:
     with chromium() as browser:
-        for name in names or filter(is_view, viz.__all__):
+        for name in names or filter(is_view, dir(viz)):
             with in_jupyterlab(browser, f"from minikafka.viz import {name}\n{name}()") as tab:
                 tab.set_default_timeout(120_000)  # a film waits for its reader
                 tab.wait_for_timeout(3_000)  # JupyterLab is still starting

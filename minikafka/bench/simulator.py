@@ -100,9 +100,9 @@ def _rates(load: str, bytes_on_wire: bool, seconds: float, rounds: int) -> list[
     sim.run(50)
     rates = []
     for _ in range(rounds):
-        events, messages, start = sim.count, sim.delivered, time.perf_counter()
+        events, messages, start = sim.count, sim._delivered, time.perf_counter()
         while (took := time.perf_counter() - start) < seconds:
             sim.run(50)
-        counts = sim.count - events, sim.delivered - messages
+        counts = sim.count - events, sim._delivered - messages
         rates.append((round(counts[0] / took), round(counts[1] / took)))
     return rates

@@ -235,13 +235,13 @@ class Simulated:
     def on_sent(self) -> None:
         """Advance the clock by the time spent in the producer and in the call to `send`."""
         client = self._client
-        if client.busy_until > self._sim.now:  # it sent something
+        if client._busy_until > self._sim.now:  # it sent something
             client.release_gil()
         client.is_held = True
         self._spent_us += self._machines.send_us
         whole = int(self._spent_us)
         self._spent_us -= whole
-        self._run(max(self._sim.now, client.busy_until) + whole)
+        self._run(max(self._sim.now, client._busy_until) + whole)
 
     def _run(self, at: float) -> None:
         left_us = int(at) - self._sim.now
@@ -264,13 +264,13 @@ class _Process(SimulatedHost):
         self._until = 0  # when the current wait for the GIL ends
         super().__init__(*arguments)
 
-    def deliver(self, message: Any, cause: int) -> None:
+    def _deliver(self, message: Any, cause: int) -> None:
         if not self.is_held:
-            super().deliver(message, cause)
+            super()._deliver(message, cause)
             return
         if not self._pending:
             self._until = self._sim.now + self.switch_us
-            self._sim.push(self._until, self._on_switch_interval, None, cause)
+            self._sim._push(self._until, self._on_switch_interval, None, cause)
         self._pending.append((message, cause))
 
     def _on_switch_interval(self) -> None:
@@ -281,7 +281,7 @@ class _Process(SimulatedHost):
         self.is_held = False
         pending, self._pending = self._pending, []
         for message, cause in pending:
-            super().deliver(message, cause)
+            super()._deliver(message, cause)
 
     def wait(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         self.release_gil()

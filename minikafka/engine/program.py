@@ -439,9 +439,9 @@ class _Client(Awaited, Facade):
     def _abandon(self) -> None:
         self._disconnect()
 
-    def end(self, timeout_ms: float) -> str | None:
+    def _end(self, timeout_ms: float) -> str | None:
         self._app = None  # Python is exiting without its program, so the client has to block
-        return super().end(timeout_ms)
+        return super()._end(timeout_ms)
 
     def __enter__(self) -> NoReturn:
         raise TypeError("in a program, write `async with`; its end also closes its clients")

@@ -7,9 +7,3 @@ programs/   a user's code as a simulated process
 listening/  real clients that join a simulated cluster
 replay/     playing a run again with faults
 """
-
-from functools import partial
-
-from minikafka.compat import import_hook
-
-__getattr__ = partial(import_hook.attribute, __name__)

@@ -20,7 +20,7 @@ from minikafka.node import MS
 
 
 class Arrivals:
-    """The users of one `Simulator.arrivals`. During a user's call, this is `sim.arriving`."""
+    """The users of one `Simulator.arrivals`. During a user's call, this is `sim._arriving`."""
 
     def __init__(self, sim: Any, per_ms: float, call: Callable[[], object], random: Random) -> None:
         self._sim, self._call, self._random = sim, call, random
@@ -35,12 +35,12 @@ class Arrivals:
 
     def enter(self) -> None:
         """The code of the current user runs from now on."""
-        self._sim.arriving = self
+        self._sim._arriving = self
         if self._sim.trace is not None:
             self._sim.trace.arrival = self._due, self.late_us
 
     def leave(self) -> None:
-        self._sim.arriving = None
+        self._sim._arriving = None
         if self._sim.trace is not None:
             self._sim.trace.arrival = None
 
@@ -68,7 +68,7 @@ class Arrivals:
 
     def _schedule(self) -> None:
         self._due += self._interval_us(self._random)
-        self._sim.push_call(max(int(self._due), self._sim.now), self._arrive)
+        self._sim._push_call(max(int(self._due), self._sim.now), self._arrive)
 
     def _arrive(self) -> None:
         if self._stopped_at is not None:

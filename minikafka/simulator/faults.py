@@ -99,7 +99,7 @@ def set_timeouts(sim: Simulator, *, is_spread: bool) -> None:
         fields = {"how": "together", "every_us": TURN_US, "offset_us": 0}
         if is_spread:
             fields |= {"how": "one after the other", "offset_us": place * TURN_US // len(voters)}
-        sim.record(host.name, "timeouts_moved", fields)
+        sim._record(host.name, "timeouts_moved", fields)
         keep_timeouts(sim, host)
 
 

@@ -28,7 +28,7 @@ MAX_SPREAD_MS = 1_000
 def add_broker(
     sim: Simulator, cluster: str | None, rack: str | None, configs: dict[str, Any]
 ) -> Machine:
-    if sim.running is not None and not is_beside(sim):
+    if sim._running is not None and not is_beside(sim):
         raise RuntimeError(
             "a program must not make a blocking call: schedule this one with "
             "sim.call_later(0, sim.add_broker)"
@@ -44,7 +44,7 @@ def add_broker(
     node = NodeLayout(_free_id(sim, name), rack)
     for place in _isolated(sim, name):
         sim._cut(place, blueprint.prefix + node.name, both_ways=True)
-    host = sim.start_member(*blueprint.member(node, **configs))
+    host = sim._start_member(*blueprint.member(node, **configs))
     host.cluster = name
     members = _members(sim, name)
 
@@ -71,7 +71,7 @@ def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
         problem = f"there is no cluster named {cluster!r}"
     elif not hosts:
         problem = "there is no cluster yet"
-    elif getattr(hosts[0], "is_engine", False):
+    elif getattr(hosts[0], "_is_engine", False):
         problem = f"{hosts[0].name} is a stand-alone broker, which no other broker can join"
     else:
         problem = f"{hosts[0].name} is a tiny broker or a node of your own, and these cannot grow"
@@ -99,7 +99,7 @@ def _has_quorum(sim: Simulator, cluster: str) -> bool:
         leader = active_controller(voters)
     except NoLeader:
         return False
-    cut = {name for ends in sim.network.held if leader.name in ends for name in ends}
+    cut = {name for ends in sim.network._held if leader.name in ends for name in ends}
     answering = [it for it in voters if _runs(it) and (it is leader or it.name not in cut)]
     is_reachable = leader in answering and leader.name not in _isolated(sim, cluster)
     return is_reachable and len(answering) > len(voters) // 2
@@ -112,7 +112,7 @@ def _isolated(sim: Simulator, cluster: str) -> list[str]:
     def is_cut_off(place: str) -> bool:
         is_member = any(host.name == place for host in members)
         others = [it.name for it in members if it.name != place and (is_member or it.address)]
-        return bool(others) and all((place, other) in sim.network.held for other in others)
+        return bool(others) and all((place, other) in sim.network._held for other in others)
 
     return sorted(filter(is_cut_off, sim._isolated))
 
@@ -120,7 +120,9 @@ def _isolated(sim: Simulator, cluster: str) -> list[str]:
 def _free_id(sim: Simulator, cluster: str) -> int:
     """The first id after those of the cluster whose name no other node has."""
     prefix = sim._blueprints[cluster].prefix
-    taken = {address.rpartition(":")[0] for address in sim.servers} | sim.processes.keys()
+    taken = {
+        address.rpartition(":")[0] for address in sim._servers_by_address
+    } | sim.processes.keys()
     first: int = max(host.node.static.node_id for host in _members(sim, cluster)) + 1
     return next(n for n in count(first) if prefix + NodeLayout(n).name not in taken)
 

@@ -40,9 +40,9 @@ class Interrupt:
         elif not self.is_pending:
             self.is_pending = True
         else:
-            self._sim.is_interrupted = True
+            self._sim._is_interrupted = True
             self.deliver()
-            self._sim.is_interrupted = False  # the user's handler has not raised
+            self._sim._is_interrupted = False  # the user's handler has not raised
 
     def deliver(self) -> None:
         """Call the user's handler, which usually raises KeyboardInterrupt."""

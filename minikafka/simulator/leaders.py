@@ -46,7 +46,7 @@ def _metadata_in(host: Machine) -> Metadata:
     node = host.node
     if _is_tiny(node):
         return Metadata(node.metadata.high_watermark, node.topics)
-    if hasattr(node, "image") and host.is_engine:  # it has none if it has died while starting
+    if hasattr(node, "image") and host._is_engine:  # it has none if it has died while starting
         topics = {name: topic.partitions for name, topic in node.image.topics.items()}
         return Metadata(node.image.offset, topics)
     return NO_METADATA
@@ -100,7 +100,7 @@ def active_controller(hosts: Sequence[Machine]) -> Machine:
         node = host.node
         if not host.alive:
             continue
-        if host.is_engine and node.quorum.leader is not None:
+        if host._is_engine and node.quorum.leader is not None:
             by_epoch[node.quorum.epoch] = host
         elif _is_tiny(node) and node.metadata.is_leader:
             by_epoch[node.metadata.state.leader_epoch] = host
@@ -119,9 +119,9 @@ def _by_metadata_log(hosts: Sequence[Machine]) -> list[list[Machine]]:
     groups = []
     members = []
     for host in hosts:
-        if host.is_engine and not hasattr(host.node, "membership"):
+        if host._is_engine and not hasattr(host.node, "membership"):
             groups.append([host])
-        elif host.is_engine or _is_tiny(host.node):
+        elif host._is_engine or _is_tiny(host.node):
             members.append(host)
     if members:
         groups.append(members)

@@ -23,7 +23,6 @@ from minikafka.simulator.network import message_bytes
 from minikafka.simulator.programs.deaths import is_failed_check
 from minikafka.simulator.programs.loop_guard import LoopGuard, is_own, longest_timeout_ms
 from minikafka.simulator.replay.recording import recorded
-from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import NO_CAUSE, warn_caller
 
 if TYPE_CHECKING:
@@ -46,29 +45,24 @@ class _Entered:
         self._turn = turn
 
     def __enter__(self) -> int:
-        return self._host.lock(is_send=False)
+        return self._host._acquire(is_send=False)
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         try:
             if kind is None and self._turn:
-                self._host.turn()
+                self._host._take_turn()
         finally:
             if self._host._holds:
-                self._host.unlock()
+                self._host._release()
 
 
-class SimulatedHost(HidesInternals):
+class SimulatedHost:
     """A simulated machine that runs one node, such as the client behind `producer.host`.
 
     It holds the node and its disk, and tracks how long the node is busy.
     """
 
-    _INTERNAL = words_in(
-        "arriving boot busy_until calling channels deliver due finish_sending guard is_engine "
-        "lock monotonic_us place process recording report stop turn unlock"
-    )
-
-    process: str | None = None
+    _process: str | None = None
     """The process to which this client belongs."""
     cluster = ""
     """The name of the cluster to which this server belongs."""
@@ -94,23 +88,23 @@ class SimulatedHost(HidesInternals):
         self._holds: list[Hold] = []
         self._departing = 0, 0  # heap numbers (after, last] of the current turn's messages
         self._sim = sim
-        self.recording = sim.recording
+        self._recording = sim._recording
         self._make = make
         self.hardware = sim.hardware
-        self.busy_until = 0  # outgoing messages leave at this time
+        self._busy_until = 0  # outgoing messages leave at this time
         self._wake = NEVER  # when the node wants the next poll
         self._armed = NEVER  # the earliest poll in the heap
         self._arrived: list[tuple[Message, int]] = []  # messages that arrived while it was busy
-        self.channels: dict[Channel, None] = {}  # open channels; a dict preserves order
+        self._channels: dict[Channel, None] = {}  # open channels; a dict preserves order
         self.node: Node
-        self.boot()
+        self._boot()
 
     def __repr__(self) -> str:
         state = ", paused" if self.is_paused else "" if self.alive else ", down"
         return f"SimulatedHost({self.node.name}{state})"
 
     # --- lifecycle ---------------------------------------------------------------
-    def boot(self) -> None:
+    def _boot(self) -> None:
         """Create a new node, and start it on the current contents of the disk."""
         sim = self._sim
         node = self._make()
@@ -123,29 +117,29 @@ class SimulatedHost(HidesInternals):
         if node.rules is OUR_RULES:
             node.rules = sim.rules
         self.name = node.name
-        self.guard = LoopGuard(sim, node.name)
+        self._guard = LoopGuard(sim, node.name)
         if sim.trace is not None and is_own(node):
             sim.trace.add_report(node.name, "own_node", {})
-        sim.longest_timeout_ms = max(sim.longest_timeout_ms, longest_timeout_ms(node))
-        self.place = self.process or node.name
+        sim._longest_timeout_ms = max(sim._longest_timeout_ms, longest_timeout_ms(node))
+        self._place = self._process or node.name
         """Its name in the network. The clients of a process share their links."""
-        if self.process:
-            sim.network.places[node.name] = self.process
+        if self._process:
+            sim.network._places[node.name] = self._process
         self._compressed_bytes = 0  # the part of `node.compressed_bytes` already charged for
-        sim.starts[node.name] += 1
-        node.random = sim.random_for(f"{node.name}/{sim.starts[node.name]}")
+        sim._starts[node.name] += 1
+        node.random = sim.random_for(f"{node.name}/{sim._starts[node.name]}")
         node.trace = sim.trace
         node._calendar = sim._calendar
         if self.files is not None:
             node.files = self.files
         self._loop = Loop(node, sim.trace)
         self.alive = True
-        self.busy_until = sim.now
-        sim.record(node.name, "started", {"process": self.process} if self.process else {})
+        self._busy_until = sim.now
+        sim._record(node.name, "started", {"process": self._process} if self._process else {})
         self._has_power = True
         self._close_channels("connection reset")
         self._call(node.start)
-        self.turn()
+        self._take_turn()
 
     def _call(self, method: Callable[[int], None]) -> None:
         """Call a method of the node outside of a turn."""
@@ -154,7 +148,7 @@ class SimulatedHost(HidesInternals):
         except (Killed, FlushFailed) as fault:
             self._on_disk_fault(fault)
         except KeyboardInterrupt:
-            self._sim.is_interrupted = True
+            self._sim._is_interrupted = True
             raise
         if self.files is not None:
             self.files.write_out()
@@ -189,9 +183,9 @@ class SimulatedHost(HidesInternals):
 
     def _die(self, how: str, fields: dict[str, Any]) -> None:
         sim = self._sim
-        if sim.now < self.busy_until:
-            sim.withdraw(*self._departing)
-        sim.record(self.name, how, fields)
+        if sim.now < self._busy_until:
+            sim._withdraw(*self._departing)
+        sim._record(self.name, how, fields)
         self.alive = self.is_paused = False
         self._closing = None
         self._wake = NEVER
@@ -200,23 +194,23 @@ class SimulatedHost(HidesInternals):
             self._close_channels("connection reset")
 
     def _close_channels(self, reason: str) -> None:
-        for channel in list(self.channels):
-            self._sim.close(channel, by=self, reason=reason)
+        for channel in list(self._channels):
+            self._sim._close(channel, by=self, reason=reason)
 
     @recorded
     def pause(self) -> None:
         """Suspend the node, as SIGSTOP does. Connections stay open, and incoming messages wait."""
         if self.alive and not self.is_paused:
-            self._sim.record(self.name, "paused", {})
+            self._sim._record(self.name, "paused", {})
             self.is_paused = True
 
     @recorded
     def resume(self) -> None:
         """Resume the node after `pause`. Its clock includes the time that it was paused."""
         if self.is_paused:
-            self._sim.record(self.name, "resumed", {})
+            self._sim._record(self.name, "resumed", {})
             self.is_paused = False
-            self.turn()
+            self._take_turn()
 
     @recorded
     def restart(self) -> None:
@@ -226,11 +220,11 @@ class SimulatedHost(HidesInternals):
         the shutdown finishes.
         """
         if self._closing:
-            self._after_close = self.boot
+            self._after_close = self._boot
         elif self.alive:
             raise ValueError(f"{self.name} is running")
         else:
-            self.boot()
+            self._boot()
 
     @recorded
     def close(self) -> None:
@@ -248,7 +242,7 @@ class SimulatedHost(HidesInternals):
         self._begin_close()
         if self._closing is not node:
             return
-        if sim.running is None or is_beside(sim):
+        if sim._running is None or is_beside(sim):
             sim.run_until(lambda: self._closing is not node or not node.is_leaving)
             self._end_close(node)
         elif getattr(node, "has_resigned", False):
@@ -264,7 +258,7 @@ class SimulatedHost(HidesInternals):
         if self._closing is None:
             self._closing = node
             node.prepare_stop(self._sim.now)
-        self.turn()
+        self._take_turn()
         if not node.is_leaving:
             self._end_close(node)
 
@@ -274,7 +268,7 @@ class SimulatedHost(HidesInternals):
             self._call(node.stop)
         if self._closing is not node:  # a disk fault can end it in `stop`
             return
-        self._sim.record(self.name, "stopped", {})
+        self._sim._record(self.name, "stopped", {})
         self.alive = self.is_paused = False
         self._closing = None
         self._wake = NEVER
@@ -288,27 +282,27 @@ class SimulatedHost(HidesInternals):
         spend()  # a loop around poll(timeout_ms=0) causes no events
         return _Entered(self, turn)
 
-    def lock(self, is_send: bool = True) -> int:
+    def _acquire(self, is_send: bool = True) -> int:
         """Start a new chain of causes in the trace. Only a listener makes a real lock necessary."""
         sim = self._sim
         if sim._listener is not None:
             self._holds.append(Hold(sim))
         elif is_send:
-            self.guard.on_send()
+            self._guard.on_send()
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
         return sim.now
 
-    def report(self, error: BaseException) -> None:
+    def _report(self, error: BaseException) -> None:
         """A check that fails in a callback fails the test, as soon as this turn is complete."""
 
         def fail() -> None:
             raise error
 
         if is_failed_check(error):
-            self._sim.push(self._sim.now, fail, None, NO_CAUSE)
+            self._sim._push(self._sim.now, fail, None, NO_CAUSE)
 
-    def unlock(self) -> None:
+    def _release(self) -> None:
         if self._holds:
             self._holds.pop().release()
 
@@ -317,16 +311,16 @@ class SimulatedHost(HidesInternals):
         sim = self._sim
         if is_beside(sim):
             return exclusively(sim.run_until, done, timeout_ms)
-        outer, called_at, sim.blocked = sim.blocked, sim.called_at, self.name
+        outer, called_at, sim._blocked = sim._blocked, sim._called_at, self.name
         began = sim.now
         try:
             is_done = sim.run_until(done, timeout_ms)
         finally:
-            sim.blocked, sim.called_at = outer, called_at
+            sim._blocked, sim._called_at = outer, called_at
         if outer is not None:
-            sim.nested_us += sim.now - began
-        if outer is not None and sim.now - called_at > STARVED_US and sim.warns_of_nesting:
-            sim.warns_of_nesting = False
+            sim._nested_us += sim.now - began
+        if outer is not None and sim.now - called_at > STARVED_US and sim._warns_of_nesting:
+            sim._warns_of_nesting = False
             warn_caller(
                 f"a blocking call of {outer} has stood still for {(sim.now - called_at) / 1e6:.0f} "
                 f"s, because a scheduled function is blocking in {self.name}. To run loops side by "
@@ -335,18 +329,18 @@ class SimulatedHost(HidesInternals):
         return is_done
 
     @property
-    def arriving(self) -> Arrivals | None:
-        return None if is_beside(self._sim) else self._sim.arriving
+    def _arriving(self) -> Arrivals | None:
+        return None if is_beside(self._sim) else self._sim._arriving
 
-    def monotonic_us(self) -> int:
+    def _monotonic_us(self) -> int:
         sim = self._sim
         return sim.now if sim._listener is None else exclusively(lambda: sim.now)
 
-    def calling(self) -> bool:
+    def _is_calling(self) -> bool:
         return self._calling and not is_beside(self._sim)
 
     # --- turns -------------------------------------------------------------------
-    def deliver(self, message: Any, cause: int) -> None:
+    def _deliver(self, message: Any, cause: int) -> None:
         """Deliver a message, or its bytes. It waits if the node is busy."""
         if not self.alive:
             return
@@ -354,11 +348,11 @@ class SimulatedHost(HidesInternals):
             data, path, to_server = message
             message = path.codec.decode(data, to_server)
         if type(message) is Closed:
-            self.channels.pop(message.channel, None)
-        elif message.channel not in self.channels:
+            self._channels.pop(message.channel, None)
+        elif message.channel not in self._channels:
             return  # this end closed the connection while the message was in flight
         sim = self._sim
-        sim.delivered += 1
+        sim._delivered += 1
         if sim.trace is not None:
             sim.trace.cause = cause
             kind = "closed" if type(message) is Closed else "delivered"
@@ -366,24 +360,24 @@ class SimulatedHost(HidesInternals):
                 kind = "left"
             cause = sim.trace.add(self.name, kind, message)
         self._arrived.append((message, cause))
-        if sim.now < self.busy_until:
-            self._arm(self.busy_until)
+        if sim.now < self._busy_until:
+            self._arm(self._busy_until)
         elif not self.is_paused:
-            self.turn()
+            self._take_turn()
 
-    def due(self) -> None:
+    def _due(self) -> None:
         """Handle a poll from the heap, unless it has been superseded."""
         if self._armed > self._sim.now:
             return
         self._armed = NEVER
         if not self.alive or self.is_paused:
             return
-        if self.busy_until > self._sim.now:
-            self._arm(self.busy_until)
+        if self._busy_until > self._sim.now:
+            self._arm(self._busy_until)
         elif self._arrived:
-            self.turn()
+            self._take_turn()
         elif self._wake <= self._sim.now:
-            self._sim.fired += 1
+            self._sim._fired += 1
             self._timer()
         else:
             self._arm(self._wake)
@@ -393,23 +387,23 @@ class SimulatedHost(HidesInternals):
         trace = self._sim.trace
         if trace is not None:
             trace.expected = self.name, "timer"
-        self.turn()
+        self._take_turn()
         if trace is not None:
             trace.expected = None
 
-    def turn(self) -> None:
+    def _take_turn(self) -> None:
         """Let a running node handle new messages and changes made by the program."""
         if not self.alive or self.is_paused:
             return
         try:
             self._turn()
         except KeyboardInterrupt:  # a call such as `send` runs a turn outside of `run_until`
-            self._sim.is_interrupted = True
+            self._sim._is_interrupted = True
             raise
         if self.node.calls and self.alive and not self._calling:
             self._make_calls()
         if (node := self._closing) and not node.is_leaving:
-            self._sim.push(self._sim.now, partial(self._end_close, node), None, NO_CAUSE)
+            self._sim._push(self._sim.now, partial(self._end_close, node), None, NO_CAUSE)
 
     def _turn(self) -> None:
         sim, node, leaving = self._sim, self.node, self._loop.leaving
@@ -423,7 +417,7 @@ class SimulatedHost(HidesInternals):
             self._on_disk_fault(fault)
             return
         # A program may call its client while the client is busy. The new turn then starts later.
-        begins = self.busy_until if self.busy_until > now else now
+        begins = self._busy_until if self._busy_until > now else now
         busy_us = len(arrived) * hardware.request_us
         files = self.files
         if files is not None:
@@ -441,14 +435,14 @@ class SimulatedHost(HidesInternals):
             for message, _ in leaving:
                 size_bytes += message_bytes(message)
             busy_us += size_bytes / hardware.cpu_bytes_per_us
-        self.busy_until = busy_until = begins + int(busy_us) if busy_us else begins
-        first = sim.pushed
+        self._busy_until = busy_until = begins + int(busy_us) if busy_us else begins
+        first = sim._pushed
         if leaving:
             for message, sent in leaving:
-                sim.send(self, message, sent)
+                sim._send(self, message, sent)
             leaving.clear()
         if now < busy_until:
-            self._departing = first, sim.pushed
+            self._departing = first, sim._pushed
         if wake < self._armed:
             self._arm(wake if wake > busy_until else busy_until)
 
@@ -467,7 +461,7 @@ class SimulatedHost(HidesInternals):
     def _arm(self, time: int) -> None:
         if time < self._armed:
             self._armed = time
-            self._sim.push(time, self.due, None, NO_CAUSE)
+            self._sim._push(time, self._due, None, NO_CAUSE)
 
 
 class ProcessHost(SimulatedHost):
@@ -476,21 +470,21 @@ class ProcessHost(SimulatedHost):
     def __init__(
         self, sim: Simulator, node: Node, process: str, on_turn: Callable[[], None]
     ) -> None:
-        self.process, self._on_turn = process, on_turn
+        self._process, self._on_turn = process, on_turn
         super().__init__(sim, lambda: node, None, None)
 
-    def turn(self) -> None:
-        super().turn()
+    def _take_turn(self) -> None:
+        super()._take_turn()
         self._on_turn()
 
-    def finish_sending(self, requests: list[Request]) -> None:
+    def _finish_sending(self, requests: list[Request]) -> None:
         """Let the current turn's messages and these requests leave, although the process ends."""
         sim = self._sim
         self._departing = 0, 0
-        self.busy_until = max(self.busy_until, sim.now)
+        self._busy_until = max(self._busy_until, sim.now)
         for request in requests:
             sent = NO_CAUSE if sim.trace is None else sim.trace.add(self.name, "sent", request)
-            sim.send(self, request, sent)
+            sim._send(self, request, sent)
 
 
 class SimulatedBroker(SimulatedHost):
@@ -508,10 +502,10 @@ class SimulatedBroker(SimulatedHost):
     _earlier_metadata = NO_METADATA
     """What its former nodes knew, because a new one needs time to learn what is committed."""
 
-    def boot(self) -> None:
+    def _boot(self) -> None:
         has_run_on_this_disk = hasattr(self, "node") and self.files.list()
         self._earlier_metadata = newest_metadata([self]) if has_run_on_this_disk else NO_METADATA
-        super().boot()
+        super()._boot()
 
     if not TYPE_CHECKING:  # type checkers must still report a name that does not exist
 
@@ -525,7 +519,7 @@ class SimulatedBroker(SimulatedHost):
         return int(self.name.rpartition("-")[2])
 
     @property
-    def is_engine(self) -> bool:
+    def _is_engine(self) -> bool:
         """Whether `node` is the engine's broker. Otherwise it has come from `sim.server`."""
         from minikafka.engine.broker.broker import Broker
 

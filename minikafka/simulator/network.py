@@ -26,7 +26,6 @@ from minikafka.simulator.hardware import Link, links_of
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.replay.recording import Recording, recorded
 from minikafka.simulator.targets import Target
-from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import warn_caller
 from minikafka.wire.connection import (
     SIZE_BYTES,
@@ -82,25 +81,23 @@ Parcel = tuple[Callable[..., None], Any, int]
 """What happens when a message arrives: the action, the message, and its cause."""
 
 
-class Network(HidesInternals):
+class Network:
     """The links between a simulator's nodes, available as `sim.network`.
 
     For example, `set_link("a", "b", Link(loss=0.1))` makes the link from "a" to "b" lossy.
     """
 
-    _INTERNAL = words_in("cut direction forget heal held latency_us place places recording starts")
-
     def __init__(self, seed: int, default: Link | str) -> None:
         self._seed = seed
         self._defaults = links_of(default)
-        self.recording: Recording | None = None
-        self.starts: Counter[str] = Counter()  # by node name; `Simulator.starts`
-        self.places: dict[str, str] = {}
+        self._recording: Recording | None = None
+        self._starts: Counter[str] = Counter()  # by node name; `Simulator.starts`
+        self._places: dict[str, str] = {}
         """The process of each client that has one. Naming such a client means its process."""
         self._links: dict[tuple[str, str], Link] = {}
         self._randoms: dict[tuple[str, str], Random] = {}
         self._open: dict[tuple[str, str], list[Direction]] = {}
-        self.held: dict[tuple[str, str], list[Parcel]] = {}
+        self._held: dict[tuple[str, str], list[Parcel]] = {}
         """The messages held on each cut direction, by (source, target)."""
         self._namesakes: Callable[[str], list[str]] = lambda name: []  # set by the simulator
         self._spared: set[str] = set()  # the clients that a warning has named
@@ -124,7 +121,7 @@ class Network(HidesInternals):
         if not isinstance(link, Link):
             raise TypeError(f"link must be a Link, such as Link(latency_us=5_000), not {link!r}")
         self._check_targets(*names)
-        ends = self.place(names[0]), self.place(names[1])
+        ends = self._place(names[0]), self._place(names[1])
         self._set_link(ends, link)
         if link != self.default_link(*ends):
             self._warn_of_spared(source, target, lambda ends: self._link(*ends) == link)
@@ -146,9 +143,9 @@ class Network(HidesInternals):
                 continue
             self._named.add(name)
             links = {
-                other: (self.place(other), target)
+                other: (self._place(other), target)
                 if name == source
-                else (source, self.place(other))
+                else (source, self._place(other))
                 for other in self._namesakes(name)
                 if other not in self._spared
             }
@@ -170,8 +167,8 @@ class Network(HidesInternals):
         if original not in self._named or name not in self._namesakes(original):
             return
         changed = (ends for ends, link in self._links.items() if link != self.default_link(*ends))
-        faulty = {end for ends in [*self.held, *changed] for end in ends}
-        if original in faulty and self.place(name) not in faulty:
+        faulty = {end for ends in [*self._held, *changed] for end in ends}
+        if original in faulty and self._place(name) not in faulty:
             warn(name, f"this new client has its own links, so the faults of {original} spare it")
 
     def _link(self, source: str, target: str) -> Link:
@@ -185,21 +182,21 @@ class Network(HidesInternals):
         source, target = self._name_of(source), self._name_of(target)
         return near if bool(_REMOTE.match(source)) == bool(_REMOTE.match(target)) else far
 
-    def place(self, name: str) -> str:
-        return self.places.get(name, name)
+    def _place(self, name: str) -> str:
+        return self._places.get(name, name)
 
-    def cut(self, source: str, target: str) -> None:
+    def _cut(self, source: str, target: str) -> None:
         """Block this direction until `heal`. The nodes are not notified."""
-        self.held.setdefault((source, target), [])
+        self._held.setdefault((source, target), [])
 
-    def heal(self, source: str, target: str) -> list[Parcel]:
+    def _heal(self, source: str, target: str) -> list[Parcel]:
         """Unblock this direction. Returns the held messages in order."""
-        return self.held.pop((source, target), [])
+        return self._held.pop((source, target), [])
 
-    def latency_us(self, source: str, target: str) -> int:
+    def _latency_us(self, source: str, target: str) -> int:
         return self._link(source, target).latency_us
 
-    def direction(self, source: str, target: str) -> Direction:
+    def _direction(self, source: str, target: str) -> Direction:
         """A new channel's direction from `source` to `target`."""
         pair = source, target
         if pair not in self._randoms:
@@ -208,7 +205,7 @@ class Network(HidesInternals):
         self._open.setdefault(pair, []).append(direction)
         return direction
 
-    def forget(self, source: str, target: str, direction: Direction) -> None:
+    def _forget(self, source: str, target: str, direction: Direction) -> None:
         """Remove the direction of a closed channel."""
         self._open[source, target].remove(direction)
 

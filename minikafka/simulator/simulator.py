@@ -81,7 +81,6 @@ from minikafka.simulator.snapshot import Snapshot
 from minikafka.simulator.targets import Target
 from minikafka.simulator.transport import Transport
 from minikafka.support.annotations import MaybeNone
-from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.dates import Calendar
 from minikafka.support.garbage import without_collections
 from minikafka.support.numeric import int_if_whole, plain
@@ -121,7 +120,7 @@ def _checked(hardware: Hardware | None) -> Hardware:
     return hardware or Hardware()
 
 
-class Simulator(Transport, HidesInternals):
+class Simulator(Transport):
     """A deterministic simulation of Kafka brokers, clients and their network, in virtual time.
 
         sim = mk.Simulator(seed=7)
@@ -151,15 +150,8 @@ class Simulator(Transport, HidesInternals):
       make Kafka's decisions. The replacements apply to all brokers and clients in this simulator.
     """
 
-    _INTERNAL = words_in(
-        "all_arrivals arriving blocked called_at check_servers close delivered fired has_plans "
-        "host_in_process idleness is_advancing is_interrupted is_virtual longest_timeout_ms "
-        "nested_us push push_call pushed record recording running send send_copy sends servers "
-        "start_member starts visitors warns_of_loops warns_of_nesting withdraw withdraw_requests"
-    )
-
     trace: Trace | MaybeNone
-    is_virtual = True
+    _is_virtual = True
     """A simulation has no effect on the outside world, even at exit."""
     _listener: Any = None  # from `listen` until it has closed, and its error has been raised
     _must_repeat = False  # whether a story is being played
@@ -184,9 +176,9 @@ class Simulator(Transport, HidesInternals):
         super().__init__(links, Trace() if trace else None, bytes_on_wire)
         self.rules = RuleSet.of(rules)
         self.seed = seed
-        self.delivered = 0
+        self._delivered = 0
         """Messages that have arrived so far."""
-        self.fired = 0
+        self._fired = 0
         """Timers that have fired so far, including calls scheduled with `call_later`."""
         self._hardware = _checked(hardware)
         self._names: dict[str, int] = {}
@@ -196,21 +188,21 @@ class Simulator(Transport, HidesInternals):
         self._isolated: set[str] = set()  # ever; see growth.py
         self._consumers: dict[str, SimulatedHost] = {}  # by name
         self.processes: dict[str, Process] = {}
-        self.running: object = None
+        self._running: object = None
         """Set while the code of a process runs, which must not block."""
-        self.blocked: str | None = None  # the client of the innermost blocking call
-        self.called_at = 0  # when the latest scheduled call began
-        self.nested_us = 0  # how long blocking calls have kept others from returning
-        self.all_arrivals: list[Arrivals] = []
-        self.arriving: Arrivals | None = None  # set while the code of one of its users runs
-        self.warns_of_nesting = self.warns_of_loops = True
-        self.is_advancing = False  # whether `run_until` is in progress
-        self.sends = 0  # the calls of `Producer.send`, which may cause no event yet
-        self.longest_timeout_ms = 0.0  # that the user has set for any node (programs/loop_guard.py)
-        self.idleness = Idleness()
-        self.is_interrupted = False
+        self._blocked: str | None = None  # the client of the innermost blocking call
+        self._called_at = 0  # when the latest scheduled call began
+        self._nested_us = 0  # how long blocking calls have kept others from returning
+        self._all_arrivals: list[Arrivals] = []
+        self._arriving: Arrivals | None = None  # set while the code of one of its users runs
+        self._warns_of_nesting = self._warns_of_loops = True
+        self._is_advancing = False  # whether `run_until` is in progress
+        self._sends = 0  # the calls of `Producer.send`, which may cause no event yet
+        self._longest_timeout_ms = 0.0  # set by the user for any node (programs/loop_guard.py)
+        self._idleness = Idleness()
+        self._is_interrupted = False
         """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
-        self.visitors: dict[str, Any] = {}
+        self._visitors: dict[str, Any] = {}
         """The clients that a theatre's acts have started, by name."""
         self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
         links._namesakes = self._namesakes
@@ -218,7 +210,7 @@ class Simulator(Transport, HidesInternals):
         links._check_targets = self._check_targets
         self._awaited: dict[str, None] = {}  # targets of faults that may yet connect to `listen`
         self._calendar = Calendar()
-        self.starts = self.network.starts
+        self._starts = self.network._starts
         """How many nodes have started under each name. Each of them draws its own random ids."""
         options: dict[str, Any] = {
             "bytes_on_wire": bytes_on_wire,
@@ -226,10 +218,10 @@ class Simulator(Transport, HidesInternals):
             "hardware": hardware,
             "rules": self.rules,
         }
-        self.recording = self.network.recording = Recording(lambda: self.now, options)
+        self._recording = self.network._recording = Recording(lambda: self.now, options)
         """The program's calls, which `Theatre(sim)` replays to fork this run."""
         if not trace or type(self) is not Simulator:
-            self.recording.stop("its simulator does not record calls")
+            self._recording.stop("its simulator does not record calls")
 
     def __repr__(self) -> str:
         return f"Simulator(seed {self.seed}, {self.now / MS:g} ms, {self.count} events)"
@@ -244,7 +236,7 @@ class Simulator(Transport, HidesInternals):
     @property
     def count(self) -> int:
         """The number of messages delivered and timers fired so far."""
-        return self.delivered + self.fired
+        return self._delivered + self._fired
 
     @property
     def hardware(self) -> Hardware:
@@ -278,8 +270,8 @@ class Simulator(Transport, HidesInternals):
             raise TypeError(f"listen must be a string such as 'server:9092', not {listen!r}")
         if files is not None and disk is None:
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
-        if self.recording.current is not None:
-            self.recording.stop("its program added a custom node")
+        if self._recording.current is not None:
+            self._recording.stop("its program added a custom node")
         self._require_free(listen)
         host = self._start_node(node, lambda: SimulatedHost(self, lambda: node, listen, disk))
         if listen is not None:
@@ -436,7 +428,7 @@ class Simulator(Transport, HidesInternals):
         hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
         blueprint = Blueprint(nodes, prefix, configs, self.random_for(f"{prefix}cluster"))
         for node in nodes:
-            hosts.append(self.start_member(*blueprint.member(node)))
+            hosts.append(self._start_member(*blueprint.member(node)))
             hosts[-1].cluster = name
         self._blueprints[name] = blueprint
         machines: list[Any] = hosts  # a machine that restarts has a new node
@@ -447,7 +439,7 @@ class Simulator(Transport, HidesInternals):
             raise Deadlock(f"the cluster has not started after {MAX_START_MS:,} ms")
         return hosts
 
-    def start_member(
+    def _start_member(
         self, name: str, config: BrokerConfig, membership: Membership
     ) -> SimulatedBroker:
         """Internal: start a cluster node on a new machine with an empty disk."""
@@ -577,10 +569,10 @@ class Simulator(Transport, HidesInternals):
         """The keywords for a client's class: ours, unless the user has set them."""
         ours = {"client_id": self._name(kind), "bootstrap_servers": self.address(cluster)}
         configs = as_keywords(kind, given, keywords)
-        self.check_servers(configs.get("bootstrap_servers", ()))
+        self._check_servers(configs.get("bootstrap_servers", ()))
         return ours | configs
 
-    def check_servers(self, servers: object) -> None:
+    def _check_servers(self, servers: object) -> None:
         """Internal: raise ConfigError if these `bootstrap.servers` reach no broker."""
         addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
         if addresses and not any(address in self._hosts for address in addresses):
@@ -605,12 +597,14 @@ class Simulator(Transport, HidesInternals):
         name = self._name(kind) if name is None else name
         if not isinstance(name, str) or not name or ":" in name:
             raise ValueError(f"name must be a string without a colon, such as 'a', not {name!r}")
-        if name in self.starts:
+        if name in self._starts:
             raise ValueError(f"the name {name!r} is already in use")
         self.processes[name] = Process(self, program, name, cluster)
         return self.processes[name]
 
-    def host_in_process(self, node: Node, process: str, on_turn: Callable[[], None]) -> ProcessHost:
+    def _host_in_process(
+        self, node: Node, process: str, on_turn: Callable[[], None]
+    ) -> ProcessHost:
         """Internal: run a client for a `Process`."""
         return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
 
@@ -634,7 +628,7 @@ class Simulator(Transport, HidesInternals):
         """The live clients that have got a number, because this name was taken."""
         if name in self.processes:  # the user has chosen that name for one process
             return []
-        real = self._outside_clients if self.recording.is_listening else {}
+        real = self._outside_clients if self._recording.is_listening else {}
         return [
             other
             for other in [*self._consumers, *real]
@@ -770,7 +764,7 @@ class Simulator(Transport, HidesInternals):
             self._cut(name, other, both_ways=True)
         self._note_isolated(name)
         for other in others:  # afterwards, because a warning can raise an exception
-            self.network._warn_of_spared(target, other, lambda ends: ends in self.network.held)
+            self.network._warn_of_spared(target, other, lambda ends: ends in self.network._held)
 
     @exclusive
     def cut(self, source: Target, target: Target, *, both_ways: bool = True) -> None:
@@ -791,7 +785,7 @@ class Simulator(Transport, HidesInternals):
         names = self._name_of(source), self._name_of(target)
         self._check_targets(*names)
         self._cut(*names, both_ways=both_ways)
-        self.network._warn_of_spared(source, target, lambda ends: ends in self.network.held)
+        self.network._warn_of_spared(source, target, lambda ends: ends in self.network._held)
 
     @exclusive
     def heal(self, source: Target | None = None, target: Target | None = None) -> None:
@@ -802,7 +796,7 @@ class Simulator(Transport, HidesInternals):
         """
         names = [self._name_of(each) for each in (source, target) if each is not None]
         self._check_targets(*names)
-        self._heal(tuple(map(self.network.place, names)))
+        self._heal(tuple(map(self.network._place, names)))
 
     def _name_of(self, target: Target) -> str:
         return targets.name_of(self, target)
@@ -812,24 +806,24 @@ class Simulator(Transport, HidesInternals):
 
     @recorded
     def _cut(self, source: str, target: str, *, both_ways: bool) -> None:
-        places = self.network.place(source), self.network.place(target)
+        places = self.network._place(source), self.network._place(target)
         for ends in (places, places[::-1])[: 1 + both_ways]:
-            self.record(ends[0], "cut", {"to": ends[1]})
-            self.network.cut(*ends)
+            self._record(ends[0], "cut", {"to": ends[1]})
+            self.network._cut(*ends)
 
     @recorded
     def _note_isolated(self, name: str) -> None:
-        self._isolated.add(self.network.place(name))
+        self._isolated.add(self.network._place(name))
 
     @recorded
     def _heal(self, names: tuple[str, ...]) -> None:
-        every = [ends for ends in self.network.held if all(name in ends for name in names)]
+        every = [ends for ends in self.network._held if all(name in ends for name in names)]
         for ends in [names, names[::-1]] if len(names) == 2 else every:
             if ends in every:
-                self.record(ends[0], "healed", {"to": ends[1]})
-                at = self.now + self.network.latency_us(*ends)
-                for action, parcel, cause in self.network.heal(*ends):
-                    self.push(at, action, parcel, cause)
+                self._record(ends[0], "healed", {"to": ends[1]})
+                at = self.now + self.network._latency_us(*ends)
+                for action, parcel, cause in self.network._heal(*ends):
+                    self._push(at, action, parcel, cause)
 
     # --- time ------------------------------------------------------------------------
     @recorded
@@ -849,13 +843,13 @@ class Simulator(Transport, HidesInternals):
         delay_ms = milliseconds(delay_ms, "delay_ms")
         if not 0 <= delay_ms < LONGEST_MS:
             raise ValueError(f"delay_ms must be at least 0 and no more than {LONGEST_MS:,}")
-        self.push_call(self.now + int(delay_ms * MS), call)
+        self._push_call(self.now + int(delay_ms * MS), call)
 
-    def push_call(self, time: int, call: Callable[[], object]) -> None:
+    def _push_call(self, time: int, call: Callable[[], object]) -> None:
         """Internal: schedule `call` for the virtual `time` in µs. Programs use `call_later`."""
-        self.push(time, call, _SCHEDULED_CALL, NO_CAUSE)
+        self._push(time, call, _SCHEDULED_CALL, NO_CAUSE)
 
-    def has_plans(self) -> bool:
+    def _has_plans(self) -> bool:
         """Internal: whether a process, a scheduled call or a late message may still act."""
         soon = self.now + 60_000 * MS
         return any(process.alive for process in self.processes.values()) or any(
@@ -884,8 +878,8 @@ class Simulator(Transport, HidesInternals):
         if not isinstance(per_ms, int | float) or not 0 < per_ms < inf:
             raise ValueError(f"per_ms must be a positive number, not {per_ms!r}")
         random = self.random_for(name or self._name("arrivals"))
-        self.all_arrivals.append(Arrivals(self, per_ms, call, random))
-        return self.all_arrivals[-1].stop
+        self._all_arrivals.append(Arrivals(self, per_ms, call, random))
+        return self._all_arrivals[-1].stop
 
     @exclusive
     @without_collections()
@@ -972,11 +966,11 @@ class Simulator(Transport, HidesInternals):
         Raises Deadlock if there is no timeout and no events remain. Ctrl-C takes effect between
         events, so you can continue the simulation afterwards.
         """
-        if self.recording.current is not None:  # `@recorded` would slow down every blocking call
-            return bool(self.recording.call(Simulator.run_until, self, done, timeout_ms))
-        if self.running is not None and not is_beside(self):
+        if self._recording.current is not None:  # `@recorded` would slow down every blocking call
+            return bool(self._recording.call(Simulator.run_until, self, done, timeout_ms))
+        if self._running is not None and not is_beside(self):
             raise RuntimeError(BLOCKING_CALL)
-        if self.is_interrupted:  # no Exception: a `finally` block would replace the interrupt by it
+        if self._is_interrupted:  # no Exception: a `finally` block would raise it instead
             raise KeyboardInterrupt(INTERRUPTED)
         if done is not None and not callable(done):
             function("done", done, "future.done")
@@ -995,9 +989,9 @@ class Simulator(Transport, HidesInternals):
         if events_left.get() is not None:
             done = counted(done or (lambda: False))  # the loop calls it before each event
         heap, trace = self._heap, self.trace
-        if arriving := self.arriving:
+        if arriving := self._arriving:
             arriving.leave()
-        was_advancing, self.is_advancing = self.is_advancing, True
+        was_advancing, self._is_advancing = self._is_advancing, True
         limit = self.now + LONG_WAIT_US if deadline == NEVER else deadline
         interrupt = Interrupt(self)
         collecting = gc.isenabled()
@@ -1023,8 +1017,8 @@ class Simulator(Transport, HidesInternals):
                 if message is None:
                     action()
                 elif message is _SCHEDULED_CALL:
-                    self.fired += 1
-                    self.called_at = self.now
+                    self._fired += 1
+                    self._called_at = self.now
                     action()
                 else:
                     action(message, cause)
@@ -1032,7 +1026,7 @@ class Simulator(Transport, HidesInternals):
         finally:
             if arriving:
                 arriving.enter()
-            self.is_advancing = was_advancing
+            self._is_advancing = was_advancing
             if collecting:
                 gc.enable()
             interrupt.release()

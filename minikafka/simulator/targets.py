@@ -46,12 +46,12 @@ def name_of(sim: Any, target: Target) -> str:
 
 def check(sim: Any, names: Sequence[str]) -> None:
     """Raise ValueError for a name that no node has, unless a real client may still take it."""
-    servers = {host.name for host in sim.servers.values()}
+    servers = {host.name for host in sim._servers_by_address.values()}
     for name in names:
-        if name in sim.starts:
+        if name in sim._starts:
             continue
-        problem = unknown("node", name, sim.starts)
-        if not sim.recording.is_listening or not servers >= {*names} - {name}:
+        problem = unknown("node", name, sim._starts)
+        if not sim._recording.is_listening or not servers >= {*names} - {name}:
             raise ValueError(f"{problem}. Start a node or a client before its fault")
         if name not in sim._awaited:
             sim._awaited[name] = None
@@ -62,8 +62,8 @@ def check_awaited(sim: Any) -> None:
     """Raise ValueError if a fault has named a real client that never connected."""
     awaited, sim._awaited = sim._awaited, {}
     for name in awaited:
-        if name not in sim.starts:
-            raise ValueError(f"a fault had no effect, because {unknown('node', name, sim.starts)}")
+        if name not in sim._starts:
+            raise ValueError(f"a fault had no effect, because {unknown('node', name, sim._starts)}")
 
 
 def _name_of_real(sim: Any, client: Facade) -> str:

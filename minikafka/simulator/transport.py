@@ -65,20 +65,20 @@ class Transport:
         self.now = 0
         self.network, self.trace, self._bytes_on_wire = network, trace, bytes_on_wire
         self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
-        self.pushed = 0
+        self._pushed = 0
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
 
     @property
-    def servers(self) -> Mapping[str, SimulatedHost]:
+    def _servers_by_address(self) -> Mapping[str, SimulatedHost]:
         """Internal: the server machines, keyed by the addresses they listen on."""
         return self._hosts
 
-    def push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
+    def _push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
         """Internal: schedule `action` for the virtual `time` in µs. Programs use `call_later`."""
-        self.pushed += 1
-        heappush(self._heap, (time, self.pushed, action, message, cause))
+        self._pushed += 1
+        heappush(self._heap, (time, self._pushed, action, message, cause))
 
-    def withdraw(self, after: int, last: int) -> None:
+    def _withdraw(self, after: int, last: int) -> None:
         """Internal: remove messages whose sender died before it could send them.
 
         This removes the heap entries numbered from `after + 1` to `last`. `Closed` notifications
@@ -91,7 +91,7 @@ class Transport:
         ]
         heapify(self._heap)
 
-    def withdraw_requests(self, after: int) -> None:
+    def _withdraw_requests(self, after: int) -> None:
         """Internal: remove the requests numbered above `after`, and keep all other heap entries."""
         self._heap[:] = [
             entry
@@ -100,19 +100,19 @@ class Transport:
         ]
         heapify(self._heap)
 
-    def record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
+    def _record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
         """Internal: trace an external action on a machine, as the cause of the next events."""
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)
 
-    def send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
+    def _send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
         """Internal: send one message from `source` when its current turn ends."""
         if type(message) is Unmuted:
             return
         channel = message.channel
         if type(message) is Closed:
-            self.close(channel, by=source, reason=message.reason)
+            self._close(channel, by=source, reason=message.reason)
             return
         if channel.link is None and not self._connect(source, channel, sent):
             return
@@ -127,42 +127,42 @@ class Transport:
         if path.codec is not None:
             parcel = (path.codec.encode(message), path, to_server)
         is_lost = direction.link.loss > 0.0 and direction.loses()
-        at = direction.arrival(source.busy_until, message_bytes(message))
+        at = direction.arrival(source._busy_until, message_bytes(message))
         if type(message) is Request and not has_response(message):
             left = Response(channel, None, message.version, message.correlation_id)
-            self.push(ceil(direction.free_at), source.deliver, left, sent)
+            self._push(ceil(direction.free_at), source._deliver, left, sent)
         if is_lost:
             self._lose(source, channel, message, sent)
             return
-        if self.network.held and self._hold(source.place, target, parcel, sent):
+        if self.network._held and self._hold(source._place, target, parcel, sent):
             return
-        self.pushed += 1
-        heappush(self._heap, (at, self.pushed, target.deliver, parcel, sent))
+        self._pushed += 1
+        heappush(self._heap, (at, self._pushed, target._deliver, parcel, sent))
         if direction.link.duplicates and type(message) is Request:
-            self.send_copy(message, path.server, at, sent)
+            self._send_copy(message, path.server, at, sent)
 
-    def send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
+    def _send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
         """Internal: deliver a request again, on a connection that drops the response."""
         channel = Channel(message.channel.client, message.channel.server)
         channel.link = ENDED
         channel.principal = message.channel.principal  # the proxy has logged in, too
         channel.is_authenticated = message.channel.is_authenticated
-        server.channels[channel] = None
+        server._channels[channel] = None
         copy = Request(
             channel, message.body, message.version, message.correlation_id, message.client_id
         )
         if self.trace is not None:
             self.trace.cause = cause
             cause = self.trace.add(channel.client, "sent", copy)
-        self.push(at, server.deliver, copy, cause)
-        self.push(at, server.deliver, Closed(channel, "the copy has arrived"), cause)
+        self._push(at, server._deliver, copy, cause)
+        self._push(at, server._deliver, Closed(channel, "the copy has arrived"), cause)
 
     def _hold(self, source: str, target: SimulatedHost, parcel: Any, cause: int) -> bool:
         """Hold a message if its direction is cut. TCP would retransmit it until it arrives."""
-        held = self.network.held.get((source, target.place))
+        held = self.network._held.get((source, target._place))
         if held is None:
             return False
-        held.append((target.deliver, parcel, cause))
+        held.append((target._deliver, parcel, cause))
         return True
 
     def _connect(self, source: SimulatedHost, channel: Channel, sent: int) -> bool:
@@ -173,24 +173,24 @@ class Transport:
         server = self._hosts.get(channel.server)
         self._note_wrong_address(source.node, channel.server)
         if server is None or (server._has_power and not server.alive):
-            latency = self.network.direction(source.place, channel.server).link.latency_us
+            latency = self.network._direction(source._place, channel.server).link.latency_us
             closed = Closed(channel, "connection refused")
             channel.link = ENDED
             if not self._hold(channel.server.partition(":")[0], source, closed, sent):
-                self.push(source.busy_until + 2 * latency, source.deliver, closed, sent)
+                self._push(source._busy_until + 2 * latency, source._deliver, closed, sent)
             return False
         channel.link = path = Path(
             source,
             server,
-            self.network.direction(source.place, server.place),
-            self.network.direction(server.place, source.place),
+            self.network._direction(source._place, server._place),
+            self.network._direction(server._place, source._place),
         )
-        ends = source.place, server.place
-        is_cut = ends in self.network.held or ends[::-1] in self.network.held
+        ends = source._place, server._place
+        is_cut = ends in self.network._held or ends[::-1] in self.network._held
         channel.is_accepted = server.alive and not is_cut
         if self._bytes_on_wire:
             path.codec = BytesOnWire(channel, server.node)
-        source.channels[channel] = server.channels[channel] = None
+        source._channels[channel] = server._channels[channel] = None
         return True
 
     def _note_wrong_address(self, client: Node, address: str) -> None:
@@ -221,18 +221,18 @@ class Transport:
             self.trace.add(channel.client, "dropped", message)
         path: Path = channel.link
         self._end(channel, path)
-        at = max(self.now, source.busy_until) + path.to_server.link.latency_us
+        at = max(self.now, source._busy_until) + path.to_server.link.latency_us
         for host in (path.client, path.server):
-            self.push(
+            self._push(
                 at,
-                host.deliver,
+                host._deliver,
                 Closed(channel, "connection reset"),
                 sent,
             )
 
-    def close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
+    def _close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
         """Internal: close one end of a channel. The other end notices after the link's latency."""
-        by.channels.pop(channel, None)
+        by._channels.pop(channel, None)
         path = channel.link
         if not isinstance(path, Path):
             return
@@ -243,15 +243,17 @@ class Transport:
             other, direction = path.client, path.to_client
         cause = self.trace.cause if self.trace is not None else NO_CAUSE
         closed = Closed(channel, reason)
-        if by.node.resets_connections and (held := self.network.held.get((by.place, other.place))):
+        if by.node.resets_connections and (
+            held := self.network._held.get((by._place, other._place))
+        ):
             held[:] = [each for each in held if not path.carries(each[1], channel)]
-        if not self._hold(by.place, other, closed, cause):
-            self.push(direction.arrival(self.now, 0), other.deliver, closed, cause)
+        if not self._hold(by._place, other, closed, cause):
+            self._push(direction.arrival(self.now, 0), other._deliver, closed, cause)
 
     def _end(self, channel: Channel, path: Path) -> None:
         channel.link = ENDED
-        self.network.forget(path.client.place, path.server.place, path.to_server)
-        self.network.forget(path.server.place, path.client.place, path.to_client)
+        self.network._forget(path.client._place, path.server._place, path.to_server)
+        self.network._forget(path.server._place, path.client._place, path.to_client)
 
     # --- faults of one message ---
     @recorded
@@ -311,7 +313,7 @@ class Transport:
         message, path, (at, *_) = found
         if not isinstance(message, Request):
             return False
-        self.send_copy(message, path.server, at, plain(sent))
+        self._send_copy(message, path.server, at, plain(sent))
         return True
 
     def _find_in_flight(self, sent: int) -> tuple[Request | Response, Path, Any] | None:
@@ -322,7 +324,7 @@ class Transport:
         path = message.channel.link if isinstance(message, (Request, Response)) else None
         if not isinstance(path, Path):
             return None
-        arrive = (path.server if type(message) is Request else path.client).deliver
+        arrive = (path.server if type(message) is Request else path.client)._deliver
         for entry in self._heap:
             if entry[4] == sent and entry[2] == arrive:
                 return message, path, entry

@@ -37,106 +37,24 @@ logs of live nodes, and `Cluster` reads the simulator's private `_hosts` and `_l
 CONTRIBUTING.md explains how to add a view, and LANGUAGE.md describes the visual conventions.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
 
-from minikafka.compat import import_hook
+import lazy_loader
+
 from minikafka.support.extras import MissingExtra
-from minikafka.viz.picture import picture
 
-if TYPE_CHECKING:
-    from minikafka.viz.instruments.cluster_watch.widget import ClusterWatch
-    from minikafka.viz.instruments.compaction.widget import Compaction
-    from minikafka.viz.instruments.event_time.widget import EventTime
-    from minikafka.viz.instruments.group_view.widget import GroupView
-    from minikafka.viz.instruments.log_strip.widget import LogStrip
-    from minikafka.viz.instruments.microscope.widget import Microscope
-    from minikafka.viz.instruments.pipelines.widget import Pipelines
-    from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
-    from minikafka.viz.instruments.space_time.widget import SpaceTime
-    from minikafka.viz.instruments.theatre.widget import Theatre
-    from minikafka.viz.instruments.two_theatres.widget import TwoTheatres
-    from minikafka.viz.instruments.wire_explorer.widget import WireExplorer
-    from minikafka.viz.render.plots import Chart
-    from minikafka.viz.views.batching.widget import Batching
-    from minikafka.viz.views.cluster.widget import Cluster
-    from minikafka.viz.views.election.widget import Election
-    from minikafka.viz.views.failover.widget import Failover
-    from minikafka.viz.views.fetching.widget import Fetching
-    from minikafka.viz.views.groups.widget import Groups
-    from minikafka.viz.views.offsets.widget import Offsets
-    from minikafka.viz.views.overview.widget import Overview
-    from minikafka.viz.views.replication.widget import Replication
-    from minikafka.viz.views.segments.widget import Segments
-
-__all__ = [
-    "Batching",
-    "Chart",
-    "Cluster",
-    "ClusterWatch",
-    "Compaction",
-    "Election",
-    "EventTime",
-    "Failover",
-    "Fetching",
-    "GroupView",
-    "Groups",
-    "LogStrip",
-    "Microscope",
-    "Offsets",
-    "Overview",
-    "Pipelines",
-    "Replication",
-    "SegmentBrowser",
-    "Segments",
-    "SpaceTime",
-    "Theatre",
-    "TwoTheatres",
-    "WireExplorer",
-    "picture",
-]
-
-_MODULES = {
-    "Batching": "views.batching.widget",
-    "Chart": "render.plots",
-    "ClusterWatch": "instruments.cluster_watch.widget",
-    "Compaction": "instruments.compaction.widget",
-    "Election": "views.election.widget",
-    "EventTime": "instruments.event_time.widget",
-    "Cluster": "views.cluster.widget",
-    "Failover": "views.failover.widget",
-    "Fetching": "views.fetching.widget",
-    "GroupView": "instruments.group_view.widget",
-    "Groups": "views.groups.widget",
-    "LogStrip": "instruments.log_strip.widget",
-    "Microscope": "instruments.microscope.widget",
-    "Offsets": "views.offsets.widget",
-    "Overview": "views.overview.widget",
-    "Pipelines": "instruments.pipelines.widget",
-    "Replication": "views.replication.widget",
-    "SegmentBrowser": "instruments.segment_browser.widget",
-    "Segments": "views.segments.widget",
-    "SpaceTime": "instruments.space_time.widget",
-    "Theatre": "instruments.theatre.widget",
-    "TwoTheatres": "instruments.two_theatres.widget",
-    "WireExplorer": "instruments.wire_explorer.widget",
-}
+_load, _, __all__ = lazy_loader.attach_stub(__name__, __file__)
 
 
-def __getattr__(name: str) -> Any:
-    """Import a widget on first use, because its dependencies are slow to load."""
-    if name not in _MODULES:
-        return import_hook.attribute(__name__, name)
-    if _MODULES[name].endswith(".widget"):
+def __getattr__(name: str) -> object:
+    if name in __all__ and name not in ("Chart", "picture"):
         import_module("minikafka.viz.widgets")  # it names the extra, if that is missing
-    return getattr(import_module(f"minikafka.viz.{_MODULES[name]}"), name)
+    return _load(name)
 
 
 def __dir__() -> list[str]:
     """`help` fetches every listed name, so the widgets are listed only if they can be imported."""
-    return sorted({*globals(), *(__all__ if _has_widgets() else ())})
+    return __all__ if _has_widgets() else ["picture"]
 
 
 def _has_widgets() -> bool:

@@ -303,7 +303,7 @@ def scene_of(sim: Simulator) -> Scene:
         raise ValueError(f"{sim!r} has no trace; create it with trace=True")
     result = scene(sim.trace)
     if hosts := [
-        host for host in sim.cluster_hosts() if host.name in result.quorum and host.is_engine
+        host for host in sim.cluster_hosts() if host.name in result.quorum and host._is_engine
     ]:
         config = hosts[0].node.quorum.config
         result.fetch_timeout_us = config.controller_quorum_fetch_timeout_ms * 1_000

@@ -120,16 +120,16 @@ def loaded(code: str) -> set[str]:
 def test_import_loads_nothing_that_is_not_used_yet() -> None:
     modules = loaded("import minikafka")
     ours = {name for name in modules if name.startswith("minikafka")}
-    needed = "version", "compat", "compat.import_hook", "compat.old_paths"
-    assert ours == {"minikafka", *(f"minikafka.{name}" for name in needed)}
-    assert {name.partition(".")[0] for name in modules} - {"minikafka"} <= sys.stdlib_module_names
+    assert ours == {"minikafka", "minikafka.version"}
+    others = {name.partition(".")[0] for name in modules} - sys.stdlib_module_names
+    assert others == {"minikafka", "lazy_loader"}
     assert not modules & {"asyncio", "socket", "threading", "dataclasses", "inspect"}
 
 
 def test_a_broker_loads_only_what_it_needs() -> None:
     modules = loaded("import minikafka.cli, minikafka.engine.launch.serve")
     others = {name.partition(".")[0] for name in modules} - sys.stdlib_module_names
-    assert others <= {"minikafka", "click", "fastcrc"}
+    assert others <= {"minikafka", "click", "fastcrc", "lazy_loader", "webencodings"}
     assert not modules & {"asyncio", "ssl", "dataclasses", "concurrent.futures", "logging"}
     clients = (
         "engine.admin",

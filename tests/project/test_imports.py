@@ -15,8 +15,8 @@ LAYERS = """
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
     engine/program.py streams connect connect/connectors engine/broker/settings
     engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
-    __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/course lab
-    compat/chapters compat/first_views.py bench cli/web cli __main__.py
+    __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/museum.py lab/course lab
+    compat/chapters bench cli/web cli __main__.py
 """.split()  # noqa: SIM905
 """A folder or file imports only those that come before it. Those that are not listed, such as
 node.py and support/, share a layer with wire/."""
@@ -24,10 +24,7 @@ node.py and support/, share a layer with wire/."""
 LARGEST_CIRCLE = 3
 
 BY_NAME = {
-    "__init__.py": "the public names",
-    "lab/__init__.py": "the public names",
     "viz/__init__.py": "the widgets",
-    "compat/import_hook.py": "modules under their old paths",
     "wire/messages/__init__.py": "the messages",
     "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
@@ -75,9 +72,7 @@ def imports():
 
 
 def layer_of(name):
-    path = FILES[name].relative_to(
-        PACKAGE
-    )  # an old path of compat/import_hook.py is not among the files
+    path = FILES[name].relative_to(PACKAGE)
     places = (each.as_posix() for each in (path, *path.parents))
     return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
 

@@ -14,7 +14,7 @@ from pages import reference
 
 import minikafka as mk
 from minikafka import connect, streams
-from tests.project.test_help import function_of, is_ours, objects_by_usual_names
+from tests.project.test_help import function_of, is_ours
 
 
 def public_api():
@@ -36,40 +36,10 @@ API = dict(public_api())
 
 # --- patching ---------------------------------------------------------------------------------
 
-ASSIGNABLE = {
-    "Simulator": "all_arrivals arriving blocked called_at delivered fired hardware idleness "
-    "is_advancing is_interrupted longest_timeout_ms nested_us network now processes pushed "
-    "recording rules running seed sends starts trace visitors warns_of_loops warns_of_nesting",
-    "SimulatedBroker": "address alive busy_until channels files guard hardware is_paused name node "
-    "place recording",
-    "Producer": "config name",
-    "Consumer": "config name",
-    "Admin": "config name",
-    "Process": "cluster databases deaths error exit_calls had_handler is_recovering is_stopped "
-    "killed_at name program recording result stopped_at struck_at",
-    "Network": "held places recording starts",
-}
-"""The plain attributes of release 0.5.0. If one becomes a property, it must still be patchable."""
-
-
-def test_each_attribute_that_was_plain_can_be_patched():
-    for owner in objects_by_usual_names().values():
-        for name in ASSIGNABLE[type(owner).__name__].split():
-            old = getattr(owner, name)
-            with mock.patch.object(owner, name) as new:
-                assert getattr(owner, name) is new, name
-            assert getattr(owner, name) is old, name
-            with pytest.MonkeyPatch.context() as monkeypatch:
-                monkeypatch.setattr(owner, name, new)
-                assert getattr(owner, name) is new, name
-            assert getattr(owner, name) is old, name
-
 
 def test_a_property_with_a_setter_has_the_deleter_that_undoes_a_patch():
     settable = {name: it for name, it in API.items() if isinstance(it, property) and it.fset}
-    lacking = [name for name, it in settable.items() if not it.fdel]
-    # Those of a widget are the former names of traits, and `mock` cannot restore a trait either.
-    assert settable and [name for name in lacking if not name.startswith("viz.")] == []
+    assert settable and [name for name, it in settable.items() if not it.fdel] == []
 
 
 @pytest.mark.parametrize("kind", [mk.Hardware, SimpleNamespace])
@@ -165,13 +135,11 @@ def test_a_decorator_can_read_and_change_an_applied_default():
 
 UNRESOLVED = {
     # These name a class that is slow to import, or needs an extra.
-    *("Simulator.listen", "Simulator.start_member", "RealFiles.in_background", "lab.Rows.figure"),
+    *("Simulator.listen", "RealFiles.in_background", "lab.Rows.figure"),
     *("lab.ask", "lab.predict", "lab.reveal", "lab.Finding.theatre"),
     # These name a class whose module imports theirs.
-    *(f"Simulator.{name}" for name in ("close", "send", "send_copy", "servers")),
-    *(f"SimulatedBroker{name}" for name in ("", ".__init__", ".arriving", ".ask")),
+    *(f"SimulatedBroker{name}" for name in ("", ".__init__", ".ask")),
 }
-"""`get_type_hints` has worked for none of these in release 0.5.0. Do not add to them."""
 
 
 def test_the_annotations_can_be_evaluated():

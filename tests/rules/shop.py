@@ -1,7 +1,7 @@
 """A simulated cluster for the stories that show what a wrong rule does."""
 
 import minikafka as mk
-from minikafka.lab.experiments.museum import EXHIBITS
+from minikafka.lab.museum import EXHIBITS
 
 T0 = ("t", 0)
 

@@ -3,7 +3,7 @@
 import pytest
 
 from minikafka import Link
-from minikafka.lab.experiments.museum import compare_offsets, one_step
+from minikafka.lab.museum import compare_offsets, one_step
 
 from .shop import Shop, harm_of
 

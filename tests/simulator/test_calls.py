@@ -110,7 +110,7 @@ def test_settings_have_no_secrets(sim):
 
 
 def test_each_copy_of_a_checkpoint_has_its_own_calls(sim):
-    sim.recording.stop("a checkpoint does not hold it")
+    sim._recording.stop("a checkpoint does not hold it")
     producer = sim.producer()
     producer.send("t", b"before")
     checkpoint = Checkpoint((sim, producer), sim.trace)

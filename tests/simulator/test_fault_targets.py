@@ -49,10 +49,10 @@ async def idle(app):
 @pytest.mark.parametrize("network", [None, "two regions"])
 def test_the_leaders_are_known_right_after_the_topic_is_created(kafka, network):
     sim = shop(kafka, trace=False, network=network)
-    before = sim.now, sim.pushed
+    before = sim.now, sim._pushed
     found = leaders(sim)
     sim.active_controller()
-    assert (sim.now, sim.pushed) == before
+    assert (sim.now, sim._pushed) == before
     sim.run(1_000)
     assert found == described_leaders(sim) and sorted(found) == [1, 2, 3]
 
@@ -127,11 +127,11 @@ def test_each_cluster_has_its_own_leaders_and_links():
     assert sim.active_controller(cluster="west") is west[2]
     assert sim.leader_of("orders") not in west and sim.active_controller() not in west
     sim.isolate(west[1])
-    assert {*sim.network.held} == links("west-broker-2", ["west-broker-1", "west-controller-3"])
+    assert {*sim.network._held} == links("west-broker-2", ["west-broker-1", "west-controller-3"])
     sim.heal(west[1])
     sim.isolate(sim.process(idle, "a"))
     brokers = [host.name for host in sim.broker_hosts() + west[:2]]
-    assert {*sim.network.held} == links("a", brokers)
+    assert {*sim.network._held} == links("a", brokers)
 
 
 def test_stand_alone_brokers_lead_their_own_topics():
@@ -172,7 +172,7 @@ def test_a_mistake_is_explained_and_changes_nothing():
     for words, call in mistakes.items():
         with pytest.raises((ValueError, TypeError, UserWarning), match=words):
             call()
-    assert not sim.network.held
+    assert not sim.network._held
 
 
 def test_clients_reach_an_isolated_leader_but_an_isolated_client_waits():
@@ -210,13 +210,13 @@ def test_an_object_means_exactly_that_consumer_and_causes_no_warning(caplog):
     broker = sim.broker()
     first, second = (sim.consumer(client_id="billing") for _ in range(2))
     sim.isolate(second)
-    assert {*sim.network.held} == links("billing#2", ["broker-1"])
+    assert {*sim.network._held} == links("billing#2", ["broker-1"])
     sim.heal(second)
     sim.isolate(first)
     sim.cut(broker, first.host)
     sim.network.set_link(first, "broker-1", mk.Link(loss=1))
     sim.consumer(client_id="billing")
-    assert {*sim.network.held} == links("billing", ["broker-1"]) and not caplog.records
+    assert {*sim.network._held} == links("billing", ["broker-1"]) and not caplog.records
     with pytest.warns(UserWarning, match="billing#2, billing#3") as warned:
         sim.isolate("billing")
     assert len(warned) == 1
@@ -225,7 +225,7 @@ def test_an_object_means_exactly_that_consumer_and_causes_no_warning(caplog):
 def test_a_tiny_client_can_be_isolated():
     sim = shop("tiny")
     sim.isolate(tiny.Producer(sim, sim.address(), "orders", "till"))
-    assert {*sim.network.held} == links("till", ["broker-1", "broker-2", "broker-3"])
+    assert {*sim.network._held} == links("till", ["broker-1", "broker-2", "broker-3"])
 
 
 @pytest.mark.slow
@@ -262,7 +262,7 @@ def test_the_theatre_can_fork_such_a_run(kafka):
     sim.run(1_000)
     acts = parse_acts([f"{sim.now // 1_000 - 1_800} ms: power off broker-1"])
     fork = Forks(sim, sim.seed).play(acts)
-    assert fork.trace.of("crashed") and fork.network.held.keys() == sim.network.held.keys()
+    assert fork.trace.of("crashed") and fork.network._held.keys() == sim.network._held.keys()
 
 
 @pytest.mark.real_time

@@ -71,10 +71,10 @@ def test_a_copy_of_a_real_cluster_grows():
 def test_a_mistake_is_named_and_changes_nothing(start, arguments, words):
     sim = mk.Simulator(seed=7)
     start(sim)
-    before = len(sim.trace), sim.now, list(sim.servers)
+    before = len(sim.trace), sim.now, list(sim._servers_by_address)
     with pytest.raises((ValueError, ConfigError), match=words):
         sim.add_broker(**arguments)
-    assert (len(sim.trace), sim.now, list(sim.servers)) == before
+    assert (len(sim.trace), sim.now, list(sim._servers_by_address)) == before
 
 
 def test_a_program_is_told_to_schedule_the_call():
@@ -131,7 +131,7 @@ def test_a_new_broker_cannot_reach_what_is_isolated():
     sim.cut("broker-1", "broker-2")
     sim.cut("shop", "broker-2")
     sim.add_broker()
-    assert {one for one, other in sim.network.held if other == "broker-5"} == {"broker-1", "shop"}
+    assert {one for one, other in sim.network._held if other == "broker-5"} == {"broker-1", "shop"}
 
 
 def test_scheduled_calls_add_a_broker_each():
@@ -167,8 +167,8 @@ def test_a_sweep_and_a_search_run_a_story_that_grows():
 @pytest.mark.slow
 def test_an_act_isolates_a_broker_from_a_later_one_too_until_its_repair():
     acts = ["1500 ms: isolate broker-1"]
-    assert ("broker-1", "broker-4") in play(scaling_out, 7, acts).network.held
-    assert not play(scaling_out, 7, [*acts, "4000 ms: repair broker-1"]).network.held
+    assert ("broker-1", "broker-4") in play(scaling_out, 7, acts).network._held
+    assert not play(scaling_out, 7, [*acts, "4000 ms: repair broker-1"]).network._held
 
 
 @pytest.mark.slow

@@ -32,7 +32,7 @@ def test_a_run_continues_as_if_it_had_not_been_interrupted():
             sim.run_until(lambda: sim.now > 500_000)
         except KeyboardInterrupt:
             count += 1
-            assert not sim.is_interrupted
+            assert not sim._is_interrupted
     assert count > 10 and [*sim.trace.lines()] == [*calm.trace.lines()]
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
@@ -83,7 +83,7 @@ def test_an_interrupt_in_the_turn_of_a_call_marks_the_simulator():
     sim, till = shop(lambda *_: press())
     with pytest.raises(KeyboardInterrupt):
         till.send("orders", b"tea")
-    assert sim.is_interrupted
+    assert sim._is_interrupted
 
 
 def test_a_handler_that_does_not_raise_is_called_and_the_run_goes_on():

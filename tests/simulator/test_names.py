@@ -37,7 +37,7 @@ def sim() -> mk.Simulator:
 def test_an_unknown_name_is_refused_and_changes_nothing(call, text, sim):
     with pytest.raises(ValueError, match=text):
         call(sim)
-    assert not sim.network.held
+    assert not sim.network._held
     assert sim.producer().send("orders", b"tea").result().offset == 0
 
 
@@ -51,7 +51,7 @@ def test_a_users_node_may_not_have_emitted_its_kind_yet(sim):
 
 def test_known_names_are_accepted(sim):
     sim.network.set_link("broker-1:9092", "producer-1", mk.Link())
-    sim.record("test", "own_kind", {})
+    sim._record("test", "own_kind", {})
     assert len(sim.trace.of("own_kind", "truncate", "batch_failed")) == 1
 
 
@@ -60,7 +60,7 @@ def test_one_name_heals_the_cuts_around_that_node(sim):
     sim.cut("broker-1", "producer-1")
     sim.cut("broker-1", "consumer-1", both_ways=False)
     sim.heal("producer-1")
-    assert list(sim.network.held) == [("broker-1", "consumer-1")]
+    assert list(sim.network._held) == [("broker-1", "consumer-1")]
 
 
 @pytest.mark.slow

@@ -322,7 +322,7 @@ def test_a_program_keeps_its_appointments() -> None:
     assert kept == []
     sim.run(10)
     assert kept == [(5_000, "second"), (6_000, "meanwhile"), (7_000, "answered")]
-    assert (sim.delivered, sim.fired) == (2, 3)
+    assert (sim._delivered, sim._fired) == (2, 3)
     sim.call_later(1, lambda: kept.remove("what is not there"))
     with pytest.raises(ValueError):
         sim.run(10)
@@ -405,7 +405,7 @@ def test_work_that_a_program_gives_a_busy_client_comes_after_the_other() -> None
     for n in range(5):
         with host.entered():
             caller.call(channel, n)  # 80 bytes, a millisecond's work
-    assert host.busy_until == 5_000
+    assert host._busy_until == 5_000
 
 
 def test_what_a_program_does_is_caused_by_nothing_that_happened_before() -> None:
@@ -416,9 +416,9 @@ def test_what_a_program_does_is_caused_by_nothing_that_happened_before() -> None
     with host.entered():
         caller.call(Channel("caller", "echo:1"), "a")
     sim.run(10)
-    host.lock()
+    host._acquire()
     caller.emit("thought")
-    host.unlock()
+    host._release()
     assert sim.trace is not None and sim.trace.events[-1].cause == -1
 
 

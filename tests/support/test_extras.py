@@ -19,6 +19,7 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 CORE = "fastcrc", "cramjam", "click", "psutil", "rich", "markdown-it-py", "mdurl", "pygments"
+CORE += "lazy-loader", "packaging"
 """The dependencies, and those of rich."""
 
 

@@ -9,7 +9,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka import tiny, viz
 from minikafka.engine.client.node import ClientNode
-from minikafka.lab.experiments.museum import EXHIBITS
+from minikafka.lab.museum import EXHIBITS
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.viz.replay import STORIES
 from minikafka.viz.shared.shortened_timeouts import SHORTENED
@@ -37,7 +37,7 @@ def shorter_than_default(config):
 def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypatch):
     found = set()
 
-    def boot(self, original=SimulatedHost.boot):
+    def boot(self, original=SimulatedHost._boot):
         original(self)
         found.update(shorter_than_default(getattr(self.node, "config", None)))
 
@@ -46,7 +46,7 @@ def test_the_picture_names_each_timeout_that_a_node_has_shortened(name, monkeypa
         found.update(shorter_than_default(config))
 
     monkeypatch.setattr(ClientNode, "__init__", make_client)
-    monkeypatch.setattr(SimulatedHost, "boot", boot)
+    monkeypatch.setattr(SimulatedHost, "_boot", boot)
     picture = PICTURES[name]()
     if name in ("Groups", "GroupView"):  # they call it session.timeout.ms for both protocols
         found = {each for each in found if not each[0].startswith("group.consumer.")}

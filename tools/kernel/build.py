@@ -41,7 +41,8 @@ PYODIDE_FILES = (
 PACKAGES = (
     *("anywidget", "comm", "ipywidgets", "psygnal", "traitlets", "typing-extensions"),
     *("plotly", "narwhals", "packaging"),
-    *("click", "cramjam", "markdown-it-py", "mdurl", "pygments", "rich", "sqlalchemy"),
+    *("click", "cramjam", "lazy-loader", "markdown-it-py", "mdurl", "pygments", "rich"),
+    "sqlalchemy",
 )
 UNUSED = re.compile(r"\.js(\.map)?$|labextension|/tests/|/datasets/")
 """Wheel files that the kernel does not need. The page has its own copy of plotly.js."""

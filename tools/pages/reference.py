@@ -22,9 +22,9 @@ from minikafka.connect.api import Connectors
 from minikafka.connect.connector import Context
 from minikafka.engine.config import CONFIGS_HEADING
 from minikafka.lab.experiments import scenarios
-from minikafka.lab.experiments.museum import Exhibit
 from minikafka.lab.experiments.search.search import Finding
 from minikafka.lab.experiments.sweep.sweep import Rows
+from minikafka.lab.museum import Exhibit
 from minikafka.ruleset import NAMES, RuleSet
 from minikafka.simulator.listening.listener import Listener
 from minikafka.simulator.machine import SimulatedBroker
@@ -61,13 +61,11 @@ CONFIGS = {
 RECORDS = re.compile(r"_?emit.*|_log.*|log_event|record|add|_die|_write|_give_up")
 """The names of the methods that record an event."""
 INTERNAL = (
-    r".*\._.*|Broker\.(?!statistics).*|Simulator\.(push|withdraw|record|send|close)"
-    r"|Simulator\.(host_in_process|start_member)|App\.(call|run|abandon)"
-    r"|(Producer|Consumer|Admin)\.(add_callback|begin_end|end|leave_to_parent|wait_for|tell)"
+    r".*\._.*|Broker\.(?!statistics).*|App\.(call|run|abandon)"
     r"|tiny\.Broker\..*|tiny\.(Producer|Consumer)\.(?!(send|flush|poll|commit|close)$).*"
     r"|.*\.(open|model_id|get_state)"
 )
-"""The methods that only other parts of the package call. A class may name more in `_INTERNAL`."""
+"""The methods that only other parts of the package call."""
 MESSAGES = ("sent", "delivered", "left", "closed", "dropped")
 EXAMPLE_CHARACTERS = 240
 

@@ -232,7 +232,7 @@ class Proxy:
                 futures.append(await self._producer.send(topic, **record))
         except KafkaError as error:
             failures = [error] * (len(records) - len(futures))
-        await self._producer.wait_for(lambda: all(each.done() for each in futures[::-1]), None)
+        await self._producer._wait_for(lambda: all(each.done() for each in futures[::-1]), None)
         outcomes = [each.error() or each for each in futures] + failures
         body = {"offsets": list(map(_outcome_in_json, outcomes))}
         if errors := [each for each in outcomes if isinstance(each, KafkaError)]:

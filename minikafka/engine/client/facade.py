@@ -27,7 +27,6 @@ from minikafka.engine.client.waiting import waits
 from minikafka.engine.config import ConfigError
 from minikafka.node import Host, World, WorldStopped
 from minikafka.ruleset import Rules
-from minikafka.support.completion import HidesInternals, words_in
 from minikafka.trace import Trace
 
 FORGOTTEN_TIMEOUT_MS = 10_000
@@ -45,15 +44,11 @@ class ClientHost(Host, Protocol):
     resume: Callable[[], None]
 
 
-class Facade(HidesInternals):
+class Facade:
     """The base class of `Producer`, `Consumer` and `Admin`. It wraps a node running in a world.
 
     The default world has real sockets, and a thread for each client.
     """
-
-    _INTERNAL = words_in(
-        "add_callback begin_end end leave_to_parent plain_class recording tell wait_for"
-    )
 
     _is_real = False  # whether the client has started on real sockets
     _guard: Any = (
@@ -74,7 +69,7 @@ class Facade(HidesInternals):
                 f"the first argument of {cls.__name__} is bootstrap_servers, not {arguments[0]!r}; "
                 + _about_topics(cls.__name__.lower(), arguments[0])
             )
-        recording = getattr(configs.get("world"), "recording", None)  # simulators only
+        recording = getattr(configs.get("world"), "_recording", None)  # simulators only
         client: Self = recording.new_client(cls) if recording else super().__new__(cls)
         return client
 
@@ -85,11 +80,11 @@ class Facade(HidesInternals):
         self._trouble = node.trouble
         self._closed = False
         self._is_a_copy = False
-        is_real = not getattr(world, "is_virtual", False)
+        is_real = not getattr(world, "_is_virtual", False)
         if is_real:
             self._trouble.warn = partial(warn, node.name)
         self._host: Host = (world or _sockets()).host(node)
-        self._guard = getattr(self._host, "guard", None)
+        self._guard = getattr(self._host, "_guard", None)
         if is_real:
             from minikafka.engine.runtime.ending import watch
 
@@ -108,7 +103,7 @@ class Facade(HidesInternals):
             in_a_thread(self._end_forgotten, f"end of {self.name}")
 
     def _end_forgotten(self) -> None:
-        if warning := self.end(FORGOTTEN_TIMEOUT_MS):
+        if warning := self._end(FORGOTTEN_TIMEOUT_MS):
             warn(self.name, warning)
 
     def __repr__(self) -> str:
@@ -134,16 +129,16 @@ class Facade(HidesInternals):
         self._closed = True
         self._host.close()
 
-    def begin_end(self) -> None:
+    def _begin_end(self) -> None:
         """Called at exit. Only a producer has anything left to send."""
 
-    def end(self, timeout_ms: float) -> str | None:
+    def _end(self, timeout_ms: float) -> str | None:
         """Close the client at exit. Returns a warning for the user, if there is one."""
         with suppress(WorldStopped):
             self.close()
         return None
 
-    def leave_to_parent(self) -> None:
+    def _leave_to_parent(self) -> None:
         """Disable this copy of the client in a forked child process."""
         self._is_a_copy = True
         self._disconnect()
@@ -213,12 +208,12 @@ class _NoHost:
     """Replaces a client's host after a fork, because the real host may stay locked forever."""
 
     def __init__(self, refuse: Callable[..., NoReturn]) -> None:
-        self.entered = self.lock = self.turn = self.wait = self.monotonic_us = refuse
+        self.entered = self._acquire = self._take_turn = self.wait = self._monotonic_us = refuse
 
-    def unlock(self) -> None:
+    def _release(self) -> None:
         pass
 
-    def calling(self) -> bool:
+    def _is_calling(self) -> bool:
         return False
 
     def close(self) -> None:

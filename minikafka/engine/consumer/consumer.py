@@ -275,7 +275,7 @@ class Consumer(Lookups):
         group = self._node.group
         if group is None:
             return timeout_ms
-        began = self._host.monotonic_us()
+        began = self._host._monotonic_us()
         with self._entered() as now:
             group.commits.auto_commit(now)
         if (
@@ -283,7 +283,7 @@ class Consumer(Lookups):
             and self._trouble.warn
         ):
             self._trouble.warn(f"a commit was not confirmed in {timeout_ms:g} ms{self._trouble}")
-        left_ms = max(0, timeout_ms - (self._host.monotonic_us() - began) / MS)
+        left_ms = max(0, timeout_ms - (self._host._monotonic_us() - began) / MS)
         try:
             self._call_callbacks()
         finally:
@@ -552,7 +552,7 @@ class Consumer(Lookups):
         if self._in_progress:
             node.add_report("next_poll")  # the program is done with the last records
         self._in_progress = []
-        deadline = self._host.monotonic_us() + int(timeout_ms * MS)
+        deadline = self._host._monotonic_us() + int(timeout_ms * MS)
         is_over = timeout_ms <= 0
         try:
             while True:
@@ -575,7 +575,7 @@ class Consumer(Lookups):
                 if group is not None and call is not None:
                     await self._call_listener(group, call)
                 elif will_wait:
-                    left_us = max(0, deadline - self._host.monotonic_us())
+                    left_us = max(0, deadline - self._host._monotonic_us())
                     left_ms = (left_us + 0.5) / MS  # 0.5 prevents rounding down
                     is_over = not await self._wait(self._has_news, left_ms)
                 elif not records and (refusal := self._trouble.refusal):
@@ -723,7 +723,7 @@ class Consumer(Lookups):
             self._closed = True
             self._host.close()
 
-    def end(self, timeout_ms: float) -> str | None:
+    def _end(self, timeout_ms: float) -> str | None:
         """Shut down a consumer that is still open when Python exits. For internal use.
 
         Nothing is committed, because the application may not have finished processing its last

@@ -114,7 +114,7 @@ class _Collector:
     def collect(self) -> Iterator[Metric]:
         """Yield the metric families from one consistent snapshot."""
         try:
-            self._driver.lock()
+            self._driver._acquire()
         except WorldStopped:
             return
         try:
@@ -125,7 +125,7 @@ class _Collector:
             counts = dict(self._broker.request_counts)
             connections = self._driver.connection_count
         finally:
-            self._driver.unlock()
+            self._driver._release()
         if now is not None:
             yield from _families(
                 counts, connections, now.parked_requests, now.fetch_sessions, now.partitions

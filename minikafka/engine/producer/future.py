@@ -75,7 +75,7 @@ class DeliveryFuture:
     async def _result(self, timeout_ms: float | None) -> RecordMetadata:
         if not self.done():
             producer = self._batch.owner
-            await producer._outcome(producer.wait_for(self.done, timeout_ms))
+            await producer._outcome(producer._wait_for(self.done, timeout_ms))
         return self._known(timeout_ms)
 
     def _known(self, timeout_ms: float | None = 0) -> RecordMetadata:
@@ -139,16 +139,16 @@ class DeliveryFuture:
         return self._when_done(partial(self._err_back, partial(errback, *args, **kwargs)))
 
     def _when_done(self, call: Callable[[], None]) -> Self:
-        self._batch.owner.add_callback(self._batch, self._index, call)
+        self._batch.owner._add_callback(self._batch, self._index, call)
         return self
 
     def _call_back(self, callback: Callable[[DeliveryFuture], Any]) -> None:
         if not (self._batch.errbacks >> self._index & 1 and self.error()):
-            self._batch.owner.tell(self, callback)
+            self._batch.owner._tell(self, callback)
 
     def _err_back(self, errback: Callable[[KafkaError], Any]) -> None:
         if (error := self.error()) is not None:
-            self._batch.owner.tell(self, lambda _: errback(error))
+            self._batch.owner._tell(self, lambda _: errback(error))
 
     def _metadata(self) -> RecordMetadata:
         batch, index = self._locate()

@@ -9,9 +9,9 @@
 in the simulator (`Producer(…, world=sim)`), where a blocking call advances virtual time.
 
 `send` is the only client code that runs once per record, so it is kept minimal. It takes the node's
-lock (`Host.lock`). Only if the record closes or opens a batch does it defer signal handlers and run
-a turn. A future holds no lock, event or timestamp, only its batch and its index. That makes it 48
-bytes, which matters because a program may keep one for each record. Waiting uses the host's lock.
+lock (`Host._acquire`). Only if the record closes or opens a batch does it defer signal handlers and
+run a turn. A future holds no lock, event or timestamp, only its batch and its index. That makes it
+48 bytes, which matters because a program may keep one per record. Waiting uses the host's lock.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ class Producer(Facade):
         super().__init__(self._node, world)
         self._node.accumulator.sends_first_batch_alone = self._is_real and sender is SenderNode
         self._is_finished = False  # closed, with all batches and callbacks done
-        self._lock, self._unlock = self._host.lock, self._host.unlock
+        self._lock, self._unlock = self._host._acquire, self._host._release
         self._topics = self._node.metadata.topics
         self._partitioner = partitioner
         self._blocked_us = 0  # how long all sends together have blocked
@@ -224,7 +224,7 @@ class Producer(Facade):
                         self._on_refused(topic, record, error)
                         raise
                 if placed is not None and node.turn_wanted:
-                    self._host.turn()
+                    self._host._take_turn()
             if placed is None:
                 return self._send_later(topic, partition, record, now)
         future = _new(DeliveryFuture)  # calling `__init__` would take twice as long
@@ -254,7 +254,7 @@ class Producer(Facade):
                     "send_blocked", topic, record, reason="metadata", **pending.call
                 )
         left_ms = self.config.max_block_ms
-        if user := getattr(self._host, "arriving", None):  # a user of `Simulator.arrivals`
+        if user := getattr(self._host, "_arriving", None):  # a user of `Simulator.arrivals`
             # The user's wait so far counts, up to the time for which this producer has blocked.
             left_ms -= user.spend_lateness(min(left_ms * MS, self._blocked_us)) / MS
         try:
@@ -305,7 +305,7 @@ class Producer(Facade):
                 if waiting in line:
                     break
             if node.turn_wanted and not pending.is_over:
-                self._host.turn()  # send batches to free memory
+                self._host._take_turn()  # send batches to free memory
         return pending.is_over
 
     def _place(self, now: int, waiting: _Waiting) -> None:
@@ -530,7 +530,7 @@ class Producer(Facade):
         if timeout_ms is not None:
             timeout_ms = milliseconds(timeout_ms)
         if self._closed:
-            if self._is_real and not self._host.calling():
+            if self._is_real and not self._host._is_calling():
                 with suppress(WorldStopped):  # a signal handler may have interrupted another close
                     await self._wait(self._node.is_idle, timeout_ms)
             return
@@ -544,12 +544,12 @@ class Producer(Facade):
             if lost is not None and self._trouble.warn is not None:
                 self._trouble.warn(lost)
 
-    def begin_end(self) -> None:
+    def _begin_end(self) -> None:
         """At exit: start sending the open batches while other clients are being closed."""
         with suppress(WorldStopped), self._host.entered():
             self._node.accumulator.close_all("close")
 
-    def end(self, timeout_ms: float) -> str | None:
+    def _end(self, timeout_ms: float) -> str | None:
         """At exit: deliver the remaining records of a producer that is still open."""
         if self._closed:
             return None
@@ -619,7 +619,7 @@ class Producer(Facade):
 
     def _disconnect(self) -> None:
         super()._disconnect()
-        self._lock, self._unlock = self._refuse, self._host.unlock
+        self._lock, self._unlock = self._refuse, self._host._release
 
     def __enter__(self) -> Producer:
         return self
@@ -628,17 +628,17 @@ class Producer(Facade):
         self.close()
 
     @waits
-    async def wait_for(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
+    async def _wait_for(self, done: Callable[[], bool], timeout_ms: float | None) -> bool:
         """Block until `done()` is true. Returns False on a timeout."""
         self._require_may_wait()
         return await self._wait(done, timeout_ms)
 
     def _require_may_wait(self) -> None:
         """Reject blocking in a callback: the producer's thread would wait for itself."""
-        if self._host.calling():
+        if self._host._is_calling():
             raise RuntimeError("a delivery callback must not block")
 
-    def add_callback(self, batch: ProducerBatch, index: int, call: Callable[[], None]) -> None:
+    def _add_callback(self, batch: ProducerBatch, index: int, call: Callable[[], None]) -> None:
         """The implementation of `DeliveryFuture.add_callback`."""
         if self._is_finished:
             call()
@@ -664,17 +664,17 @@ class Producer(Facade):
             if self._is_finished:  # a signal handler has closed the producer during this call
                 self._make_last_calls()
 
-    def tell(self, future: DeliveryFuture, callback: Callable[[DeliveryFuture], Any]) -> None:
+    def _tell(self, future: DeliveryFuture, callback: Callable[[DeliveryFuture], Any]) -> None:
         """Run a callback. If it raises, later callbacks still run."""
         try:
             callback(future)
         except BaseException as error:  # SystemExit would end the producer's thread
-            in_own_thread = self._is_real and self._host.calling()
+            in_own_thread = self._is_real and self._host._is_calling()
             if isinstance(error, KeyboardInterrupt) and not in_own_thread:
                 raise  # Ctrl-C is meant for the program, not for this callback
             self._node.emit("callback_failed", error=repr(error))
             if not self._is_real:
-                self._host.report(error)  # type: ignore[attr-defined]
+                self._host._report(error)  # type: ignore[attr-defined]
             warn(self.name, f"a callback of {future} raised {error!r}", error)
 
 

@@ -36,13 +36,13 @@ EXIT_TIMEOUT_S = 10.0
 class Client(Protocol):
     """The methods that this module needs from `client.facade.Facade`."""
 
-    def begin_end(self) -> None:
+    def _begin_end(self) -> None:
         """Start sending any remaining data without waiting for the outcome."""
 
-    def end(self, timeout_ms: float) -> str | None:
+    def _end(self, timeout_ms: float) -> str | None:
         """Close within `timeout_ms`. Returns a warning for the user, if there is one."""
 
-    def leave_to_parent(self) -> None:
+    def _leave_to_parent(self) -> None:
         """Called in a forked child: reject every call from now on."""
 
 
@@ -78,17 +78,17 @@ def _end() -> None:
         # Start closing all clients first, since one with a dead broker may use the whole timeout.
         for client in list(_clients):
             try:
-                client.begin_end()
+                client._begin_end()
             except RuleError as error:  # no call of the program has raised it
                 _warn(str(error))
     except KeyboardInterrupt, SystemExit:
         deadline = monotonic()
     for client in list(_clients):
         try:
-            warning = client.end(max(0.0, deadline - monotonic()) * 1_000)
+            warning = client._end(max(0.0, deadline - monotonic()) * 1_000)
         except KeyboardInterrupt, SystemExit:  # a second signal: the user does not want to wait
             deadline = monotonic()
-            warning = client.end(0)
+            warning = client._end(0)
         except RuleError as error:
             warning = str(error)
         _warn(warning)
@@ -111,5 +111,5 @@ def _forked() -> None:
     global _watching
     _watching = False
     for client in list(_clients):
-        client.leave_to_parent()
+        client._leave_to_parent()
     _clients.clear()

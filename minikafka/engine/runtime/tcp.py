@@ -72,7 +72,7 @@ class _Entered(Interrupts):
     def __enter__(self) -> int:
         try:
             self.hold()
-            return self._driver.lock()
+            return self._driver._acquire()
         except BaseException:
             self.release()
             raise
@@ -80,9 +80,9 @@ class _Entered(Interrupts):
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         try:
             if kind is None and self._turn:
-                self._driver.turn()
+                self._driver._take_turn()
         finally:
-            self._driver.unlock()
+            self._driver._release()
             self.release()
 
 
@@ -106,7 +106,7 @@ class Driver:
         self._wake = NEVER
         self._stop = False
         self._ended = False
-        self.unlock = self._lock.release
+        self._release = self._lock.release
         self.wakeup_fd = self.network.wakeup_writer.fileno()
         """Writing to this descriptor wakes the loop."""
         self._thread: threading.Thread | None = None
@@ -165,7 +165,7 @@ class Driver:
         finally:
             if isinstance(self.failure, RuleError):
                 self._log.emit("failed", {"error": str(self.failure)})
-            self._release()
+            self._close_all()
 
     def run_in_thread(self) -> None:
         self._thread = threading.Thread(target=self._run_quietly, name=self.node.name, daemon=True)
@@ -193,7 +193,7 @@ class Driver:
         with suppress(BaseException):  # kept in `failure`, and `wait` raises it
             self.run()
 
-    def _release(self) -> None:
+    def _close_all(self) -> None:
         with self._lock:
             self._ended = True
             self.network.close()
@@ -203,7 +203,7 @@ class Driver:
     def entered(self, turn: bool = True) -> _Entered:
         return _Entered(self, turn)
 
-    def lock(self) -> int:
+    def _acquire(self) -> int:
         """Get exclusive access to the node until `unlock`. Raises WorldStopped."""
         try:
             self._lock.acquire()  # a pending interrupt is raised right after this call
@@ -211,7 +211,7 @@ class Driver:
                 self._require_running()
             if self.trace is None:
                 return self._clock.now()
-            if not self.calling():
+            if not self._is_calling():
                 self.trace.cause = NO_CAUSE
             return self._now()
         except BaseException:
@@ -219,7 +219,7 @@ class Driver:
                 self._lock.release()
             raise
 
-    def turn(self) -> None:
+    def _take_turn(self) -> None:
         """Run a turn after the caller has changed the node. The caller must hold the lock.
 
         A node cannot recover from a half-finished turn, so an exception here stops the driver,
@@ -256,10 +256,10 @@ class Driver:
             self._waiters.waiting.append(waiter)
             return False
 
-    def monotonic_us(self) -> int:
+    def _monotonic_us(self) -> int:
         return int(monotonic() * SECOND_US)
 
-    def calling(self) -> bool:
+    def _is_calling(self) -> bool:
         return self._calling == threading.get_ident()
 
     def _require_running(self) -> None:

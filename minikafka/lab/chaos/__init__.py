@@ -8,12 +8,4 @@ invariants.py, history.py, unclean.py   its judges
 fuzz.py        malformed frames
 """
 
-from functools import partial
-from typing import TYPE_CHECKING
-
-from minikafka.compat import import_hook
-
-if TYPE_CHECKING:
-    from minikafka.lab.chaos.chaos import Chaos as Chaos
-
-__getattr__ = partial(import_hook.attribute, __name__, was="chaos")
+from minikafka.lab.chaos.chaos import Chaos as Chaos

@@ -128,7 +128,7 @@ class Chaos(Workload):
         self.faults = invented if faults is None else list(faults)
         kind = SecuredSimulator if (setup or {}).get("security") == "true" else Simulator
         super().__init__(kind(seed, trace=False, rules=rules), setup or {})
-        self.sim.warns_of_nesting = False  # the operator's steps may overlap
+        self.sim._warns_of_nesting = False  # the operator's steps may overlap
         self.sim._trusts_killed_logs = self.setup.get("trusts.killed.logs") == "true"
         usual: dict[str, Any] = {
             "min_insync_replicas": MIN_ISR,

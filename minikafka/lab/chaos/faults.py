@@ -128,7 +128,7 @@ class Machines:
             return None
         self._links[source, target] = None
         for name in source, target:
-            self.sim.starts.setdefault(name, 0)  # a client that joins later is no misspelling
+            self.sim._starts.setdefault(name, 0)  # a client that joins later is no misspelling
         return disturb(self.sim, what, source, target)
 
     def _harm(self, host: SimulatedBroker, fault: Fault) -> End | None:
@@ -258,7 +258,7 @@ class Machines:
         """
         name = next(name for name, host in self.hosts.items() if host is old)
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim.start_member(f"{old.name}c", member.static, member.membership)
+        new = self.sim._start_member(f"{old.name}c", member.static, member.membership)
         self.invariants.watch(new, is_rival=True)
         self._has_rivals, end = True, self.sim.now + for_ms * 1000
         controllers = [each.name for each in self.hosts.values() if not each.address]
@@ -302,7 +302,7 @@ class Machines:
         name = next(name for name, host in self.hosts.items() if host is old)
         old.pause()
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim.start_member(f"{old.name}b", member.static, member.membership)
+        new = self.sim._start_member(f"{old.name}b", member.static, member.membership)
         self.hosts[name] = new
         self.invariants.watch(new)
 
@@ -316,14 +316,16 @@ class Machines:
 
     def _replay(self, host: SimulatedBroker, for_ms: int) -> None:
         """Send late copies of the requests that this machine gets in the next `for_ms`."""
-        sim, deliver, end = self.sim, host.deliver, self.sim.now + for_ms * 1000
+        sim, deliver, end = self.sim, host._deliver, self.sim.now + for_ms * 1000
 
         def copy_and_deliver(message: Any, cause: int) -> None:
             if sim.now < end and not self._is_healing and _is_replayed(message):
-                sim.send_copy(message, host, sim.now + int(10 ** self._random.uniform(4, 7)), cause)
+                sim._send_copy(
+                    message, host, sim.now + int(10 ** self._random.uniform(4, 7)), cause
+                )
             deliver(message, cause)
 
-        host.deliver = copy_and_deliver  # type: ignore[method-assign]
+        host._deliver = copy_and_deliver  # type: ignore[method-assign]
 
     def _is_current(self, host: SimulatedBroker) -> bool:
         """False for a machine that has been replaced."""

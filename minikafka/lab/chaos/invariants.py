@@ -138,7 +138,7 @@ class Invariants:
 
         A rival does so only when it has registered.
         """
-        turn, node_id = host.turn, host.node.static.node_id
+        turn, node_id = host._take_turn, host.node.static.node_id
         if is_rival:
             self._rivals[node_id] = self.hosts[node_id], host
         else:
@@ -150,7 +150,7 @@ class Invariants:
             if host.alive:
                 self.check(host)
 
-        host.turn = watched_turn  # type: ignore[method-assign]
+        host._take_turn = watched_turn  # type: ignore[method-assign]
 
     def check(self, host: SimulatedBroker) -> None:
         """Raises Violation."""
@@ -363,7 +363,7 @@ class Promises(Invariants):
 
     def watch(self, host: SimulatedBroker, is_rival: bool = False) -> None:
         super().watch(host, is_rival)
-        close, deliver = host.close, host.deliver
+        close, deliver = host.close, host._deliver
 
         def watched_close() -> None:
             self._stopping.setdefault(host.node, host._sim.now)
@@ -375,7 +375,7 @@ class Promises(Invariants):
             deliver(message, cause)
 
         host.close = watched_close  # type: ignore[method-assign]
-        host.deliver = watched_deliver  # type: ignore[method-assign]
+        host._deliver = watched_deliver  # type: ignore[method-assign]
 
     def check(self, host: SimulatedBroker) -> None:
         super().check(host)

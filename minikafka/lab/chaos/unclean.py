@@ -62,7 +62,7 @@ class UncleanStops(Promises):
 
     def watch(self, host: SimulatedBroker, is_rival: bool = False) -> None:
         super().watch(host, is_rival)
-        boot = host.boot
+        boot = host._boot
 
         def watched_boot() -> None:
             is_trusted = cast(Member, host.node).trusts_killed_logs
@@ -70,7 +70,7 @@ class UncleanStops(Promises):
                 self._unreported.add(host.name)
             boot()
 
-        host.boot = watched_boot  # type: ignore[method-assign]
+        host._boot = watched_boot  # type: ignore[method-assign]
 
     def has_given_up(self, topic: str) -> bool:
         return super().has_given_up(topic) or any(key[0] == topic for key in self.losses)

@@ -12,9 +12,3 @@ opening_widget.py   the widget that works before any cell has run
 
 CONTRIBUTING.md has the steps that add an exercise or a chapter.
 """
-
-from functools import partial
-
-from minikafka.compat import import_hook
-
-__getattr__ = partial(import_hook.attribute, __name__, was="chapters")

@@ -5,12 +5,5 @@ sweep/         `sweep`: every combination of some settings
 findings/      what has gone wrong in one run, for both of them; `count_work`
 parallel.py    spreads the runs over processes, if worker_check.py finds the same code there
 rehearsal.py   `rehearse`: failures in a copy of a real cluster
-museum.py      bugs from the history of Kafka and Raft
 scenarios.py   the runs of `minikafka sim`
 """
-
-from functools import partial
-
-from minikafka.compat import import_hook
-
-__getattr__ = partial(import_hook.attribute, __name__)

@@ -137,7 +137,7 @@ class Waits:
 
 def _programs(sim: Any) -> Iterator[Wait]:
     for name, process in sim.processes.items():
-        if process.state == "running" and not process.has_run:
+        if process.state == "running" and not process._has_run:
             yield Wait("run", f"The program {name} has not run yet. It waits for sim.run().")
 
 

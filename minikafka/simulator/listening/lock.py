@@ -76,7 +76,7 @@ def exclusive[F: Callable[..., Any]](function: F) -> F:
 
 
 class Hold:
-    """The same access between `Host.lock` and `Host.unlock`, which no `with` block can span.
+    """The same access between `Host._acquire` and `_release`, which no `with` block can span.
 
     Ctrl-C waits until `release`, because it could otherwise leave the lock taken forever.
     """

@@ -21,11 +21,11 @@ def check_listen(sim: Any, port: object) -> int:
             "a fork, a search or a sweep repeats its story from a seed, but no seed repeats what a "
             "real client does, so a story cannot listen. Use sim.process or mk.script in it"
         )
-    if sim.is_advancing and not is_beside(sim):
+    if sim._is_advancing and not is_beside(sim):
         raise RuntimeError("call listen from your own code, and not from a scheduled function")
     sim.address()  # there must be a broker
     for host in sim.broker_hosts():
-        if host.is_engine:
+        if host._is_engine:
             config = host.node.static
             protocol = config.of_listener(config.every_listener[0].name).protocol
             if protocol != "PLAINTEXT":

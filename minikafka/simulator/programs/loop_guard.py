@@ -119,7 +119,7 @@ class LoopGuard:
         self._repeats: Counter[object] = Counter()
         self._sent_at = -1
         self._has_sent_twice = False  # at one instant
-        self._idle: Idleness = sim.idleness
+        self._idle: Idleness = sim._idleness
         self._has_read = False
         self._iterating_since = 0
         self._polled_at = 0  # when the last poll has ended
@@ -130,10 +130,10 @@ class LoopGuard:
 
     def on_send(self) -> None:
         sim = self._sim
-        sim.sends += 1
+        sim._sends += 1
         if self._sent_at == sim.now and not self._has_sent_twice:
             self._has_sent_twice = True
-            if not sim.is_advancing and loop_sleeps():
+            if not sim._is_advancing and loop_sleeps():
                 self._warn("sends all its records at one instant, because", SEND)
         self._sent_at = sim.now
 
@@ -141,7 +141,7 @@ class LoopGuard:
         """One of the `QUESTIONS` is about to get the answer "not yet"."""
         if is_beside(self._sim):  # time passes by itself
             return
-        if self._sim.is_advancing and not self._sim.running:  # as in `run_until(future.done)`
+        if self._sim._is_advancing and not self._sim._running:  # as in `run_until(future.done)`
             return
         repeats = self._count_repeats((question, subject)) - self._repeats["poll"]  # they will wait
         if _is_endless(repeats):
@@ -217,14 +217,14 @@ class LoopGuard:
         sim, idle = self._sim, self._idle
         idle.polls += 1
         idle.waited_us += waited_us
-        idle.quiet_us = idle.quiet_us + waited_us if is_endless and not sim.has_plans() else 0
+        idle.quiet_us = idle.quiet_us + waited_us if is_endless and not sim._has_plans() else 0
         if idle.polls < (FEW_CALLS if idle.waited_us >= PATIENCE_US else 5 * MANY_CALLS):
             return
-        if idle.quiet_us >= max(PATIENCE_US, 2 * sim.longest_timeout_ms * MS):
+        if idle.quiet_us >= max(PATIENCE_US, 2 * sim._longest_timeout_ms * MS):
             self._stop("nothing is scheduled to send one", ITERATION if is_iterating else LOOP)
         if is_iterating:
             self._warn(f"{self._no_record()}.", self._advice(ITERATION))
-        elif not idle.has_warned and sim.warns_of_loops:
+        elif not idle.has_warned and sim._warns_of_loops:
             idle.has_warned = True
             warn_caller(f"{self._name} {self._no_record()}. {STOP} {self._advice(LOOP)}")
 
@@ -242,7 +242,7 @@ class LoopGuard:
 
     def _count_repeats(self, subject: object) -> int:
         """How often the user has asked about this while nothing has happened."""
-        moment = self._sim.now, self._sim.count, self._sim.sends
+        moment = self._sim.now, self._sim.count, self._sim._sends
         if moment != self._moment:
             self._moment = moment
             self._repeats.clear()
@@ -250,6 +250,6 @@ class LoopGuard:
         return self._repeats[subject]
 
     def _warn(self, problem: str, advice: str) -> None:
-        if not any(advice in each for each in self._warned) and self._sim.warns_of_loops:
+        if not any(advice in each for each in self._warned) and self._sim._warns_of_loops:
             self._warned.append(advice)
             warn_caller(f"{self._name} {problem} {advice}")

@@ -41,7 +41,6 @@ from minikafka.simulator.programs.real_sleep import SleepWatch
 from minikafka.simulator.programs.source_lines import Line, line_of_wait, summary_with_line
 from minikafka.simulator.programs.sqlite_locks import Databases, opener
 from minikafka.simulator.replay.recording import recorded
-from minikafka.support.completion import HidesInternals, words_in
 from minikafka.support.extras import MissingExtra
 from minikafka.support.numeric import plain
 from minikafka.trace import NO_CAUSE
@@ -93,7 +92,7 @@ def muted() -> Iterator[None]:
         yield
 
 
-class Process(HidesInternals):
+class Process:
     """A running program in the simulator, as returned by `Simulator.process`.
 
     A program is an application that the simulator can kill, pause and restart, usually an
@@ -102,25 +101,20 @@ class Process(HidesInternals):
     time, so that it fails your test. In a story, or with `supervise` or `on_exit`, it does not.
     """
 
-    _INTERNAL = words_in(
-        "databases deaths exit_calls had_handler handles_sigterm has_run has_threads "
-        "is_recovering killed_at last_step recording script steps_in_this_ms stopped_at struck_at"
-    )
-
     def __init__(self, sim: Any, program: Program[Any], name: str, cluster: str | None) -> None:
-        self.name, self.program, self.recording = name, program, sim.recording
+        self.name, self.program, self._recording = name, program, sim._recording
         self.cluster = cluster
         self._sim = sim
-        self.struck_at: list[str] = []
+        self._struck_at: list[str] = []
         """The program's line at each kill or stop at a step."""
-        self.killed_at: list[Line | None] = []
+        self._killed_at: list[Line | None] = []
         """Its line at each kill of any kind. None if no code of the user's was waiting."""
-        self.stopped_at: list[Line | None] = []
+        self._stopped_at: list[Line | None] = []
         """Its line at each `stop` that has not killed it."""
-        self.had_handler = False  # for SIGTERM, at any step
-        self.deaths: list[Death] = []  # in all of its starts
-        self.exit_calls: list[Callable[[], object]] = []
-        self.databases = Databases()
+        self._had_handler = False  # for SIGTERM, at any step
+        self._deaths: list[Death] = []  # in all of its starts
+        self._exit_calls: list[Callable[[], object]] = []
+        self._databases = Databases()
         self._start()
 
     def __repr__(self) -> str:
@@ -142,7 +136,7 @@ class Process(HidesInternals):
         return self._run.state == "paused"
 
     @property
-    def has_run(self) -> bool:
+    def _has_run(self) -> bool:
         """Whether any of the program's code has run since its latest start."""
         return self._run.has_run
 
@@ -155,7 +149,7 @@ class Process(HidesInternals):
             refuse_beside_listener()
         self.result: Any = None
         self.error: BaseException | None = None
-        self.is_recovering = False
+        self._is_recovering = False
         """Whether its supervisor is about to restart it, after a KafkaError that may not repeat."""
         self.is_stopped = False
         """Whether `stop` has asked the process to shut down since it started."""
@@ -169,9 +163,9 @@ class Process(HidesInternals):
         kills or pauses its own process, it stops at its next `await`.
         """
         if self.alive:
-            self.killed_at.append(self._run.line())
+            self._killed_at.append(self._run.line())
             self._run.change("killed", "process_killed", "kill")
-            if self._sim.running is not self._run:
+            if self._sim._running is not self._run:
                 self._run.bury()
                 self._run.exit()
 
@@ -183,7 +177,7 @@ class Process(HidesInternals):
         `process.on_exit(db.rollback)`.
         """
         function("call", call, "db.rollback")
-        self.exit_calls.append(call)
+        self._exit_calls.append(call)
 
     @recorded
     def kill_at_step(self, number: int | None) -> None:
@@ -221,31 +215,31 @@ class Process(HidesInternals):
 
     @property
     def _can_shut_down(self) -> bool:
-        return self.handles_sigterm or not self._uses_asyncio
+        return self._handles_sigterm or not self._uses_asyncio
 
     @property
-    def script(self) -> Any:
+    def _script(self) -> Any:
         """The `Main` (scripts/main.py) of a program from `mk.script`, and otherwise None."""
         main = getattr(self.program, "main", None)
         return main if getattr(main, "is_script", False) else None
 
     @property
-    def handles_sigterm(self) -> bool:
+    def _handles_sigterm(self) -> bool:
         """Whether the program has a handler for that signal, or ignores it."""
         return bool(self._run.signal_handlers.get(SIGTERM, SIG_DFL) != SIG_DFL)
 
     @property
-    def last_step(self) -> tuple[int, int]:
+    def _last_step(self) -> tuple[int, int]:
         """The millisecond of the latest step, and the number of steps in that millisecond."""
         return self._run.steps
 
     @property
-    def steps_in_this_ms(self) -> int:
+    def _steps_in_this_ms(self) -> int:
         ms, count = self._run.steps
         return count if ms == self._sim.now // MS else 0
 
     @property
-    def has_threads(self) -> bool:
+    def _has_threads(self) -> bool:
         """Whether the program has given work to an executor. No kill strikes inside that work."""
         return self._run.has_threads
 
@@ -302,14 +296,14 @@ class _Strand:
 class _Run:
     """One run of a program, from its start to its end. Implements `Runner`."""
 
-    is_virtual = True
+    _is_virtual = True
 
     def __init__(self, sim: Any, process: Any) -> None:
         self.name, self.rules, self.state = process.name, sim.rules, "running"
         self._sim, self._process = sim, process
         self._servers = sim.address(process.cluster)
-        sim.starts[self.name] += 1
-        random = sim.random_for(f"{self.name}/program/{sim.starts[self.name]}")
+        sim._starts[self.name] += 1
+        random = sim.random_for(f"{self.name}/program/{sim._starts[self.name]}")
         self._app = App(self, self._servers, self.name, random)
         self._sleep_watch = SleepWatch(process.program)
         self._failed_check: BaseException | None = None
@@ -326,12 +320,12 @@ class _Run:
         self._struck_line: Line | None = None
         self._main_task: Any = None  # of an asyncio program
         self._finalizers: list[Any] = []
-        self._databases = process.databases
+        self._databases = process._databases
         self._remains = _killed
         if (runs := _runs.get()) is not None:
             self._remains = []
             runs.append(self)
-        sim.record(self.name, "process_started", {"number": sim.starts[self.name]})
+        sim._record(self.name, "process_started", {"number": sim._starts[self.name]})
         self.check_soon()
 
     # --- Runner ---
@@ -339,8 +333,8 @@ class _Run:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
             node.name = f"{self.name}-{node.name}"
         config = getattr(node, "config", None)
-        self._sim.check_servers(getattr(config, "bootstrap_servers", ()))
-        host = self._sim.host_in_process(node, self.name, self.check_soon)
+        self._sim._check_servers(getattr(config, "bootstrap_servers", ()))
+        host = self._sim._host_in_process(node, self.name, self.check_soon)
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process
             (host.pause if self.state == "paused" else host.kill)()
@@ -376,7 +370,7 @@ class _Run:
         death = Death(self._sim.now, "child", error)
         death.is_unhandled = lambda: not child._is_checked
         if is_in_users_code(error):
-            self._process.deaths.append(death)
+            self._process._deaths.append(death)
         self._note_failure(error)
 
     def run_asyncio(self, main: Callable[[str], Awaitable[Any]], servers: str) -> Awaitable[Any]:
@@ -386,7 +380,7 @@ class _Run:
         world, task, node = start(self, self._sim, main, servers)
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
         self._main_task = task
-        world.loop.deaths, world.loop.signal_handlers = self._process.deaths, self.signal_handlers
+        world.loop.deaths, world.loop.signal_handlers = self._process._deaths, self.signal_handlers
         self._asyncio_hosts.append(self.host(node))
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
 
@@ -394,23 +388,23 @@ class _Run:
         """The round trip in seconds to each dead server that has power and can be reached."""
         network = self._sim.network
         found = {}
-        for address, server in self._sim.servers.items():
-            ways = (self.name, server.place), (server.place, self.name)
-            if server._has_power and not server.alive and network.held.keys().isdisjoint(ways):
-                found[address] = sum(network.latency_us(*way) for way in ways) / 1e6
+        for address, server in self._sim._servers_by_address.items():
+            ways = (self.name, server._place), (server._place, self.name)
+            if server._has_power and not server.alive and network._held.keys().isdisjoint(ways):
+                found[address] = sum(network._latency_us(*way) for way in ways) / 1e6
         return found
 
     # --- steps ---
     def survives_step(self, coroutine: Any) -> bool:
         """Count a step. False means that the caller must kill the process."""
-        self.steps = self._sim.now // MS, self._process.steps_in_this_ms + 1
+        self.steps = self._sim.now // MS, self._process._steps_in_this_ms + 1
         self.steps_left -= 1
-        if self.signal_handlers and self._process.handles_sigterm:
-            self._process.had_handler = True
+        if self.signal_handlers and self._process._handles_sigterm:
+            self._process._had_handler = True
         if self.steps_left:
             return True
         line = line_of_wait(coroutine)
-        self._process.struck_at.append(line.text if line else "")
+        self._process._struck_at.append(line.text if line else "")
         if self.stops_at_step and self._process._can_shut_down:
             self.stop(line)
             return True
@@ -420,12 +414,12 @@ class _Run:
     def stop(self, line: Line | None) -> None:
         process, was_stopped = self._process, self._process.is_stopped
         process.is_stopped = True
-        process.stopped_at.append(line)
-        signal = "SIGTERM" if process.handles_sigterm else "SIGINT"
-        self._sim.record(self.name, "process_stopping", {"signal": signal})
-        if process.handles_sigterm:
+        process._stopped_at.append(line)
+        signal = "SIGTERM" if process._handles_sigterm else "SIGINT"
+        self._sim._record(self.name, "process_stopping", {"signal": signal})
+        if process._handles_sigterm:
             self._main_task.get_loop().send_signal(SIGTERM)
-            self._sim.call_later(0, self._hosts[0].turn)
+            self._sim.call_later(0, self._hosts[0]._take_turn)
         elif not was_stopped:  # a second request must not interrupt the shutdown
             self._cancel(self._main)
         self._sim.call_later(GRACE_MS, self.kill)
@@ -443,16 +437,16 @@ class _Run:
     @contextmanager
     def stepping(self) -> Iterator[None]:
         """Code of the process runs in this block, but no strand does."""
-        self._sim.running = self._app
+        self._sim._running = self._app
         try:
             yield
         finally:
-            self._sim.running = None
+            self._sim._running = None
 
     def check_soon(self) -> None:
         if not self._is_checking:
             self._is_checking = True
-            self._sim.push(self._sim.now, self._check, None, NO_CAUSE)
+            self._sim._push(self._sim.now, self._check, None, NO_CAUSE)
 
     def _check(self) -> None:
         """Continue the first strand whose wait is over. Its step schedules the next check."""
@@ -484,7 +478,7 @@ class _Run:
             self.has_run = True
         if not strand.has_started:
             strand.has_started, answer = True, None
-        sim.running, pushed = self, sim.pushed
+        sim._running, pushed = self, sim._pushed
         self._strands.remove(strand)
         token, handlers = opener.set(self._databases), signal_handlers()
         try:
@@ -509,12 +503,12 @@ class _Run:
             strand.wait = wait
             self._strands.append(strand)  # at the end, so that the strands take turns
             if self.state == "running" and not self.survives_step(strand.coroutine):
-                sim.withdraw_requests(pushed)
+                sim._withdraw_requests(pushed)
                 self.kill()
             if wait.deadline < NEVER and self.state != "killed":
-                sim.push(wait.deadline, self.check_soon, None, NO_CAUSE)
+                sim._push(wait.deadline, self.check_soon, None, NO_CAUSE)
         finally:
-            sim.running = None
+            sim._running = None
             opener.reset(token)
             restore_signal_handlers(handlers)
         if self._strands and self.state == "killed":
@@ -529,7 +523,7 @@ class _Run:
 
     def _note_failure(self, error: BaseException) -> None:
         """A failed `assert` fails the test, unless a story's verdict or a supervisor reports it."""
-        is_watched = self._sim._must_repeat or self._process.exit_calls
+        is_watched = self._sim._must_repeat or self._process._exit_calls
         if not is_watched and is_failed_check(error):
             self._failed_check = error
 
@@ -547,7 +541,7 @@ class _Run:
         if error is None:
             self.change("ended", "process_ended", "kill", **fields)
         else:
-            self._process.deaths.append(Death(self._sim.now, "program", error))
+            self._process._deaths.append(Death(self._sim.now, "program", error))
             self.change("failed", "process_failed", "kill", error=repr(error))
             warn(self.name, f"the program has failed at {self.now_ms():g} ms", error)
 
@@ -558,8 +552,8 @@ class _Run:
             for host in self._asyncio_hosts:
                 requests = host.node.last_requests(is_killed=state == "killed")
                 if state != "killed" or host.node.uses_acks_0:
-                    host.finish_sending(requests)
-        self._sim.record(self.name, event, fields)
+                    host._finish_sending(requests)
+        self._sim._record(self.name, event, fields)
         for host in self._hosts:
             if host.alive:
                 getattr(host, method)()
@@ -567,7 +561,7 @@ class _Run:
     def exit(self) -> None:
         """End what the program had open. None of its code runs any more."""
         self._databases.release()
-        for call in self._process.exit_calls:
+        for call in self._process._exit_calls:
             call()
 
     def bury(self) -> None:

@@ -42,7 +42,7 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
         kind = "Kafka" if is_kafka_error(error) else "own"
         is_excused = kind == "Kafka" and has_outage(sim)
         is_first = kind == "Kafka" and left[kind] == KAFKA_RESTARTS
-        process.is_recovering = (is_excused or is_first) and left[kind] >= 0
+        process._is_recovering = (is_excused or is_first) and left[kind] >= 0
         if not is_excused:
             left[kind] -= 1
         if left[kind] >= 0:
@@ -53,5 +53,5 @@ def supervise(sim: Simulator, process: Process) -> list[BaseException]:
 
 
 def has_outage(sim: Simulator) -> bool:
-    is_down = any(host.is_paused or not host.alive for host in sim.servers.values())
-    return is_down or bool(sim.network.held)
+    is_down = any(host.is_paused or not host.alive for host in sim._servers_by_address.values())
+    return is_down or bool(sim.network._held)

@@ -29,7 +29,7 @@ class Playback:
 
     def __init__(self, original: Simulator, sim: Simulator) -> None:
         self._sim = sim
-        sim.warns_of_nesting = sim.warns_of_loops = False
+        sim._warns_of_nesting = sim._warns_of_loops = False
         self._new: dict[int, Any] = {id(original): sim, id(original.network): sim.network}
         self._counts: dict[Callback, int] = {}
 
@@ -47,7 +47,7 @@ class Playback:
             self._wait(call)
             return
         if name == "__init__":
-            self._new[id(target)] = object.__new__(target.plain_class)
+            self._new[id(target)] = object.__new__(target._plain_class)
         keywords = {key: self._translate(value) for key, value in call.keywords.items()}
         if name == "wait_for":  # its condition is `future.done`
             arguments[0] = self._new[id(arguments[0].__self__)].done

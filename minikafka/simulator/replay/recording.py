@@ -29,8 +29,7 @@ MOST_BYTES = 32 << 20
 _TAKE_CALLBACKS = {"call_later", "arrivals", "run_until", "subscribe", "commit_async"}
 _CREATE = {"broker", "cluster", "producer", "consumer", "admin", "process", "arrivals"}
 _CREATE |= {"add_broker", "server", "send", "__iter__", "_start_cluster"}
-_SPECIAL = ("__init__", "__iter__", "__exit__")
-_INTERNAL = {"add_callback", "tell"}  # public only because a DeliveryFuture calls them
+_SPECIAL = ("__init__", "__iter__", "__exit__", "_wait_for")  # `future.result` calls the last
 
 
 class Call:
@@ -88,7 +87,7 @@ class Recording:
         self.problem, self.calls, self.current = problem, [], None
         while self._clients:  # restore the clients to full speed
             client = self._clients.pop()
-            client.__class__ = client.plain_class
+            client.__class__ = client._plain_class
 
     def resume(self, calls: list[Call] | None) -> None:
         self.current = None if self.problem else calls
@@ -149,10 +148,10 @@ class Recording:
         """An uninitialised client of this class, whose public methods are recorded."""
         if self.problem or not kind.__module__.startswith("minikafka."):
             return object.__new__(kind)
-        if "recording" in vars(kind):  # from type(client)(…)
+        if "_recording" in vars(kind):  # from type(client)(…)
             kind = kind.__bases__[0]
         client: Any = object.__new__(_recorded_class(kind))
-        client.recording, client.plain_class = self, kind
+        client._recording, client._plain_class = self, kind
         self._clients.append(client)
         return client
 
@@ -162,7 +161,7 @@ def recorded[F: Callable[..., Any]](method: F) -> F:
 
     @wraps(method)
     def record(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
-        recording = self.recording
+        recording = self._recording
         if recording is not None and recording.current is not None:
             return recording.call(method, self, *arguments, **keywords)
         if recording is not None and recording.is_listening:
@@ -194,10 +193,10 @@ def _inherited(kind: type, name: str) -> Callable[..., Any]:
 
 @cache
 def _recorded_class(kind: type) -> type:
-    names = [name for name in dir(kind) if not name.startswith("_") and name not in _INTERNAL]
+    names = [name for name in dir(kind) if not name.startswith("_")]
     members = {name: getattr(kind, name, None) for name in (*names, *_SPECIAL)}
     methods = {
         name: recorded(_inherited(kind, name)) for name in members if callable(members[name])
     }
-    about = {"__doc__": kind.__doc__, "__module__": kind.__module__, "recording": None}
+    about = {"__doc__": kind.__doc__, "__module__": kind.__module__, "_recording": None}
     return type(kind.__name__, (kind,), {**methods, **about})

@@ -58,7 +58,7 @@ def play(
 ) -> Simulator:
     """Play a story with these acts, to its end or to `at_ms`."""
     sim = Simulator(seed, network=network, rules=rules)
-    sim.recording.stop("it was played from a story")
+    sim._recording.stop("it was played from a story")
     for act in parse_acts(acts):
         sim.call_later(act.at_ms, partial(begin, sim, act))
     if at_ms is not None:
@@ -157,7 +157,7 @@ def begin(sim: Simulator, act: Act) -> None:
             for name in names[1:] or others:
                 _set_links(sim, names[0], name, SLOW)
         case "widen":
-            sim.record("story", "topic_widened", {"partitions": act.broker})
+            sim._record("story", "topic_widened", {"partitions": act.broker})
         case "wait":
             sim.run(act.wait_ms)  # the story's own call cannot return meanwhile
         case "expire":
@@ -188,7 +188,7 @@ def _restart_node(sim: Simulator, host: SimulatedBroker) -> None:
 def _begin_on_leader(sim: Simulator, act: Act) -> None:
     for host in _leaders_for(sim, act):
         if act.what != "mend":
-            sim.record(host.name, "targeted", {"leader_of": act.leader_of})
+            sim._record(host.name, "targeted", {"leader_of": act.leader_of})
         begin(sim, Act(act.at_ms, act.what, host.node_id))
 
 
@@ -254,11 +254,11 @@ def _restart_once_stopped(sim: Simulator, process: Process) -> None:
 
 
 def _has_only_the_engine(sim: Simulator) -> bool:
-    return all(host.is_engine for host in sim.cluster_hosts())
+    return all(host._is_engine for host in sim.cluster_hosts())
 
 
 def rack_of(host: SimulatedBroker) -> str | None:
-    return host.node.static.broker_rack if host.is_engine else None
+    return host.node.static.broker_rack if host._is_engine else None
 
 
 def _links_out_of(sim: Simulator, rack: str | None) -> Iterable[tuple[str, str]]:
@@ -292,14 +292,14 @@ def _visit(sim: Simulator, act: Act) -> None:
     if not (topics := _topics_for(sim, act)):
         return
     name, kind = ("you", Producer) if act.what == "send" else ("operator", _Operator)
-    if name not in sim.visitors:
+    if name not in sim._visitors:
         addresses = ",".join(str(host.address) for host in sim.broker_hosts())
-        sim.visitors[name] = kind(addresses, world=sim, client_id=name)
+        sim._visitors[name] = kind(addresses, world=sim, client_id=name)
     if act.what == "send":
-        sim.visitors[name].send(topics[0], b"hello", partition=act.partition)
+        sim._visitors[name].send(topics[0], b"hello", partition=act.partition)
     else:
         configs = {"min.insync.replicas": act.value}
-        sim.visitors[name].alter_configs({("topic", topic): configs for topic in topics})
+        sim._visitors[name].alter_configs({("topic", topic): configs for topic in topics})
 
 
 def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
@@ -309,11 +309,11 @@ def _begin_when_sent(sim: Simulator, act: Act, number: int, _: object) -> None:
 
 def _mend_link(sim: Simulator, one: str, two: str) -> None:
     sim.heal(one, two)
-    if sim.network.latency_us(one, two) == SLOW.latency_us:
+    if sim.network._latency_us(one, two) == SLOW.latency_us:
         _set_links(sim, one, two, sim.network.default_link(one, two))
 
 
 def _set_links(sim: Simulator, one: str, two: str, link: Link) -> None:
     for ends in ((one, two), (two, one)):
-        sim.record(ends[0], "slowed" if link is SLOW else "quickened", {"to": ends[1]})
+        sim._record(ends[0], "slowed" if link is SLOW else "quickened", {"to": ends[1]})
         sim.network.set_link(*ends, link)

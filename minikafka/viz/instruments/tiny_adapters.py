@@ -45,7 +45,7 @@ def noting_expulsions(kafka: Any, sim: Simulator, group: str) -> Callable[[], bo
         for name in members:
             if name not in current:
                 fields = {"group": group, "member": name, "why": "expelled"}
-                sim.record(host.name, "member_left", fields)
+                sim._record(host.name, "member_left", fields)
         members[:] = current
         return False
 

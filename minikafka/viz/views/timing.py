@@ -57,7 +57,7 @@ class _Story(Microscope):
         super().__init__(**options)
 
 
-class TimedView(StoryView, instrument=Microscope):
+class TimedView(StoryView):
     """The base class of `Batching` and `Fetching`, which draw a `scene` on a time axis.
 
     A subclass's built-in story calls `_play`.

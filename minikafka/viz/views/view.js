@@ -222,7 +222,6 @@ export class View {
   }
 }
 
-export const FirstView = View; // its name up to 0.4.0
 
 // Shift+Enter scrolls to the next cell, which pushes a picture off the screen. If that has happened, scroll back.
 function showAfterRun(el) {

@@ -11,13 +11,11 @@ the browser has one model for both. The overview (overview/) is a view without a
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cached_property, wraps
-from inspect import isfunction
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from functools import cached_property
+from typing import Any, ClassVar, NamedTuple
 
 import traitlets
 
-from minikafka.compat.view_attributes import VIEW_ATTRIBUTES
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
@@ -37,8 +35,6 @@ class View(Widget):
     """The base class of the views: a simple picture, with a detailed instrument behind **more**.
 
     A subclass has `_read` and `_make_instrument`, and names the traits that it draws in `shown`.
-    With `instrument=LogStrip`, it also has those attributes of its instrument that earlier releases
-    have promised.
     """
 
     shown: ClassVar[tuple[str, ...]]
@@ -56,17 +52,6 @@ class View(Widget):
     _is_view = True
     _made: Any = None  # the instrument
     _stop_sharing: Callable[[], None]
-
-    if TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> Any: ...
-
-    def __init_subclass__(cls, *, instrument: type[Widget] | None = None, **more: Any) -> None:
-        names = VIEW_ATTRIBUTES.get(instrument.files, "") if instrument else ""
-        for name in names.split():
-            if not hasattr(cls, name):
-                setattr(cls, name, _of_instrument(name, getattr(instrument, name, None)))
-        super().__init_subclass__(**more)
 
     def __init__(self, *, is_built_in: bool = False, **traits: Any) -> None:
         with unopened():
@@ -153,9 +138,6 @@ class View(Widget):
         self.greeted = self.greeting
 
 
-FirstView = View  # its name up to 0.4.0
-
-
 class Part(NamedTuple):
     """The arguments with which a user chooses the part of a run that a view draws."""
 
@@ -200,28 +182,11 @@ class ClickedView(StoryView):
 
     request: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The last click: its "act", and a random "id" so that a repeated click is a change too."""
+    act: Callable[..., object]
 
     @traitlets.observe("request")
     def _on_request(self, _: object = None) -> None:
         self.act(self.request["act"])
-
-
-def _of_instrument(name: str, member: object) -> Any:
-    """A method or a property for a view, which forwards to a `member` of the view's instrument."""
-
-    def read(view: View) -> Any:
-        """The attribute of the same name on the detailed widget that the "more" button opens."""
-        return getattr(view._open_instrument(), name)
-
-    def write(view: View, value: object) -> None:
-        setattr(view._open_instrument(), name, value)
-
-    def call(view: View, /, *arguments: object, **named: object) -> Any:
-        return read(view)(*arguments, **named)
-
-    if isfunction(member):
-        return wraps(member)(call)
-    return property(read, write)
 
 
 def refuse(why: str, **given: object) -> None:

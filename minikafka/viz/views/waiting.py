@@ -108,6 +108,6 @@ def _advice(run: Run, subject: Subject) -> str:
     groups = [call.what["group_id"] for call in whole.calls if "group_id" in call.what]
     tries = {"fetches": groups, "groups": any(groups)}
     has_tried = tries.get(subject, whole.writes.sends)
-    if has_tried or whole.outside or any(map(is_library, run.sim.starts)):
+    if has_tried or whole.outside or any(map(is_library, run.sim._starts)):
         return "Choose another part." if run.is_part else ""
     return ADVICE[subject]

@@ -43,9 +43,9 @@ class Shop:
 
     def assert_quiet(self):
         """No client repeats a denied request in a tight loop."""
-        before = self.sim.delivered
+        before = self.sim._delivered
         self.sim.run(10_000)
-        assert self.sim.delivered - before < 400
+        assert self.sim._delivered - before < 400
 
 
 KINDS = "TOPIC", "GROUP", "TRANSACTIONAL_ID"

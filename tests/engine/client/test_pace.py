@@ -80,9 +80,9 @@ def watch(sim: Simulator, client: str, happens: Callable[[Simulator], None]) -> 
 
     happens(sim)
     sim.trace.listeners.append(count)
-    fired = sim.fired
+    fired = sim._fired
     sim.run(SECONDS * 1_000)
-    assert sim.fired - fired <= 3 * MOST_PER_SECOND * SECONDS, "a timer spins"
+    assert sim._fired - fired <= 3 * MOST_PER_SECOND * SECONDS, "a timer spins"
     sim.trace.listeners.clear()
 
 

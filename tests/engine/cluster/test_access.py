@@ -210,7 +210,7 @@ def test_nodes_that_are_not_super_users_say_why_they_cannot_join():
     problems = [event.what["why"] for event in sim.trace.of("join_problem")]
     assert len(problems) == 1 and "add its principal to super.users" in problems[0]
     assert {event.what["principal"] for event in sim.trace.of("denied")} == {"User:node"}
-    assert sim.delivered / (sim.now / 1e6) < 100, "the broker repeats its request too often"
+    assert sim._delivered / (sim.now / 1e6) < 100, "the broker repeats its request too often"
 
 
 def test_a_controller_admits_only_super_users_until_it_knows_the_acls():

@@ -271,7 +271,7 @@ def test_a_replaced_broker_neither_acknowledges_nor_leads_nor_returns():
     producer.send("t", b"first").result()
     old.pause()
     sim.run(12_000)
-    new = sim.start_member("new-2", old.node.static, old.node.membership)
+    new = sim._start_member("new-2", old.node.static, old.node.membership)
     sim.run(2_000)
     old.resume()
     sim.run(2_000)

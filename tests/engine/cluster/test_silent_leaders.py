@@ -42,7 +42,7 @@ class Quiet:
 
     def cut(self, host: SimulatedBroker) -> None:
         names = [other.name for other in self.hosts if other is not host]
-        self.sim.starts.setdefault("consumer-1", 0)  # not every test has one
+        self.sim._starts.setdefault("consumer-1", 0)  # not every test has one
         for name in [*names, "producer-1", "consumer-1", "admin-1"]:
             self.sim.cut(host.name, name)
 

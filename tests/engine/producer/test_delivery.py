@@ -56,7 +56,7 @@ def test_a_key_has_one_partition_before_and_after_the_topic_is_known(
     assert [each.result()[1:3] for each in futures] == expected
 
 
-@pytest.mark.parametrize("call", ["flush", "close", "end", "__exit__"])
+@pytest.mark.parametrize("call", ["flush", "close", "_end", "__exit__"])
 def test_lingering_records_are_delivered_before_the_call_returns(
     sim: mk.Simulator, call: str
 ) -> None:
@@ -161,7 +161,7 @@ def test_a_record_that_close_gives_up_is_reported_as_failed(sim: mk.Simulator) -
     errors, successes, outcomes = [], [], []
     first = producer.send("t", b"a").add_callback(outcomes.append)
     second = producer.send("t", b"b").add_callback(successes.append).add_errback(errors.append)
-    assert "2 records may be lost" in producer.end(100)
+    assert "2 records may be lost" in producer._end(100)
     assert (outcomes, successes, errors) == ([first], [], [second.error()])
     with pytest.raises(mk.KafkaError, match="was closed"):
         second.result()

@@ -408,5 +408,5 @@ def test_a_recording_runs_the_function_again():
     a.restart()
     sim.run(2_000)
     again = mk.Simulator(3)
-    Playback(sim, again).repeat(sim.recording.calls)
+    Playback(sim, again).repeat(sim._recording.calls)
     assert list(again.trace.lines()) == list(sim.trace.lines())

@@ -442,13 +442,13 @@ def test_calls_are_made_after_the_turn_without_the_lock(
         )
         other.start()
         other.join()  # another thread gets the lock while this one is inside a call
-        made.append(host.calling())
+        made.append(host._is_calling())
 
     with host.entered():
         client.calls.append(call)
         client.call(driver.address or "")
     assert host.wait(lambda: len(made) == 2, 60_000)
-    assert made == [True, True] and not host.calling()
+    assert made == [True, True] and not host._is_calling()
     host.close()
     host.close()
 

@@ -29,7 +29,7 @@ def test_a_wider_network_is_slower():
 
 def test_a_repair_restores_the_link_between_the_regions():
     acts = ["100 ms: slow down broker-1", "200 ms: repair broker-1"]
-    latency_us = play(shop, 7, acts, network="two regions").network.latency_us
+    latency_us = play(shop, 7, acts, network="two regions").network._latency_us
     assert [latency_us("broker-1", f"broker-{other}") for other in (2, 3)] == [35_000, 500]
 
 

@@ -173,7 +173,7 @@ class Story:
         for broker, replica in replicas.items():
             if replica and replica.leadership and replica.leader_epoch == epoch:
                 links = {(broker.name, it.name) for it in self.nodes if it is not broker}
-                is_isolated = links and links <= self.sim.network.held.keys()
+                is_isolated = links and links <= self.sim.network._held.keys()
                 return broker if broker.alive and not (broker.is_paused or is_isolated) else None
         return None
 

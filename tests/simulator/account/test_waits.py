@@ -26,9 +26,9 @@ def member(sim, name="a", poll_ms=10_000, topic="orders", **configs):
 
 
 def said(sim):
-    before = sim.now, sim.pushed, len(sim.trace), len(sim.trace.reports)
+    before = sim.now, sim._pushed, len(sim.trace), len(sim.trace.reports)
     text = " ".join(wait.sentence for wait in account_of(sim.trace).waits.at_end(sim))
-    assert before == (sim.now, sim.pushed, len(sim.trace), len(sim.trace.reports))
+    assert before == (sim.now, sim._pushed, len(sim.trace), len(sim.trace.reports))
     return text
 
 

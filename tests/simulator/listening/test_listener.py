@@ -356,7 +356,7 @@ def test_the_stop_button_leaves_the_cluster_running(sim, call):
                     step()
             timer.join()
             assert wire.works()
-    assert not sim.is_interrupted
+    assert not sim._is_interrupted
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
 
@@ -427,7 +427,7 @@ def test_both_ends_may_close_a_connection_at_once(sim):
     with sim.listen() as kafka:
         with Wire(kafka.bootstrap_servers) as wire:
             assert wire.works()
-            sim._outside_clients["till"].host.busy_until = sim.now + 600 * 10**6
+            sim._outside_clients["till"].host._busy_until = sim.now + 600 * 10**6
             sim.broker_hosts()[0].kill()
             sim.run(5)  # the node has the news, but has not had a turn yet
         assert sim.run_until(lambda: not kafka._ports.connections, PATIENCE_MS)
@@ -519,7 +519,7 @@ def test_what_cannot_listen_says_why(sim, monkeypatch):
     monkeypatch.setattr(sys, "platform", "emscripten")
     with pytest.raises(RuntimeError, match="needs sockets"):
         sim.listen()
-    assert not sim.recording.problem
+    assert not sim._recording.problem
 
 
 @pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs a timer that sends a signal")

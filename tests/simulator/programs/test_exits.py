@@ -176,7 +176,7 @@ def test_a_supervisor_gives_up(sim, error, starts):
     alone = sim.process(failing(error), "alone")
     errors = mk.supervise(sim, sim.process(failing(error)))
     sim.run(60_000)
-    assert errors == [error] * starts and sim.starts[alone.name] == 1
+    assert errors == [error] * starts and sim._starts[alone.name] == 1
 
 
 def test_a_supervisor_leaves_a_killed_process_to_the_story(sim):
@@ -191,8 +191,8 @@ def test_a_fork_has_its_own_supervisor(sim):
     mk.supervise(sim, sim.process(failing(ValueError()), "a"))
     sim.run(10_000)
     fork = mk.Simulator(seed=7)
-    Playback(sim, fork).repeat(sim.recording.calls)
-    assert fork.starts["a"] == sim.starts["a"] == 4
+    Playback(sim, fork).repeat(sim._recording.calls)
+    assert fork._starts["a"] == sim._starts["a"] == 4
 
 
 @pytest.mark.slow

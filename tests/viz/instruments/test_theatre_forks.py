@@ -203,12 +203,12 @@ def test_a_run_that_cannot_be_repeated_says_why(monkeypatch: Any) -> None:
     monkeypatch.setattr(recording, "MOST_CALLS", 3)
     sim, producer = one_record()
     assert type(producer) is mk.Producer
-    assert "more than 3 calls" in Theatre(sim).problem and not sim.recording.calls
+    assert "more than 3 calls" in Theatre(sim).problem and not sim._recording.calls
 
 
 def test_without_a_trace_nothing_is_recorded() -> None:
     sim = mk.Simulator(trace=False)
-    assert type(shop(sim)) is mk.Producer and not sim.recording.calls
+    assert type(shop(sim)) is mk.Producer and not sim._recording.calls
 
 
 def test_a_fork_gets_the_arguments_as_they_were() -> None:
@@ -253,7 +253,7 @@ def test_a_recording_of_large_values_is_discarded(monkeypatch: Any) -> None:
     sim, producer = one_record()
     for _ in range(2):
         producer.send("t", bytes(600_000))
-    assert "more than 1 MiB" in sim.recording.problem and not sim.recording.calls
+    assert "more than 1 MiB" in sim._recording.problem and not sim._recording.calls
 
 
 @pytest.mark.slow

@@ -190,12 +190,12 @@ def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
 @pytest.mark.parametrize("seed", [3, 4], ids=["tiny", "engine"])
 def test_more_shows_a_readers_run_and_never_plays_it(show, monkeypatch, view, seed):
     sim, *_ = replicated.random_run(seed)
-    before = sim.now, len(sim.trace), len(sim.recording.calls)
+    before = sim.now, len(sim.trace), len(sim._recording.calls)
     monkeypatch.delattr(mk.Simulator, "run_until")
     page = show(shown := view(sim))
     click(page, "more")
     page.locator(".mk-theatre .mk-picture text").first.wait_for()
-    assert shown.sim is sim and (sim.now, len(sim.trace), len(sim.recording.calls)) == before
+    assert shown.sim is sim and (sim.now, len(sim.trace), len(sim._recording.calls)) == before
 
 
 @pytest.mark.slow

@@ -95,7 +95,7 @@ def test_the_story_fits_a_laptop_and_more_opens_the_microscope(show, kafka):
 @on_both
 def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
     sim = RandomStory(5, kafka).sim
-    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls)
+    before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim._recording.calls)
     view = Fetching(sim)
     page = show(view)
     assert view.sim is sim and not view.behind
@@ -103,7 +103,12 @@ def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
     click(page, "more")
     page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
     assert view.behind == {"files": "space_time"}
-    assert before == (sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim.recording.calls))
+    assert before == (
+        sim.now,
+        [*sim.trace.lines()],
+        len(sim.trace.calls),
+        len(sim._recording.calls),
+    )
 
 
 def test_an_empty_run_and_wrong_arguments():

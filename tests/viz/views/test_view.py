@@ -80,19 +80,6 @@ def test_an_argument_for_the_other_kind_of_run_is_refused(view):
             view(mk.Simulator(), kafka=tiny)
 
 
-def test_a_new_attribute_of_an_instrument_does_not_appear_on_its_view(monkeypatch):
-    monkeypatch.setattr(viz.LogStrip, "brand_new", 7, raising=False)
-
-    class Later(viz.Offsets, instrument=viz.LogStrip):
-        pass
-
-    view = Later()
-    view.more = True
-    assert view._made.brand_new == 7
-    assert not hasattr(view, "brand_new")
-    assert view.story == view._made.story
-
-
 @pytest.mark.parametrize(
     ("data", "text"),
     [
@@ -199,13 +186,10 @@ def test_a_view_says_that_it_counts_one_of_two_clusters():
     assert "wrote 2 records" in text and "Only the first cluster’s logs" in text
 
 
-@pytest.mark.parametrize("base", ["View", "FirstView"])
-def test_the_smallest_view_works_with_both_names_of_its_base_class(base, tmp_path, monkeypatch):
+def test_the_smallest_view_works(tmp_path, monkeypatch):
     page = (VIZ / "LANGUAGE.md").read_text(encoding="utf-8")
-    files = f"sizes_{base}"
-    page = re.sub(r"\bView\b", base, page).replace('"sizes"', repr(files))
     sources = dict(re.findall(r"```(py|js)\n(.*?)```", page, re.DOTALL))
-    module = tmp_path / f"{files}.js"
+    module = tmp_path / "sizes.js"
     module.write_text(sources["js"], encoding="utf-8")
     monkeypatch.setitem(files_in(VIZ), module.name, module)
     names = {"__name__": __name__}

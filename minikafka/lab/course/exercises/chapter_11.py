@@ -39,7 +39,7 @@ def safe_settings(settings: dict[str, Any]) -> Verdict:
 
 def written_twice(acts: list[str]) -> Verdict:
     """11.2: a schedule makes the producer retry a batch that is already in the log."""
-    from minikafka.lab.experiments import museum
+    from minikafka.lab import museum
     from minikafka.lab.experiments.search.search import judge
 
     if not acts or len(acts) > 2:

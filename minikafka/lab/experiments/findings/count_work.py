@@ -131,7 +131,7 @@ def count_work(
     examples = {name: repr(items[0]) for name, items in lists.items() if items}
     fields |= {"items": {name: len({*items}) for name, items in lists.items()}}
     fields |= {"wanted": len(wanted), "checked": checked, "examples": examples}
-    sim.record("story", "work_counted", fields | outlook)
+    sim._record("story", "work_counted", fields | outlook)
     return work
 
 
@@ -163,7 +163,7 @@ def _await_work(
             if is_final or patience_ms >= limit_ms:
                 break
             patience_ms = LONG_PATIENCE_MS if patience_ms == PATIENCE_MS else limit_ms
-            sim.record("story", "work_overdue", {"cause": cause})
+            sim._record("story", "work_overdue", {"cause": cause})
         if sim.now - progress_at > (patience_ms + 4 * PATIENCE_MS) * MS:
             is_final, cause = False, failed_login(sim) or "The faults do not end."
             break
@@ -176,7 +176,7 @@ def faults_of(sim: Simulator) -> list[Event]:
     """The faults and repairs so far. A client that ends with its program is none."""
     assert sim.trace is not None
     events = sim.trace.of(*FAULTS, *PROGRAM_FAULTS)
-    return [it for it in events if it.kind != "killed" or sim.network.place(it.node) == it.node]
+    return [it for it in events if it.kind != "killed" or sim.network._place(it.node) == it.node]
 
 
 def _settle_ms(sim: Simulator, has_faults: bool) -> int:
@@ -186,7 +186,7 @@ def _settle_ms(sim: Simulator, has_faults: bool) -> int:
         return 1_000
     is_down = any(each.state in ("killed", "paused") for each in sim.processes.values())
     is_down = is_down or any(each.is_stopped for each in sim.processes.values())
-    if is_down or sim.network.held:
+    if is_down or sim.network._held:
         return PATIENCE_MS  # the repair may still come
     bodies = (getattr(each.what, "body", None) for each in sim.trace.of("sent"))
     sessions = (body.session_timeout_ms for body in bodies if isinstance(body, JoinGroupRequest))

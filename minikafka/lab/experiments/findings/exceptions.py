@@ -45,8 +45,8 @@ from minikafka.wire.messages.init_producer_id import InitProducerIdRequest
 def crashes(sim: Simulator) -> Iterator[Harm]:
     """The first two rows of the table, which no fault excuses."""
     for process in sim.processes.values():
-        deaths = [each for each in process.deaths if each.kind == "program"]
-        is_down = process.error is not None and not process.is_recovering
+        deaths = [each for each in process._deaths if each.kind == "program"]
+        is_down = process.error is not None and not process._is_recovering
         for death in deaths:
             if not death.is_kafka_error or (is_down and death is deaths[-1]):
                 yield _harm(process, death)
@@ -68,7 +68,7 @@ def unprovoked(sim: Simulator, acts: Sequence[Act] = ()) -> Iterator[Harm]:
 
 
 def _is_asked_for(process: Process, death: Death) -> bool:
-    if process.script:
+    if process._script:
         return death.is_from_story and not death.is_assertion
     return death.is_kafka_error and not death.is_from_library
 
@@ -85,7 +85,7 @@ def in_background(sim: Simulator) -> Iterator[Harm]:
 def unhandled(sim: Simulator) -> Iterator[tuple[Process, Death]]:
     """The errors that their programs have not handled. One after SIGTERM is no failure."""
     for process in sim.processes.values():
-        deaths = [it for it in process.deaths if it.kind != "fake module" and it.is_unhandled()]
+        deaths = [it for it in process._deaths if it.kind != "fake module" and it.is_unhandled()]
         if not deaths:
             continue
         fatal = {repr(each) for each in deaths if each.kind == "program"}
@@ -100,7 +100,7 @@ def unhandled(sim: Simulator) -> Iterator[tuple[Process, Death]]:
 def first_fault(sim: Simulator, acts: Sequence[Act] = ()) -> int:
     """When an act or the story itself has first disturbed the run. NEVER if neither has."""
     assert sim.trace is not None
-    servers = {host.name for host in sim.servers.values()}
+    servers = {host.name for host in sim._servers_by_address.values()}
     events = [each for each in faults_of(sim) if each.kind != "process_failed"]
     events += [each for each in sim.trace.of("stopped") if each.node in servers]
     events += [*sim.trace.of("dropped"), *_topic_changes(sim.trace)]
@@ -133,7 +133,7 @@ def _first_rival(sim: Simulator) -> int:
             name = "transaction", body.transactional_id
         else:
             continue
-        place = sim.network.place(event.node)
+        place = sim.network._place(event.node)
         if owners.setdefault(name, place) != place:
             return event.time
     return NEVER

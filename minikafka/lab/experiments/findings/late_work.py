@@ -78,15 +78,15 @@ def obstacle(sim: Simulator) -> str:
     for host in sim.cluster_hosts():
         if host.is_paused or not host.alive:
             return f"{host.name} is not running.{hint}"
-    return f"A link is still cut.{hint}" if sim.network.held else failed_login(sim)
+    return f"A link is still cut.{hint}" if sim.network._held else failed_login(sim)
 
 
 def _holds_consumers(sim: Simulator, broker: Any) -> bool:
     """Whether a broker is paused or cut off from its whole cluster."""
-    cuts = sim.network.held
+    cuts = sim.network._held
     if not (broker.alive and isinstance(broker.node, Member)):
         return False
-    links = [(broker.place, it.place) for it in sim.cluster_hosts() if it is not broker]
+    links = [(broker._place, it._place) for it in sim.cluster_hosts() if it is not broker]
     is_isolated = all(link in cuts or link[::-1] in cuts for link in links)
     return bool(links) and (broker.is_paused or is_isolated)
 
@@ -172,7 +172,7 @@ def asks_former_leader(sim: Simulator) -> bool:
         if event.time < sim.now - RECENT_MS * MS:
             break
         body = getattr(event.what, "body", None)
-        is_for_program = sim.network.place(event.node) in sim.processes
+        is_for_program = sim.network._place(event.node) in sim.processes
         if is_for_program and isinstance(body, FetchResponse | ListOffsetsResponse):
             codes = [each.error_code for each in partitions_of(body).values()]
             if ErrorCode.NOT_LEADER_OR_FOLLOWER in codes:
@@ -201,7 +201,7 @@ def undiscovered(sim: Simulator) -> str:
             is_wanted = topics is None or any(each.name == topic for each in topics)
             if is_wanted and looked < grew and client_id in members.get(node, ()):
                 return (
-                    f"{sim.network.place(node)} had not yet discovered the new partitions of "
+                    f"{sim.network._place(node)} had not yet discovered the new partitions of "
                     f"{topic}. A consumer looks for them every metadata.max.age.ms."
                 )
     return ""
@@ -241,7 +241,7 @@ def _partitions(sim: Simulator, topics: set[str]) -> list[TopicPartition]:
 def _programs_that_send(sim: Simulator, *requests: type) -> set[str]:
     assert sim.trace is not None
     sent = (it for it in sim.trace.of("sent") if isinstance(getattr(it.what, "body", 0), requests))
-    return {sim.network.place(each.node) for each in sent} & sim.processes.keys()
+    return {sim.network._place(each.node) for each in sent} & sim.processes.keys()
 
 
 def _has_record(sim: Simulator, partition: tuple[str, int], offset: int | None) -> bool:

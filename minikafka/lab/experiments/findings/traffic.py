@@ -39,19 +39,19 @@ def is_write(event: Event) -> bool:
 def events_of(sim: Simulator, program: str, *kinds: str) -> list[Event]:
     """The events of a program and of its clients."""
     assert sim.trace is not None
-    return [each for each in sim.trace.of(*kinds) if sim.network.place(each.node) == program]
+    return [each for each in sim.trace.of(*kinds) if sim.network._place(each.node) == program]
 
 
 def can_be_withdrawn(sim: Simulator) -> bool:
     """Our clients send while the program's code runs. A kill at its next step takes that back."""
-    return sim.running is not None
+    return sim._running is not None
 
 
 def last_arrivals_ms(sim: Simulator) -> dict[str, int]:
     """When each program got its last records, or its last acknowledgement."""
     assert sim.trace is not None
     arrivals = filter(is_arrival, sim.trace.of("delivered"))
-    return {sim.network.place(each.node): each.time // MS for each in arrivals}
+    return {sim.network._place(each.node): each.time // MS for each in arrivals}
 
 
 class Commit(NamedTuple):
@@ -76,12 +76,12 @@ def watch_commits(sim: Simulator, commits: list[Commit]) -> None:
 
     def on_event(_: int, event: Event) -> None:
         if has_records(event):
-            arrivals[sim.network.place(event.node)] = event
-        elif is_commit(event) and (name := sim.network.place(event.node)) in sim.processes:
+            arrivals[sim.network._place(event.node)] = event
+        elif is_commit(event) and (name := sim.network._place(event.node)) in sim.processes:
             process = sim.processes[name]
-            step = process.last_step
+            step = process._last_step
             if can_be_withdrawn(sim):
-                step = sim.now // MS, process.steps_in_this_ms + 1
+                step = sim.now // MS, process._steps_in_this_ms + 1
             if name in arrivals and latest.get(name) != step:
                 latest[name] = step
                 arrival = arrivals[name]

@@ -145,7 +145,7 @@ def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:
     for name, process in sim.processes.items():
         own = events_of(sim, name, "sent", "delivered", "dropped", "process_killed")
         commits_at_all = any(map(is_commit, own))
-        lines, has_committed = iter(process.killed_at), False
+        lines, has_committed = iter(process._killed_at), False
         for event in own:
             has_committed = is_commit(event) or (has_committed and not has_records(event))
             if event.kind == "dropped" and is_write(event) and harm.kind == "lost work":
@@ -164,7 +164,7 @@ def _kills(sim: Simulator, harm: Harm) -> Iterator[str]:
 
 def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
     for name, process in sim.processes.items():
-        lines, is_stopping = iter(process.stopped_at), False
+        lines, is_stopping = iter(process._stopped_at), False
         kinds = "sent", "process_started", "process_stopping"
         for event in events_of(sim, name, *kinds):
             if event.kind == "process_stopping":
@@ -180,9 +180,9 @@ def _stops(sim: Simulator, harm: Harm) -> Iterator[str]:
 def _deaths(sim: Simulator) -> Iterator[str]:
     """The first error that has ended a thread, or else the last of a task, a job or a child."""
     for name, process in sim.processes.items():
-        threads = [each for each in process.deaths if each.kind == "thread"]
-        others = [each for each in process.deaths if each.kind != "fake module"]
-        others = [each for each in others if process.script or each.is_unhandled()]
+        threads = [each for each in process._deaths if each.kind == "thread"]
+        others = [each for each in process._deaths if each.kind != "fake module"]
+        others = [each for each in others if process._script or each.is_unhandled()]
         if events_of(sim, name, "process_failed"):
             others = []
         for death in threads[:1] or others[-1:]:

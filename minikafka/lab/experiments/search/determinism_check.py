@@ -53,7 +53,7 @@ def check_libraries(trial: Any, sim: Any, harm: Harm, was_clear: bool) -> Harm:
 
     `trial`, `sim` and `was_clear` are of a run without faults. An earlier test may have had one.
     """
-    scripts = [each.script for each in sim.processes.values() if each.script]
+    scripts = [each._script for each in sim.processes.values() if each._script]
     libraries = {name for script in scripts for name in script.libraries}
     if not libraries:
         return harm

@@ -68,7 +68,7 @@ class FinishedRun(NamedTuple):
     @property
     def aimed_act(self) -> Act | None:
         """None if the program has never reached that step."""
-        has_struck = any(each.struck_at for each in self.sim.processes.values())
+        has_struck = any(each._struck_at for each in self.sim.processes.values())
         return next((act for act in self.acts if act.step and has_struck), None)
 
 
@@ -193,18 +193,18 @@ class _Player:
         """The kill's act counts the steps from the start of its millisecond."""
         sim, program = self._sim, aim.program
         # A repair in this millisecond has let the program take these steps before any act counts.
-        earlier = sim.processes[program].steps_in_this_ms if program in sim.processes else 0
+        earlier = sim.processes[program]._steps_in_this_ms if program in sim.processes else 0
 
         def strike(step: int) -> None:
             self._is_aiming = False
             process, now_ms = sim.processes[program], sim.now // MS
-            passed = process.steps_in_this_ms - (earlier if now_ms == aim.from_ms else 0)
+            passed = process._steps_in_this_ms - (earlier if now_ms == aim.from_ms else 0)
             self._acts.append(Act(now_ms, "kill", passed + step, program=program))
             process.kill_at_step(step)
 
         def on_event(_: int, event: Event) -> None:
             is_awaited = self._is_aiming and aim.awaits and aim.awaits(event)
-            if is_awaited and sim.network.place(event.node) == program:
+            if is_awaited and sim.network._place(event.node) == program:
                 must_let_it_leave = is_commit(event) and can_be_withdrawn(sim)
                 strike(aim.step + 1 if must_let_it_leave else aim.step)
 

@@ -98,7 +98,7 @@ def without_last_write(plan: Plan, first: FinishedRun) -> FinishedRun | None:
         (event.time // MS, number)
         for number, event in enumerate(sim.trace or ())
         if event.kind == "sent" and is_write(event)
-        if sim.network.place(event.node) == kill.program
+        if sim.network._place(event.node) == kill.program
     ]
     if not writes:
         return None

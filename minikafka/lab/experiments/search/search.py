@@ -92,7 +92,7 @@ class _Judge(Invariants):
     def __init__(self, sim: Simulator, hosts: list[SimulatedBroker], harms: list[Harm]) -> None:
         super().__init__(hosts)
         self._sim, self._harms = sim, harms
-        self._server_count = len(sim.servers)
+        self._server_count = len(sim._servers_by_address)
         assert sim.trace is not None
         sim.trace.listeners.append(self._on_event)
 
@@ -101,13 +101,13 @@ class _Judge(Invariants):
             self.unflushed |= {each for each, host in self.hosts.items() if host.name == event.node}
 
     def _watch_added_brokers(self) -> None:
-        self._server_count = len(self._sim.servers)
+        self._server_count = len(self._sim._servers_by_address)
         for host in self._sim.cluster_hosts():
             if isinstance(host.node, Member) and host not in self.hosts.values():
                 self.watch(host)
 
     def check(self, host: SimulatedBroker) -> None:
-        if len(self._sim.servers) != self._server_count:
+        if len(self._sim._servers_by_address) != self._server_count:
             self._watch_added_brokers()
         try:
             if not self._harms:
@@ -480,7 +480,7 @@ def _search(
     best = Finding(trial, harm)
     if harm is not None and harm.kind in VISIBLE:
         return Finding(trial, check_libraries(trial, sim, harm, was_clear=False))
-    stoppable = tuple(it.name for it in sim.processes.values() if it.script and it.had_handler)
+    stoppable = tuple(it.name for it in sim.processes.values() if it._script and it._had_handler)
     narrow = rehearse_wider(trial, sim)
     if isinstance(narrow, Harm):
         wide = replace(trial, acts=(THREE_PARTITIONS,))

@@ -46,7 +46,7 @@ class Report(NamedTuple):
 
     @classmethod
     def of(cls, seed: int, strike: Strike, run: FinishedRun) -> Report:
-        lines = [line for each in run.sim.processes.values() for line in each.killed_at if line]
+        lines = [line for each in run.sim.processes.values() for line in each._killed_at if line]
         notes = warnings_of(run.sim)
         return cls(seed, strike.name, run.acts, run.harm, lines, notes)
 
@@ -137,19 +137,19 @@ def _checks(plan: Plan, sim: Simulator, strikes: Counter[str]) -> Iterator[str]:
         for when, strike in ("before", BEFORE_A_COMMIT), ("after", AFTER_A_COMMIT):
             if not strikes[strike.name]:
                 unchecked.append(f"kills just {when} a commit")
-        has_handler = any(each.had_handler for each in sim.processes.values())
+        has_handler = any(each._had_handler for each in sim.processes.values())
         if has_handler and not strikes[SIGTERM.name]:
             unchecked.append("SIGTERM")
     if plan.can_widen and not strikes[WIDE_STEP.name]:
         unchecked.append("three partitions")
-    if any(each.has_threads for each in sim.processes.values()):
+    if any(each._has_threads for each in sim.processes.values()):
         unchecked.append("kills during work in a thread")
     yield f"Checked: {', '.join(checked)}."
     yield f"Not checked: {', '.join([*unchecked, 'lost disks'])}."
 
 
 def _untried_with_scripts(plan: Plan, sim: Simulator, narrow: str) -> Iterator[str]:
-    scripts = [name for name, process in sim.processes.items() if process.script]
+    scripts = [name for name, process in sim.processes.items() if process._script]
     for name in scripts:
         if name not in plan.stoppable:
             yield f"{name} has no handler for SIGTERM, so that signal ends it as a kill does."

@@ -26,7 +26,7 @@ def fed_ends(sim: Simulator) -> dict[int, int]:
     """The end offset of each partition to which `feed` has sent records."""
     assert sim.trace is not None
     batches = sim.trace.of("batch_acknowledged")
-    from_story = [each for each in batches if sim.network.place(each.node) not in sim.processes]
+    from_story = [each for each in batches if sim.network._place(each.node) not in sim.processes]
     fed = [each.what for each in from_story if each.node.startswith("feed")]
     return {batch["partition"]: batch["base_offset"] + batch["records"] for batch in fed}
 
@@ -56,6 +56,6 @@ def rehearse_wider(trial: Any, rehearsal: Simulator) -> Harm | str:
         return harm
     if len(fed_ends(sim)) == 1:
         return "their keys lead to the same one of three"
-    if not any(each.script for each in sim.processes.values()):
+    if not any(each._script for each in sim.processes.values()):
         return "only a script gets more under faults. Without faults, three did no harm"
     return ""

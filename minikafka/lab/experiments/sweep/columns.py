@@ -150,7 +150,7 @@ class Meter:
         self._records: list[Send] = []
         self._starts: set[Send] = set()  # the records that all percentiles leave out
         self._auditors: set[str] = set()
-        for name in ("host", "host_in_process"):
+        for name in ("host", "_host_in_process"):
             setattr(sim, name, partial(self._host, getattr(sim, name)))
 
     def _host(self, start: Callable[..., Any], node: Node, *arguments: Any, **named: Any) -> Any:
@@ -164,7 +164,7 @@ class Meter:
 
     def read(self, acts: Sequence[Act] = ()) -> Row:
         """Raises ValueError if the run cannot be measured."""
-        if self._sim.nested_us > NESTED_MS * MS:
+        if self._sim._nested_us > NESTED_MS * MS:
             raise ValueError(NESTED)
         account = account_of(self._trace)
         self._records = account.writes.sends
@@ -243,7 +243,7 @@ class Meter:
         """How long each user of `sim.arrivals` has waited for a call that has not begun."""
         if all(send.queued_us is None for send in self._records):
             return  # those calls send nothing
-        for arrivals in self._sim.all_arrivals:
+        for arrivals in self._sim._all_arrivals:
             due, random = arrivals._due, copy(arrivals._random)
             for _ in range(arrivals.count_missed()):
                 yield self._sim.now - int(due)
@@ -274,7 +274,7 @@ class Meter:
         return max(times, default=0)
 
     def _arriving(self) -> Row:
-        arrivals = self._sim.all_arrivals
+        arrivals = self._sim._all_arrivals
         without_user = [send for send in self._records if send.queued_us is None]
         has_own_queue = arrivals and without_user and without_user == self._records
         has_blocked = any(send.write and send.blocked_by == "memory" for send in without_user)
@@ -285,7 +285,7 @@ class Meter:
         return {"late_arrivals": late, "missed_arrivals": missed} if arrivals else {}
 
     def _consuming(self, account: Account, first_fault: int) -> Row:
-        ignored = {host.name for host in self._sim.servers.values()} | self._auditors
+        ignored = {host.name for host in self._sim._servers_by_address.values()} | self._auditors
         fetchers = [each.node for each in self._requests(FetchRequest) if each.node not in ignored]
         groups = self._readers.read(account)
         if not (groups or fetchers):

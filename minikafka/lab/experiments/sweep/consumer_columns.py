@@ -187,7 +187,7 @@ class Readers:
 
     def _look_soon(self, group: Group) -> None:
         """A node reports a change before it has finished making it."""
-        self._sim.push(self._sim.now, partial(self._look, group), None, NO_CAUSE)
+        self._sim._push(self._sim.now, partial(self._look, group), None, NO_CAUSE)
 
     def _look(self, group: Group) -> None:
         for host in group.hosts:
@@ -207,9 +207,9 @@ class Readers:
         return {*subscribed, *node.partitions}
 
     def _can_read(self, host: Any) -> bool:
-        cuts = self._sim.network.held
+        cuts = self._sim.network._held
         brokers = self._sim.broker_hosts(cluster_of(host.node.config.bootstrap_servers[0]))
-        is_isolated = all((host.place, each.name) in cuts for each in brokers)
+        is_isolated = all((host._place, each.name) in cuts for each in brokers)
         is_removed = host.node.group is not None and host.node.group.state is State.LOST
         return host.alive and not (host.is_paused or is_isolated or is_removed)
 

@@ -165,12 +165,12 @@ class AsyncioNode(Node):
 
 def start(run: Any, sim: Any, main: Callable[[str], Awaitable[Any]], servers: str) -> Any:
     """Give `main` a loop and a node. Returns its world, its task and its node."""
-    random = sim.random_for(f"{run.name}/asyncio/{sim.starts[run.name]}")
+    random = sim.random_for(f"{run.name}/asyncio/{sim._starts[run.name]}")
     # Its first turn comes from the heap.
     loop = Loop(sim.now + 1, random)
     world = World(loop, main)
     task = loop.create_task(_run_and_clean_up(main, servers, loop))
-    return world, task, AsyncioNode(run, world, sim.servers)
+    return world, task, AsyncioNode(run, world, sim._servers_by_address)
 
 
 def _key(batch: bytes, topic: Any, partition: Any) -> bytes:

@@ -204,7 +204,7 @@ class _Member:
             self.wants_to_leave = True
         else:
             self.work_ms = SLOW_WORK_MS if what == "slow" else WORK_MS
-            self.sim.record(self.name, "pace_changed", {"is_slow": what == "slow"})
+            self.sim._record(self.name, "pace_changed", {"is_slow": what == "slow"})
 
     def _subscribed(self) -> Any:
         configs = {"client_id": self.name, "group_id": GROUP, **self.configs}
@@ -220,7 +220,7 @@ class _Member:
         if self.wants_to_leave:
             self.consumer.close()
             return
-        self.sim.record(self.name, "polled", {})
+        self.sim._record(self.name, "polled", {})
         if records := self.consumer.poll():
             self.sim.call_later(self.work_ms, partial(self._finish, records))
         else:
@@ -231,7 +231,7 @@ class _Member:
         if not self.machine.alive:
             return
         done, *rest = records
-        self.sim.record(
+        self.sim._record(
             self.name, "processed", {"partition": done.partition, "offset": done.offset}
         )
         if rest:

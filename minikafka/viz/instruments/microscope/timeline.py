@@ -304,9 +304,9 @@ class _ObservedSimulator(Simulator):
         super().__init__(seed, network=network, hardware=hardware, rules=rules)
         self.left: dict[int, int] = {}
 
-    def send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
-        self.left[sent] = source.busy_until
-        super().send(source, message, sent)
+    def _send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
+        self.left[sent] = source._busy_until
+        super()._send(source, message, sent)
 
 
 class _Program:
@@ -508,7 +508,7 @@ class _FetchReader:
             return
         # Only the engine records that a fetch waits, and why it ends. For others, the times say it.
         waited_us = now - (fetch.arrived or 0)
-        if waited_us < 100 or self.sim.broker_hosts()[0].is_engine:
+        if waited_us < 100 or self.sim.broker_hosts()[0]._is_engine:
             fetch.why = "at once"
             return
         fetch.parked, fetch.has = fetch.arrived, "too little"

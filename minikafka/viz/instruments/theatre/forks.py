@@ -67,9 +67,9 @@ class _World(Simulator):
 
     def schedule(self, at_ms: int, rank: int, call: Any) -> None:
         """Schedule a call before all other events at that time, as `replay.play` does at time 0."""
-        pushed, self.pushed = self.pushed, rank - sys.maxsize
+        pushed, self._pushed = self._pushed, rank - sys.maxsize
         self.call_later(ms_of(at_ms * MS - self.now), call)
-        self.pushed = pushed
+        self._pushed = pushed
 
 
 class Forks:
@@ -96,9 +96,9 @@ class Forks:
         if isinstance(source, Simulator):
             if rules is not None:
                 raise TypeError("a simulator keeps its own rules; pass rules= to Simulator instead")
-            if source.recording.problem:
-                raise CannotFork(source.recording.problem)
-            self._calls = tuple(source.recording.calls)
+            if source._recording.problem:
+                raise CannotFork(source._recording.problem)
+            self._calls = tuple(source._recording.calls)
             self._end = source.now
             _check_same(source, self.play(()))
 
@@ -137,7 +137,7 @@ class Forks:
                     return checkpoint.restore(), done
         if not isinstance(self._source, Simulator):
             return _World(self._seed, network=self._network, rules=self._rules), None
-        world = _World(self._seed, **{**self._source.recording.options, "rules": self._rules})
+        world = _World(self._seed, **{**self._source._recording.options, "rules": self._rules})
         world.playback = Playback(self._source, world)
         world.call_later(self._end // MS + OVERTIME_MS, partial(_stop_if_unfinished, world))
         return world, None

@@ -201,8 +201,8 @@ class Auditorium(Theatre):
         problem = "A view only shows your run; use Theatre(sim) to break it."
         if _has_listened(source):
             problem = HAS_LISTENED
-        elif source.recording.problem:
-            problem = str(CannotFork(source.recording.problem))
+        elif source._recording.problem:
+            problem = str(CannotFork(source._recording.problem))
         return [], Fork.of([source], [detailed_scene(source)]), problem
 
 

@@ -171,7 +171,7 @@ class Live:
     def snapshot(self) -> Snapshot:
         """The present state. If the simulator listens, the caller must hold its lock."""
         hosts = self._sim.cluster_hosts()
-        if hosts and all(host.is_engine for host in hosts):  # a stand-alone broker is a cluster
+        if hosts and all(host._is_engine for host in hosts):  # a stand-alone broker is a cluster
             hosts = next(each for each in _by_metadata_log(hosts) if hosts[0] in each)
         self._servers = {host.name: host for host in hosts}
         self._read_on()

@@ -26,7 +26,7 @@ NO_PARTITION = (
 )
 
 
-class Election(StoryView, instrument=Theatre, files="election"):
+class Election(StoryView, files="election"):
     """Shows how the KRaft controllers elect a leader, step by step.
 
         Election()

@@ -32,7 +32,7 @@ SCENES = {
 """The scenes of the built-in story, each with the number of members at its beginning."""
 
 
-class Groups(StoryView, instrument=GroupView, files="groups"):
+class Groups(StoryView, files="groups"):
     """Shows which group member consumes each partition, and where a new owner resumes.
 
         view = Groups()

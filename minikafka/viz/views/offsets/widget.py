@@ -80,7 +80,7 @@ class _TinyClients:
             reader.move(0, 0)
 
 
-class Offsets(ClickedView, instrument=LogStrip, files="offsets"):
+class Offsets(ClickedView, files="offsets"):
     """Shows the records in each log, with consumer positions and committed offsets.
 
         sim = mk.Simulator(seed=7)

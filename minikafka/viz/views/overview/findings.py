@@ -132,7 +132,7 @@ class Findings:
 
     def verdict(self) -> Iterator[Finding]:
         """Whether records were lost, if a broker has died. A reader asks that even if none was."""
-        brokers = {host.name for host in self.run.sim.servers.values() if host.address}
+        brokers = {host.name for host in self.run.sim._servers_by_address.values() if host.address}
         if not any(event.node in brokers for event in self.run.trace.of("killed", "crashed")):
             return
         yield from self._losses()

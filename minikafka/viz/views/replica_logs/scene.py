@@ -211,7 +211,7 @@ class Excerpt:
         keys = {send.key and bytes(send.key) for write in self.numbers for send in write.sends}
         counts = amounts.counts_of(self.replicas)
         network = self.run.sim.network
-        place = network.place(self.focus.producer)
+        place = network._place(self.focus.producer)
         links = permutations([place, *logs], 2)
         assigned = self._rows(self.partition.assigned if moves else [])
         added = self._rows((at, name) for name, at in self.history.added.items() if name in logs)
@@ -251,7 +251,7 @@ class Excerpt:
             ),
             faults=list(self._faults(nodes)),
             voters=sorted(nodes.intersection(self._voters())),
-            latencies_us={">".join(link): network.latency_us(*link) for link in links},
+            latencies_us={">".join(link): network._latency_us(*link) for link in links},
             fetches=self._fetches(nodes),
             stranded=list(self._stranded(logs)),
             # These come last, because they need the moments of all others.

@@ -99,7 +99,7 @@ class _Repertory(Theatre):
         self.play(acts)
 
 
-class ThreeLogs(StoryView, instrument=Theatre):
+class ThreeLogs(StoryView):
     """A view of one partition's replicas. A subclass chooses the partition and the records."""
 
     runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)

@@ -57,7 +57,7 @@ class Scene(TypedDict):
     later: NotRequired[int]  # how many offsets the log has got since then
 
 
-class Segments(ClickedView, instrument=SegmentBrowser, files="segments"):
+class Segments(ClickedView, files="segments"):
     """Shows how a log's segment files fill, roll and are deleted, and how an offset is looked up.
 
         sim = mk.Simulator(seed=7)

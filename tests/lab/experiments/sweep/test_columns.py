@@ -77,12 +77,12 @@ def test_other_code_that_runs_during_a_late_call_is_not_late():
     sim, seen = mk.Simulator(), set()
 
     def slow():
-        sim.call_later(1, lambda: seen.add(sim.arriving))
+        sim.call_later(1, lambda: seen.add(sim._arriving))
         sim.run(50)
 
     sim.arrivals(1, slow)
     sim.run(200)
-    assert seen == {sim.arriving} == {None}
+    assert seen == {sim._arriving} == {None}
 
 
 def test_a_users_later_records_include_the_wait_for_the_earlier_ones():

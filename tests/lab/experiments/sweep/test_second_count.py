@@ -39,7 +39,7 @@ class Shop:
 
     def start(self):
         sim, choose = self.sim, self.dice.choice
-        sim.send = partial(self.tap, sim.send)
+        sim._send = partial(self.tap, sim._send)
         is_fast = choose([True, False])
         self.brokers = sim.cluster(3, 1, fast_failover_enable=is_fast, **TIMEOUTS)[:3]
         sim.admin().create_topics([mk.NewTopic("orders", replicas=[[1, 2, 3], [2, 3, 1]])])

@@ -68,7 +68,7 @@ def test_a_kill_ends_the_transaction_and_the_lock_of_a_stand_in(run):
 
     ledger = SimpleNamespace(add=rows.append, transaction=transaction, lock=threading.Lock())
     text = "with ledger.lock, ledger.transaction():\n ledger.add(1)\n ledger.add(2)"
-    assert killed(run, ledger, text, 3).killed_at == [(5, "ledger.add(2)")]
+    assert killed(run, ledger, text, 3)._killed_at == [(5, "ledger.add(2)")]
     assert rows == [1, "rollback"] and not ledger.lock.locked()
     assert killed(run, ledger, text, 1).state == "killed" and not ledger.lock.locked()
     text = """ledger.lock.acquire()

@@ -292,7 +292,7 @@ def test_a_restart_begins_afresh_and_keeps_the_stand_ins(run, tmp_path, monkeypa
     process.restart()
     process.sim.run(10)
     assert process.notes == [["mine"], ["mine"]] and state.seen == ["the test's"]
-    assert process.killed_at == [(7, "time.sleep(60)")]
+    assert process._killed_at == [(7, "time.sleep(60)")]
     assert sys.modules.pop("shelf.state") is state and sys.modules.pop("shelf")
 
 
@@ -422,7 +422,7 @@ def test_a_kill_strikes_at_each_blocking_call_of_any_thread(run):
         process = run(text, 500)
         process.kill_at_step(step)
         process.sim.run(5_000)
-        outcomes.append(("".join(process.notes), process.killed_at[0].number))
+        outcomes.append(("".join(process.notes), process._killed_at[0].number))
     assert outcomes == [("", 4), ("a", 5), ("a", 5), ("a", 6), ("ab", 7), ("ab", 7)]
 
 

@@ -56,7 +56,7 @@ def test_it_is_killed_after_the_grace_period_and_a_repair_waits_for_that(run):
     process = stopped(run, "signal.SIG_IGN", "notes.add(round(time.time())); time.sleep(999)")
     begin(process.sim, Act(0, "mend", program=process.name))
     process.sim.run(90_000)
-    assert (process.notes, len(process.killed_at), process.state) == ([0, 80], 1, "running")
+    assert (process.notes, len(process._killed_at), process.state) == ([0, 80], 1, "running")
 
 
 @pytest.mark.slow

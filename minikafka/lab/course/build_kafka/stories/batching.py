@@ -180,9 +180,9 @@ def partitions(run: Run) -> None:
     began = run.sim.now
     shop.flush()
     assert run.sim.now - began < 9 * MS, f"the flush takes {(run.sim.now - began) // MS} ms"
-    timers = run.sim.fired
+    timers = run.sim._fired
     assert not run.count("Produce", 1_000, "shop"), "the idle shop sends requests without records"
-    assert run.sim.fired - timers < 10, "the idle shop wakes up again and again. Wait for a change"
+    assert run.sim._fired - timers < 10, "the idle shop wakes up again and again. Wait for a change"
 
 
 @story("Producer.send", "Producer.seal", promise="Each record arrives once, and in order.")

@@ -270,9 +270,9 @@ def is_quiet(run: Run) -> None:
     """Three brokers start, and nothing fails for 5 s."""
     controller, other = start(run)
     log = controller.node.metadata.log
-    first, appends, timers = log.end_offset, len(run.trace.of("append")), run.sim.fired
+    first, appends, timers = log.end_offset, len(run.trace.of("append")), run.sim._fired
     run.sim.run(100)
-    assert run.sim.fired - timers < 130 * len(run.hosts), (
+    assert run.sim._fired - timers < 130 * len(run.hosts), (
         "your loop wakes up more than once in a millisecond. `sleep` counts milliseconds"
     )
     run.sim.run_until(lambda: not other.node.may_serve(), 3_000)

@@ -77,9 +77,9 @@ def waits(run: Run) -> None:
     91 bytes arrive for the second, but only 71 bytes for the third."""
     start_with(run, 0, 0)
     draw_fetches(run)
-    timers = run.sim.fired
+    timers = run.sim._fired
     expect(run, run.fetch(0, 0, min_bytes=SIZE, max_wait_ms=500), 500, 0, 0)
-    assert run.sim.fired - timers < 5, "the fetch wakes up again and again. Wait for a change"
+    assert run.sim._fired - timers < 5, "the fetch wakes up again and again. Wait for a change"
     for offset, records, ms in ((0, batch(3), 200), (3, batch(1), 500)):
         job = run.fetch(0, offset, min_bytes=SIZE, max_wait_ms=500)
         run.sim.run(190)

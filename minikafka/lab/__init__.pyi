@@ -1,0 +1,35 @@
+"""The public names, for type checkers and for `lazy_loader`."""
+
+from . import museum as museum
+from .course.build_kafka.export import export_kafka as export_kafka
+from .course.build_kafka.lessons import my_kafka as my_kafka
+from .course.build_kafka.lessons import show_tiny as show_tiny
+from .course.build_kafka.record_path import show_map as show_map
+from .course.chapters import Progress as Progress
+from .course.chapters import contents as contents
+from .course.exercises import check as check
+from .course.exercises.chapter_01 import murmur2 as murmur2
+from .course.exercises.chapter_20 import shop_layout as shop_layout
+from .course.helpers.billing import run_service as run_service
+from .course.helpers.database import Database as Database
+from .course.helpers.diagrams import show_case as show_case
+from .course.helpers.diagrams import show_logs as show_logs
+from .course.helpers.live_chart import LiveChart as LiveChart
+from .course.helpers.live_chart import goal as goal
+from .course.helpers.optional_packages import has_package as has_package
+from .course.helpers.real_brokers import real_brokers as real_brokers
+from .course.helpers.real_cluster import RealCluster as RealCluster
+from .course.helpers.real_cluster import still_of as still_of
+from .course.helpers.real_process import real_process as real_process
+from .course.helpers.show_rule import show_rule as show_rule
+from .course.helpers.tables import show_tables as show_tables
+from .course.incidents import Incident as Incident
+from .course.predictions import ask as ask
+from .course.predictions import predict as predict
+from .course.predictions import reveal as reveal
+from .experiments.findings.count_work import count_work as count_work
+from .experiments.rehearsal import rehearse as rehearse
+from .experiments.search.feed import feed as feed
+from .experiments.search.search import search as search
+from .experiments.search.search import verify as verify
+from .experiments.sweep.sweep import sweep as sweep
