@@ -42,7 +42,7 @@ PACKAGES = (
     *("anywidget", "comm", "ipywidgets", "psygnal", "traitlets", "typing-extensions"),
     *("plotly", "narwhals", "packaging"),
     *("click", "cramjam", "lazy-loader", "markdown-it-py", "mdurl", "pygments", "rich"),
-    "sqlalchemy",
+    *("sqlalchemy", "webencodings"),
 )
 UNUSED = re.compile(r"\.js(\.map)?$|labextension|/tests/|/datasets/")
 """Wheel files that the kernel does not need. The page has its own copy of plotly.js."""
