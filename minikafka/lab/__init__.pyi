@@ -8,7 +8,6 @@ from .course.build_kafka.record_path import show_map as show_map
 from .course.chapters import Progress as Progress
 from .course.chapters import contents as contents
 from .course.exercises import check as check
-from .course.exercises.chapter_01 import murmur2 as murmur2
 from .course.exercises.chapter_20 import shop_layout as shop_layout
 from .course.helpers.billing import run_service as run_service
 from .course.helpers.database import Database as Database
@@ -33,3 +32,4 @@ from .experiments.search.feed import feed as feed
 from .experiments.search.search import search as search
 from .experiments.search.search import verify as verify
 from .experiments.sweep.sweep import sweep as sweep
+from .hashing import murmur2 as murmur2
