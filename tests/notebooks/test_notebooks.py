@@ -16,7 +16,6 @@ import tomllib
 from itertools import product
 from pathlib import Path
 from typing import Any
-from zlib import crc32
 
 import pytest
 
@@ -146,21 +145,14 @@ def test_a_stored_card_is_text_with_a_folded_answer_that_its_run_proves(path: Pa
             )
 
 
-def test_an_id_never_gets_another_question() -> None:
-    """Readers' answers are stored by id. Add a line to the list for a new id, and change none."""
-    lines = Path(__file__).with_name("question_ids.txt").read_text(encoding="utf-8").splitlines()
-    known = dict(line.split() for line in lines)
-    assert len(known) == len(lines), "an id is used again"
-    found = {}
-    for file in QUESTIONS.glob("*.toml"):
-        for key, words in tomllib.loads(file.read_text(encoding="utf-8")).items():
-            meaning = words["question"].split(), words.get("choices"), words["answer"]
-            found[f"{file.stem}.{key}"] = f"{crc32(repr(meaning).encode()):08x}"
-    new = [f"{name} {found[name]}" for name in found if name not in known]
-    assert not new, "\n".join(["add these lines to tests/notebooks/question_ids.txt:", *new])
-    assert found == {name: each for name, each in known.items() if each != "retired"}, (
-        "readers have answered this question. Restore it, and give the changed one a new id"
-    )
+def test_every_card_is_asked() -> None:
+    asked = {name for path in WITH_LESSONS for name in ASK.findall("\n".join(code_of(path)))}
+    cards = {
+        f"{file.stem}.{key}"
+        for file in QUESTIONS.glob("*.toml")
+        for key in tomllib.loads(file.read_text(encoding="utf-8"))
+    }
+    assert cards == asked
 
 
 @each_notebook
@@ -208,7 +200,7 @@ def imports_of(script: Path) -> set[str]:
 
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: path.stem)
 def test_a_notebook_imports_only_public_modules(script: Path) -> None:
-    """Readers keep their copies, so a notebook's imports must work in every later release."""
+    """Readers keep their copies, so a notebook's imports must also work in the next release."""
     manual = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("docs/*.md"))
     for module in sorted(imports_of(script)):
         if PUBLIC.fullmatch(module):

@@ -16,8 +16,7 @@ A card's words are in questions/, one file for each notebook, because a cell wou
     why = "…"
     ko.question = "…"                    a translation
 
-Readers keep their answers and their copies of the chapters. So a changed question gets a new id,
-and the old one stays in its file. If only the cell changes, `evidence` lists the words of both.
+Readers' answers are stored by id, so a changed question needs an id that no card has had.
 
 Predictions are optional, and no cell waits for one. Answers are saved (progress.py), so they
 survive a restart. On the site, the browser saves and compares them.
@@ -70,8 +69,7 @@ def ask(name: str, *shown: object, language: str = "en") -> Card:
         answer=_answer(name),
     )
     with suppress(ImportError):  # a picture's sentence needs QuickJS
-        proofs = words["evidence"] if isinstance(words["evidence"], list) else [words["evidence"]]
-        evidence = rf"(?<!\w)({'|'.join(map(re.escape, proofs))})(?!\w)"
+        evidence = rf"(?<!\w){re.escape(words['evidence'])}(?!\w)"
         if not re.search(evidence, "\n".join(map(_described, shown))):
             question.caption = DIFFERS
     question.observe(lambda change: progress.note(name, answer=change["new"]), "answer")

@@ -121,7 +121,6 @@ def test_the_open_task_counts_the_duplicate_once(capsys):
         ("read", {LOOP: f"billed = [record.value for record in {POLL}]"}),
         ("read", {LOOP: f"{LOOP}\n{LOOP}", '"earliest"': '"earliest", "max_poll_records": 3'}),
         ("key", {"key=customer": 'key=b"customer-" + customer'}),
-        ("key", {'b"cancel"': 'b"soup"', ", batch_size=1": ""}),  # as in earlier copies
         ("key", {"order, key=customer": "key=customer, value=order"}),
         ("key", {"partitions=2": "partitions=3"}),
         ("group", {"[a, b]": "[b, a]"}),
@@ -252,10 +251,8 @@ WRONG_BILLS = [
 """Attempts that print a wrong bill, although their run alone passes the check."""
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("task", "edits"), [each[:2] for each in WRONG_BILLS])
-def test_an_earlier_copy_that_passes_only_the_simulator_keeps_its_verdict(task, edits):
-    assert attempt(task, {**edits, "(sim, billed)": "sim"}).is_accepted
+def test_a_task_with_a_bill_needs_that_bill():
+    assert attempt("read", {"(sim, billed)": "sim"}).why == "Pass `(sim, billed)` to the check."
 
 
 @pytest.mark.slow

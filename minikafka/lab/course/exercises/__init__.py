@@ -9,9 +9,7 @@ A check tests what an answer does, not how it is written. It runs the learner's 
 separate simulator, so an attempt cannot break anything. For every exercise, a test checks that the
 unchanged cell is rejected and the folded solution is accepted.
 
-`check("06.1", rule=function)` runs the engine with a learner's rule (rule_check.py). Most of these
-exercises have taken the place and the number of an earlier one. The earlier check still answers a
-call without `rule=`, so readers keep their copies of the chapters, and their progress.
+`check("06.1", rule=function)` runs the engine with a learner's rule (rule_check.py).
 
 Each chapter has a file with its checks and hints. Those of *Build Kafka* are in
 course/build_kafka/.
@@ -50,6 +48,7 @@ from minikafka.lab.course.exercises import (
     workshop,
 )
 from minikafka.lab.course.exercises.loop_limit import EndlessLoop, limited
+from minikafka.lab.course.exercises.rule_check import RuleJudge
 from minikafka.lab.course.exercises.untouched import fingerprint_of
 from minikafka.lab.course.exercises.verdict import MAX_EVENTS, Judge, Verdict, not_yet
 from minikafka.simulator.event_limit import OverBudget, budget
@@ -89,17 +88,7 @@ EXERCISES: dict[str, Judge] = {
 }
 
 
-RULES: dict[str, Judge] = {
-    "02.1": chapter_02.RULE,
-    "04.1": chapter_04.RULE,
-    "05.1": chapter_05.RULE,
-    "06.1": chapter_06.RULE,
-    "07.1": chapter_07.RULE,
-    "08.3": chapter_08.RULE,
-    "09.1": chapter_09.RULE,
-    "10.2": chapter_10.RULE,
-    "12.1": chapter_12.RULE,
-}
+RULES = {name: judge for name, judge in EXERCISES.items() if isinstance(judge, RuleJudge)}
 
 
 def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
@@ -126,8 +115,8 @@ def _judge(exercise: str, answer: Any, rule: Any) -> Verdict:
     if rule is not ...:
         if exercise not in RULES:
             return not_yet(f"exercise {exercise} takes no rule. Leave out rule=.")
-        judge, answer = RULES[exercise], rule
-    runs_as_it_is = rule is ... and exercise not in TASKS  # the others guard their own loops
+        answer = rule
+    runs_as_it_is = exercise not in RULES | TASKS  # those guard their own loops
     try:
         with budget(MAX_EVENTS), limited(answer if runs_as_it_is else None):
             verdict = judge(plain_argument(answer))

@@ -7,7 +7,6 @@ from functools import partial
 
 from minikafka import viz
 from minikafka.engine.admin import NewTopic
-from minikafka.engine.producer.partitioner import murmur2 as murmur2  # `minikafka.lab` offers it
 from minikafka.engine.producer.partitioner import partition_of_key
 from minikafka.engine.producer.producer import Producer
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet

@@ -23,23 +23,6 @@ def draw_files(sim: Simulator, title: str, topic: str | None = None) -> object:
     return view
 
 
-def which_file(answer: Callable[[int, list[int]], str]) -> Verdict:
-    """02.1: the file that holds an offset."""
-    bases = [0, 526, 1051, 1576]
-    for offset in (0, 1, 525, 526, 527, 1050, 1051, 1234, 1575, 1576, 9_999):
-        base = bases[bisect_right(bases, offset) - 1]
-        wanted = f"{base:020}.log"
-        found = answer(offset, list(bases))
-        if found in (f"{base}.log", f"{base:020}", f"{base}"):
-            return not_yet(f"{found!r} is the right file, but its name is {wanted!r}.")
-        if found != wanted:
-            return not_yet(
-                f"offset {offset} with base offsets {bases}: {found!r} is the wrong file. "
-                "A file starts at its base offset and ends before the next one's."
-            )
-    return accepted("all eleven offsets map to the right file.")
-
-
 def where_to_begin(answer: Callable[[int, list[tuple[int, int]]], int]) -> Verdict:
     """02.2: the last entry that is not beyond the offset."""
     entries = [(9, 700), (29, 2_900), (38, 5_100), (60, 7_400)]
@@ -95,13 +78,6 @@ def hour_of_retention(answer: Mapping[str, Any]) -> Verdict:
             return not_yet(f"{why} Which file is it in?", draw)
         oldest = max(oldest, age)
     return accepted(f"every record was kept for an hour, and none for over {oldest} minutes.")
-
-
-EXERCISES: dict[str, Judge] = {
-    "02.1": which_file,
-    "02.2": where_to_begin,
-    "02.3": hour_of_retention,
-}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -188,3 +164,8 @@ RULE = RuleJudge(
     (_by_time, _by_size, _time_first, _size_first, _no_limit, _zero, _exactly),
     "Each limit deleted old files, and none too early.",
 )
+EXERCISES: dict[str, Judge] = {
+    "02.1": RULE,
+    "02.2": where_to_begin,
+    "02.3": hour_of_retention,
+}

@@ -21,17 +21,6 @@ SendAll = Callable[[Producer, list[bytes]], None]
 MAX_REQUESTS, MAX_P99_MS, MAX_SENDS = 10, 20, 5_000
 
 
-def how_much_memory(answer: Any) -> Verdict:
-    """04.1: ten seconds at one megabyte per second."""
-    if answer is ...:
-        return not_yet("enter a number. How many bytes arrive per second?")
-    if answer == 1_000_000:
-        return not_yet("that is only enough for one second.")
-    if answer != 10_000_000:
-        return not_yet(f"it is not {answer!r}. Multiply the rate, the record size and the time.")
-    return accepted("10,000,000 bytes hold ten seconds' worth of records.")
-
-
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """04.2: few requests and a low p99."""
     from minikafka.viz.instruments.microscope.timeline import MACHINES, Arrivals, look, settings_of
@@ -149,9 +138,6 @@ def _read(sim: Simulator) -> list[bytes | None]:
     return found
 
 
-EXERCISES: dict[str, Judge] = {"04.1": how_much_memory, "04.2": meet_goal, "04.3": back_pressure}
-
-
 # --- the stories for the learner's rule (rule_check.py) ---
 
 LARGE_ORDER = b"cake".ljust(80)
@@ -224,3 +210,4 @@ RULE = RuleJudge(
     (_lingers, _fills, _flushes, _needs_memory, _short_linger, _flushes_early),
     "Batches waited for more records, but never in vain.",
 )
+EXERCISES: dict[str, Judge] = {"04.1": RULE, "04.2": meet_goal, "04.3": back_pressure}

@@ -20,21 +20,6 @@ TIME_LIMIT_MS, WRITE_EVERY_MS = 1_000, 0.4  # faster than a request for the end 
 MAX_FETCHES, MAX_P99_MS = 10, 30
 
 
-def when(answer: Any) -> Verdict:
-    """05.1: the timeout comes first."""
-    if answer is ...:
-        return not_yet("enter a number. Which comes first: enough bytes, or the end of the wait?")
-    if answer == 1_000:
-        return not_yet(
-            "there would be enough bytes by then, but the fetch does not wait that long."
-        )
-    if answer == 100:
-        return not_yet("there are only 1,000 bytes by then, and the fetch needs 10,000.")
-    if answer != 500:
-        return not_yet(f"it is not {answer!r}. Enough bytes or a timeout will end the wait.")
-    return accepted("after 500 ms, the broker returns the bytes that it has.")
-
-
 def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
     """05.2: read to the end, even though polls are small and a producer keeps writing."""
     sim = Simulator(seed=25)
@@ -94,9 +79,6 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     if p99 > MAX_P99_MS:
         return not_yet(f"{found}: p99 is too high. What ends the wait of the last records?", draw)
     return accepted(f"{found}.")
-
-
-EXERCISES: dict[str, Judge] = {"05.1": when, "05.2": read_all, "05.3": meet_goal}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -170,3 +152,4 @@ RULE = RuleJudge(
     (_idle, _enough, _any_size, _exactly, _too_little, _closed_segment, _full_response),
     "A fetch waited only when waiting could help.",
 )
+EXERCISES: dict[str, Judge] = {"05.1": RULE, "05.2": read_all, "05.3": meet_goal}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
@@ -23,30 +23,6 @@ from minikafka.wire.errors import KafkaError
 
 BROKERS = 3
 TIMEOUT_MS = 3_000
-
-LOGS = (
-    ({1: 8, 2: 7, 3: 5}, {1, 2, 3}, 5),
-    ({1: 8, 2: 7, 3: 5}, {1, 2}, 7),
-    ({1: 8, 2: 7, 3: 9}, {1}, 8),
-)
-"""Log end offsets, the ISR, and the expected high watermark."""
-
-
-def committed(answer: Callable[[dict[int, int], set[int]], int]) -> Verdict:
-    """06.1: the high watermark is the smallest log end offset in the ISR."""
-    for ends, isr, wanted in LOGS:
-        found = answer(dict(ends), set(isr))
-        if found == wanted:
-            continue
-        case = f"with the logs {ends} and the ISR {isr} you return {found!r}"
-        if found is None:
-            return not_yet(f"{case}. Return a number.")
-        if found == min(ends.values()):
-            return not_yet(f"{case}. The leader waits only for the ISR.")
-        if found == max(ends.values()) and len(isr) > 1:
-            return not_yet(f"{case}. If that broker dies, who has its last record?")
-        return not_yet(f"{case}, which is wrong.")
-    return accepted("a record is committed when every in-sync replica has it.")
 
 
 def settings(answer: Mapping[str, Any]) -> Verdict:
@@ -126,9 +102,6 @@ def _acks(trace: Trace) -> set[str]:
     bodies = [event.what.body for event in trace.of("sent")]
     asked = {body.acks for body in bodies if type(body).__name__ == "ProduceRequest"}
     return {"all" if acks == -1 else str(acks) for acks in asked}
-
-
-EXERCISES: dict[str, Judge] = {"06.1": committed, "06.2": settings, "06.3": drawn(lose_one)}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -213,3 +186,4 @@ RULE = RuleJudge(
     ),
     "Orders were committed, and every committed order survived.",
 )
+EXERCISES: dict[str, Judge] = {"06.1": RULE, "06.2": settings, "06.3": drawn(lose_one)}

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
-from typing import Any
 
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.lab.course.exercises.rule_check import Cafe, Replaced, RuleJudge, drawn, seconds
@@ -14,67 +12,6 @@ from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not
 from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
-
-VOTES: tuple[tuple[dict[str, Any], dict[str, Any], bool, str], ...] = (
-    (
-        {"term": 4, "voted_for": None, "log": (3, 9)},
-        {"name": 2, "term": 5, "log": (3, 9)},
-        True,
-        "the term is new and the logs are equal",
-    ),
-    (
-        {"term": 4, "voted_for": None, "log": (3, 9)},
-        {"name": 2, "term": 3, "log": (3, 9)},
-        False,
-        "term 3 is over: this controller has seen term 4",
-    ),
-    (
-        {"term": 4, "voted_for": 1, "log": (3, 9)},
-        {"name": 2, "term": 4, "log": (3, 9)},
-        False,
-        "it has voted for 1 in this term",
-    ),
-    (
-        {"term": 4, "voted_for": 2, "log": (3, 9)},
-        {"name": 2, "term": 4, "log": (3, 9)},
-        True,
-        "2 already has this vote, and may ask again if the response was lost",
-    ),
-    (
-        {"term": 4, "voted_for": 1, "log": (3, 9)},
-        {"name": 2, "term": 5, "log": (3, 9)},
-        True,
-        "it voted for 1 in term 4, and this is term 5",
-    ),
-    (
-        {"term": 4, "voted_for": None, "log": (3, 9)},
-        {"name": 2, "term": 5, "log": (3, 8)},
-        False,
-        "the candidate lacks a record, which may be committed",
-    ),
-    (
-        {"term": 4, "voted_for": None, "log": (3, 9)},
-        {"name": 2, "term": 5, "log": (2, 20)},
-        False,
-        "the longer log is older: the term of the last record takes priority",
-    ),
-    (
-        {"term": 4, "voted_for": None, "log": (3, 9)},
-        {"name": 2, "term": 5, "log": (4, 7)},
-        True,
-        "the shorter log is newer: the term of the last record takes priority",
-    ),
-)
-"""A voter, a candidate, whether the vote is granted, and why."""
-
-
-def votes(answer: Callable[[dict[str, Any], dict[str, Any]], object]) -> Verdict:
-    """07.1: vote once per term, and never for a candidate whose log is behind."""
-    for me, candidate, wanted, why in VOTES:
-        if bool(answer(dict(me), dict(candidate))) is not wanted:
-            said = "no" if wanted else "yes"
-            return not_yet(f"me = {me}, candidate = {candidate}: you say {said}, but {why}.")
-    return accepted(f"correct in all {len(VOTES)} cases. This is Raft's voting rule.")
 
 
 def split_vote(sim: Simulator) -> Verdict:
@@ -136,13 +73,6 @@ def two_changes(sim: Simulator) -> Verdict:
         )
     who = " → ".join([leads[0].node, *(event.node for event in changes)])
     return accepted(f"{who}, and no acknowledged record was lost.")
-
-
-EXERCISES: dict[str, Judge] = {
-    "07.1": votes,
-    "07.2": drawn(split_vote, "Election"),
-    "07.3": drawn(two_changes),
-}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -223,3 +153,8 @@ RULE = RuleJudge(
     (_two_candidates, _shorter_log, _older_log),
     "Each term had at most one leader, and each leader had every committed record.",
 )
+EXERCISES: dict[str, Judge] = {
+    "07.1": RULE,
+    "07.2": drawn(split_vote, "Election"),
+    "07.3": drawn(two_changes),
+}

@@ -73,13 +73,6 @@ def unclean_loss(sim: Simulator) -> Verdict:
     return accepted(f"an unclean election lost {lost} of {acknowledged} acknowledged orders.")
 
 
-EXERCISES: dict[str, Judge] = {
-    "08.1": who_leads,
-    "08.2": drawn(unclean_loss),
-    "08.3": lambda answer: not_yet("pass your function as rule=next_leader."),
-}
-
-
 # --- the stories for the learner's rule (rule_check.py) ---
 
 
@@ -158,3 +151,8 @@ RULE = RuleJudge(
     (_one_lags, _waits, _goes_on, _eligible, _eligible_first),
     "The partition had a leader whenever it could, and lost orders only where you allowed it.",
 )
+EXERCISES: dict[str, Judge] = {
+    "08.1": who_leads,
+    "08.2": drawn(unclean_loss),
+    "08.3": RULE,
+}

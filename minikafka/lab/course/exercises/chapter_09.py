@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from minikafka import viz
 from minikafka.lab.course.exercises.rule_check import (
@@ -26,26 +26,9 @@ from minikafka.viz.instruments.group_view.group_run import (
     GroupRun,
 )
 
-if TYPE_CHECKING:
-    from minikafka.viz.instruments.group_view.widget import GroupView
-
 ORDERS = 10
 CONFIGS = {"session_timeout_ms", "max_poll_interval_ms", "max_poll_records"}
 MAX_UNREAD_S = 10
-
-
-def next_offsets(answer: Any) -> Verdict:
-    """09.1: the next owner starts at the committed offset."""
-    before, after = answer
-    if ... in answer:
-        return not_yet("replace each ... with an offset.")
-    if before == 49:
-        return not_yet("a committed offset is the next record to read, not the last one read.")
-    if before != 50:
-        return not_yet("in the first case, commit() covers all records that poll has returned.")
-    if after != 40:
-        return not_yet("in the second case, did the member reach its commit()?")
-    return accepted("the first program skips six records, and the second repeats four.")
 
 
 def _picture(sim: Simulator, title: str, until_ms: int | None = None) -> Callable[[], object]:
@@ -125,11 +108,11 @@ def slow_member(configs: Mapping[str, Any]) -> Verdict:
     return accepted("B polls in time and stays in the group.")
 
 
-def deploy(view: GroupView | Sequence[GroupAct]) -> Verdict:
+def deploy(acts: Sequence[GroupAct]) -> Verdict:
     """09.4: two new members replace A and B, and partitions are unread only briefly."""
     from minikafka.viz.instruments.group_view.group_history import GroupHistory
 
-    run = GroupRun(view if isinstance(view, Sequence) else view.run.acts, seconds=20)
+    run = GroupRun(acts, seconds=20)
     ended = {member for _, what, member in run.acts if what in ("kill", "leave")}
     if old := sorted({"A", "B"} - ended):
         return not_yet(f"the old version is still running on {' and '.join(old)}.")
@@ -144,14 +127,6 @@ def deploy(view: GroupView | Sequence[GroupAct]) -> Verdict:
     if history.cost.unread_s >= MAX_UNREAD_S:
         return not_yet(f"{unread}. What does the group wait for in the longest gap?", draw)
     return accepted(f"A and B were replaced, and {unread}.")
-
-
-EXERCISES: dict[str, Judge] = {
-    "09.1": next_offsets,
-    "09.2": one_repeat,
-    "09.3": slow_member,
-    "09.4": deploy,
-}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -207,3 +182,9 @@ RULE = RuleJudge(
     (_dies, _longer_session, _waits),
     "The dead member was expelled in time, and the living ones stayed.",
 )
+EXERCISES: dict[str, Judge] = {
+    "09.1": RULE,
+    "09.2": one_repeat,
+    "09.3": slow_member,
+    "09.4": deploy,
+}

@@ -49,34 +49,6 @@ def table(answer: Callable[[list[Entry]], dict[str, int]]) -> Verdict:
     return accepted("the table is right, whether or not the cleaner has run.")
 
 
-def clean(answer: Callable[[list[Entry], int], list[Entry]]) -> Verdict:
-    """10.2: one cleaner pass."""
-    for log in LOGS:
-        for active in (log[-1][0] + 1, log[-1][0], log[0][0]):
-            last = {key: offset for offset, key, _ in log if offset < active}
-            wanted = [each for each in log if each[0] >= last.get(each[1], 0)]
-            found = answer([*log], active)
-            if found != wanted:
-                hint = _hint(found, wanted, log, active)
-                return not_yet(f"{log} with active={active} gives {found!r}. {hint}")
-    return accepted("each key keeps its last record in the closed segments, at its old offset.")
-
-
-def _hint(found: object, wanted: list[Entry], log: list[Entry], active: int) -> str:
-    if not isinstance(found, list):
-        return "Return a list."
-    if any(each not in log for each in found):
-        return "A record keeps its offset, key and value."
-    missing = [each for each in wanted if each not in found]
-    if missing and active <= log[-1][0]:
-        return "The cleaner does not read or change the active segment."
-    if missing:
-        return "A key's last record is kept, even if it is a tombstone."
-    if len(found) > len(wanted):
-        return "A key still has two records in the closed segments."
-    return "The records keep their order."
-
-
 def forget(answer: Mapping[str, Any]) -> Verdict:
     """10.3: a value disappears within 10 minutes, and its tombstone stays for 30 to 60."""
     sim = Simulator(seed=10, trace=False)
@@ -112,9 +84,6 @@ def forget(answer: Mapping[str, Any]) -> Verdict:
     if b"ada" in dict(last):
         return not_yet("the tombstone, with Ada's name as its key, is still there after an hour.")
     return accepted("the address is removed first, and consumers have time to read the tombstone.")
-
-
-EXERCISES: dict[str, Judge] = {"10.1": table, "10.2": clean, "10.3": forget}
 
 
 # --- the stories for the learner's rule (rule_check.py) ---
@@ -172,3 +141,4 @@ RULE = RuleJudge(
     (_updates, _deletes, _expires),
     "Every price survived, and old values and expired tombstones were removed.",
 )
+EXERCISES: dict[str, Judge] = {"10.1": table, "10.2": RULE, "10.3": forget}

@@ -3,7 +3,8 @@
 An attempt's *fingerprint* is a checksum of its cell and of its verdict. The verdict counts too,
 because the answer may come from another cell, or from clicks in a widget. `make notebooks` writes
 the fingerprints of the original notebooks to untouched.json. When an exercise changes, it moves
-the old fingerprint to "earlier copies", for readers who have kept an older notebook.
+the old fingerprint to "earlier copies", for readers who have the latest release's notebook.
+Empty that entry after each release.
 """
 
 from __future__ import annotations

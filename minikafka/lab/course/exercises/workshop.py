@@ -4,8 +4,7 @@ Each check gets the participant's simulator after their program has run, reads w
 the orders, and draws that run. A task starts from a run that goes wrong, so that is drawn too.
 
 A task that prints `billed` passes `(sim, billed)`, because the simulator knows what `poll` has
-returned, but not what the program has kept. Copies of the workshop up to 0.5.0 pass only `sim`, and
-only their run is judged.
+returned, but not what the program has kept.
 
 A slide has room for two lines of a verdict.
 """
@@ -13,7 +12,6 @@ A slide has room for two lines of a verdict.
 from __future__ import annotations
 
 import reprlib
-from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from itertools import pairwise
@@ -29,7 +27,6 @@ from minikafka.trace import Event
 from minikafka.viz.views.run import counted
 
 Row = dict[str, Any]
-BillJudge = Callable[[Simulator, Any], Verdict]
 
 FAILOVER_MS = 15_000
 """By then, the controller has chosen a new leader, if there is one to choose."""
@@ -38,10 +35,10 @@ LAG_MS = 30_000
 CUT_MS = 50_000
 """By then, the leader has dropped its followers, but the producer has not given up."""
 
-ANNS = b"tea", b"cancel", b"soup"
-"""Ann's records in task 3. Earlier copies of the workshop have the soup for the cancellation."""
 
 POLL_AS_GIVEN = "Poll for 10_000 ms, and keep the two settings in `reading`."
+POLL_IN_A_LOOP = "Loop over each `poll`, and append each record's `value` inside that loop."
+POLL_ONCE = "Poll only in the given line, because the next poll skips those orders."
 
 
 def _send(sim: Simulator) -> Verdict:
@@ -62,27 +59,16 @@ def _send(sim: Simulator) -> Verdict:
 
 
 def _read(sim: Simulator) -> Verdict:
+    if sim.reads() and all(read["group"] != "billing" for read in sim.reads()):
+        return not_yet("The consumer is not in the group `billing`. Keep `group_id` as it was.")
     orders = _orders(sim)
     read = len(orders) - len(_unread(sim))
     if read < len(orders):
         hint = "" if read else f" {POLL_AS_GIVEN}"
         return not_yet(f"Billing has read {read} of {len(orders)} orders.{hint}")
     return accepted(
-        f"Billing has read {counted(read, 'order')}. "
-        "The check cannot see what you print, so compare that with the picture."
+        f"Billing has read {counted(read, 'order')}, and `billed` has each of them once."
     )
-
-
-def _read_with_bill(sim: Simulator, billed: Any) -> Verdict:
-    if sim.reads() and all(read["group"] != "billing" for read in sim.reads()):
-        return not_yet("The consumer is not in the group `billing`. Keep `group_id` as it was.")
-    if not (verdict := _read(sim)):
-        return verdict
-    advice = "Loop over each `poll`, and append each record's `value` inside that loop."
-    if fault := _fault_in_bill(sim, billed, advice):
-        return not_yet(fault)
-    orders = counted(len(billed), "order")
-    return accepted(f"Billing has read {orders}, and `billed` has each of them once.")
 
 
 def _key(sim: Simulator) -> Verdict:
@@ -90,7 +76,7 @@ def _key(sim: Simulator) -> Verdict:
     if len(orders) < 3:
         return not_yet("Send all three orders. Is the line with `send` inside the loop?")
     sent = [order["value"] for order in orders]
-    if not any({*sent} >= {b"tea", b"cake", other} for other in ANNS[1:]):
+    if not {*sent} >= {b"tea", b"cake", b"cancel"}:
         return not_yet("Send the three given orders, with `order` as the second argument.")
     keyless = {order["record"]: order["value"] for order in orders if order["key"] is None}
     got = [keyless.get(read["record"]) for read in sim.reads()]
@@ -109,7 +95,7 @@ def _key(sim: Simulator) -> Verdict:
     keys = {order["key"] for order in orders}
     if len(keys) == 1:
         return not_yet("All orders have the same key. Use the variable `customer`, without quotes.")
-    if len({order["key"] for order in orders if order["value"] in ANNS}) > 1:
+    if len({order["key"] for order in orders if order["value"] in (b"tea", b"cancel")}) > 1:
         return not_yet("Two of the records are Ann's, so they need the same key.")
     if len({(order["key"], order["partition"]) for order in orders}) > len(keys):
         return not_yet("One key is in two partitions, because `partition=` overrules the key.")
@@ -118,16 +104,9 @@ def _key(sim: Simulator) -> Verdict:
         return not_yet("`partition=` overrules the key. Remove it, so that the key decides.")
     if [value for value in sent if value in (b"tea", b"cancel")] == [b"cancel", b"tea"]:
         return not_yet("The shop has sent “cancel” before “tea”. Keep the sequence of `orders`.")
-    return accepted("Each customer's orders are in one partition, so they keep their sequence.")
-
-
-def _key_with_bill(sim: Simulator, billed: Any) -> Verdict:
-    orders = _orders(sim)
-    if not (verdict := _key(sim)):
-        return verdict
     if (read := len({read["record"] for read in sim.reads()})) < len(orders):
         return not_yet(f"Billing has read {read} of {len(orders)} orders. {POLL_AS_GIVEN}")
-    return _with_bill(_key, sim, billed)
+    return accepted("Each customer's orders are in one partition, so they keep their sequence.")
 
 
 def _group(sim: Simulator) -> Verdict:
@@ -198,15 +177,6 @@ def _safe(sim: Simulator) -> Verdict:
     if all(len(isr) > 1 for isr in isrs):
         return not_yet("The leader never dropped its followers. Change only the two settings.")
     return accepted("Billing got every order. The leader acknowledged nothing while it was alone.")
-
-
-def _with_bill(judge: Judge, sim: Simulator, billed: Any) -> Verdict:
-    """Judge a task whose given code fills `billed`. An extra read takes orders away from it."""
-    verdict = judge(sim)
-    advice = "Poll only in the given line, because the next poll skips those orders."
-    if verdict and (fault := _fault_in_bill(sim, billed, advice)):
-        return not_yet(fault)
-    return verdict
 
 
 def _fault_in_bill(sim: Simulator, billed: Any, advice: str) -> str:
@@ -309,23 +279,25 @@ def _name(order: Row) -> str:
     return f"“{(order['value'] or b'').decode(errors='replace')}”"
 
 
-def _check(
-    judge: Judge, view: str, count: int, answer: Any, with_bill: BillJudge | None = None
-) -> Verdict:
-    """Judge a task that has `count` orders."""
-    has_bill = isinstance(answer, tuple) and len(answer) == 2
-    sim = answer[0] if has_bill else answer
-    if not isinstance(sim, Simulator):
-        return not_yet("Pass the simulator, `sim`, to the check.")
+def _check(judge: Judge, view: str, count: int, answer: Any, advice: str = "") -> Verdict:
+    """Judge a task that has `count` orders. A task with `billed` has `advice` for a short bill."""
+    match answer:
+        case Simulator() as sim if not advice:
+            billed = None
+        case (Simulator() as sim, billed) if advice:
+            pass
+        case _:
+            wanted = "`(sim, billed)`" if advice else "the simulator, `sim`,"
+            return not_yet(f"Pass {wanted} to the check.")
     for created in _events(sim, "topic_created"):
         if (topic := created.what["topic"]) not in ("orders", "__consumer_offsets"):
             return not_yet(f"Your program uses the topic `{topic}`. Our topic is `orders`.")
     if not (orders := _orders(sim)):
         return not_yet("Nothing was sent to the topic `orders`.")
-    if fault := _fault_in_orders(orders):
+    fault = _fault_in_orders(orders)
+    verdict = not_yet(fault) if fault else judge(sim)
+    if verdict and advice and (fault := _fault_in_bill(sim, billed, advice)):
         verdict = not_yet(fault)
-    else:
-        verdict = with_bill(sim, answer[1]) if with_bill and has_bill else judge(sim)
     if verdict and len(orders) < count:
         verdict = not_yet(f"The shop has sent {len(orders)} of its {count} orders. Keep them all.")
     picture = partial(draw, view, sim, "Your run")
@@ -334,9 +306,9 @@ def _check(
 
 EXERCISES: dict[str, Judge] = {
     "workshop.send": partial(_check, _send, "Offsets", 4),
-    "workshop.read": partial(_check, _read, "Offsets", 4, with_bill=_read_with_bill),
-    "workshop.key": partial(_check, _key, "Offsets", 3, with_bill=_key_with_bill),
-    "workshop.group": partial(_check, _group, "Groups", 3, with_bill=partial(_with_bill, _group)),
-    "workshop.kill": partial(_check, _kill, "Failover", 2, with_bill=partial(_with_bill, _kill)),
-    "workshop.safe": partial(_check, _safe, "Failover", 2, with_bill=partial(_with_bill, _safe)),
+    "workshop.read": partial(_check, _read, "Offsets", 4, advice=POLL_IN_A_LOOP),
+    "workshop.key": partial(_check, _key, "Offsets", 3, advice=POLL_ONCE),
+    "workshop.group": partial(_check, _group, "Groups", 3, advice=POLL_ONCE),
+    "workshop.kill": partial(_check, _kill, "Failover", 2, advice=POLL_ONCE),
+    "workshop.safe": partial(_check, _safe, "Failover", 2, advice=POLL_ONCE),
 }

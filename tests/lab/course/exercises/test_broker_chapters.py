@@ -1,4 +1,4 @@
-"""The chapters about brokers: their helpers, what their texts claim, and their answers."""
+"""The chapters about brokers: what their texts claim, and their answers."""
 
 from __future__ import annotations
 
@@ -10,11 +10,10 @@ from typing import Any
 
 import pytest
 
-from minikafka import viz
-from minikafka.compat.chapters import broker_helpers
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.wire_explorer.corruption import kinds_of
+from minikafka.wire.messages.metadata_records import PartitionChangeRecord, decode_record
 
 SCRIPTS = Path(__file__).parents[4] / "notebooks/src"
 MINUTE_MS = 60_000
@@ -44,31 +43,6 @@ def answer(chapter: str, name: str) -> Any:
     return names[name]
 
 
-@pytest.mark.slow
-def test_the_bytes_of_a_search_are_those_that_the_picture_counts() -> None:
-    pytest.importorskip("quickjs", reason="needs quickjs-ng for the picture's search")
-    sim = Simulator(seed=2)
-    broker = sim.broker()
-    small = {"internal.segment.bytes": "32768", "index.interval.bytes": "2048"}
-    sim.admin().create_topics([NewTopic("meter", configs=small)])
-    with sim.producer() as meters:
-        for n in range(2_000):
-            meters.send("meter", b"%06d watt, all is well in street %d" % (n * 37 % 1000, n % 9))
-            if n % 5 == 0:
-                sim.run(7_000)
-    search = viz.SegmentBrowser("meter-0", files=broker.files)
-    assert broker_helpers.bytes_to_find(broker, "meter-0", 1234) == 215
-    for offset in (0, 590, 591, 1225, 1234, 1999):
-        search.value = offset
-        spare = broker_helpers.bytes_to_find(broker, "meter-0", offset) - search.answer["read"]
-        assert spare in (0, 8), offset  # a binary search may save its last step
-
-
-def test_a_run_without_a_trace_says_so() -> None:
-    with pytest.raises(ValueError, match="has no trace"):
-        broker_helpers.terms(Simulator(trace=False))
-
-
 def test_an_index_may_be_empty_or_end_before_the_offset() -> None:
     begin_at = answer("02", "begin_at")
     assert [begin_at(5, []), begin_at(5, [(9, 700)]), begin_at(2**40, [(9, 700)])] == [0, 0, 700]
@@ -80,9 +54,9 @@ def test_an_hour_of_retention_holds_when_the_producer_stops() -> None:
     sim.admin().create_topics([NewTopic("t", configs=answer("02", "configs"))])
     sim.producer().send("t", None).result()
     sim.run(59 * MINUTE_MS)
-    assert broker_helpers.offsets(broker, "t")["start"] == 0
+    assert broker.statistics().partitions[0].log_start_offset == 0
     sim.run(20 * MINUTE_MS)
-    assert broker_helpers.offsets(broker, "t")["start"] == 1
+    assert broker.statistics().partitions[0].log_start_offset == 1
 
 
 @pytest.mark.parametrize("data", [b"GET / HTTP/1.1", struct.pack(">i", -4)])
@@ -171,7 +145,7 @@ def test_a_cell_and_its_suggested_edit_show_what_the_text_says(
     assert words in view.text() + view.svg(900)
 
 
-def last_changes(away: str, back: str) -> list[str]:
+def partition_changes(away: str, back: str) -> list[PartitionChangeRecord]:
     """Broker 2 dies, broker 3 goes away, the leader dies, and broker 3 comes back."""
     sim, brokers, shop = variables("08")["open_shop"](min_insync_replicas=2)
     brokers[2].kill()
@@ -182,20 +156,29 @@ def last_changes(away: str, back: str) -> list[str]:
     brokers[1].kill()
     getattr(brokers[3], back)()
     sim.run(15_000)
-    return [line for line in broker_helpers.metadata_log(brokers[4]) if "PartitionChange" in line]
+    quorum = brokers[4].node.quorum
+    records, *_ = quorum.log.read_committed(0, quorum.high_watermark)
+    entries = [decode_record(record.value) for record in records]
+    return [entry for entry in entries if isinstance(entry, PartitionChangeRecord)]
 
 
 @pytest.mark.slow
 def test_a_paused_broker_stays_eligible_and_takes_over() -> None:
-    lines = last_changes("pause", "resume")
-    assert lines[1].endswith("{'isr': [1], 'eligible_leader_replicas': [3]}")
-    assert lines[-1].endswith("'leader': 3}")
+    changes = partition_changes("pause", "resume")
+    assert (changes[1].isr, changes[1].eligible_leader_replicas) == ([1], [3])
+    assert changes[-1].leader == 3
 
 
 @pytest.mark.slow
 def test_a_killed_broker_is_no_longer_eligible() -> None:
-    *_, returned, last = last_changes("kill", "restart")
-    assert returned.endswith("{'eligible_leader_replicas': []}") and last.endswith("'leader': -1}")
+    *_, returned, last = partition_changes("kill", "restart")
+    assert returned.eligible_leader_replicas == [] and last.leader == -1
+
+
+def terms_without_a_winner(sim: Any) -> int:
+    roles = [event.what for event in sim.trace.of("quorum_role")]
+    terms = {role["epoch"] for role in roles if role["epoch"]}
+    return len(terms - {role["epoch"] for role in roles if role["role"] == "Leader"})
 
 
 @pytest.mark.slow
@@ -203,9 +186,7 @@ def test_a_first_split_vote_is_common_and_a_second_is_rare() -> None:
     (cell,) = [each for each in script("07").split("# %%") if "def election" in each]
     names = dict(variables("07"))
     exec(cell.partition("voting =")[0], names)
-    splits = [
-        [*broker_helpers.terms(names["election"](n)).values()].count("nobody") for n in range(20)
-    ]
+    splits = [terms_without_a_winner(names["election"](seed)) for seed in range(20)]
     assert splits.count(0) < 10 and sum(each > 1 for each in splits) <= 2
 
 

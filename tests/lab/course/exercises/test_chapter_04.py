@@ -16,14 +16,6 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(
-    ("answer", "hint"), [(1_000_000, "one second"), (20_000, "Multiply"), ("10 MB", "not '10")]
-)
-def test_how_much_memory(answer: Any, hint: str) -> None:
-    verdict = check("04.1", answer)
-    assert not verdict.is_accepted and hint in verdict.why
-
-
-@pytest.mark.parametrize(
     ("answer", "hint"),
     [
         ({"linger_ms": 5, "batch_size": 16_384}, "fewer requests"),
@@ -67,7 +59,7 @@ def backwards(producer: Producer, values: list[bytes]) -> None:
 
 
 def retries_and_flushes(producer: Producer, values: list[bytes], *, is_fussy: bool = False) -> None:
-    """The model answer of earlier versions. If it `is_fussy`, it retries only timeouts."""
+    """Retries each `send`, and checks no result. If it `is_fussy`, it retries only timeouts."""
     for value in values:
         while True:
             try:

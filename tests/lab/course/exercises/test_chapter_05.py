@@ -11,15 +11,6 @@ from minikafka.lab.course.exercises import check
 from tests.lab.course.exercises.test_broker_chapters import variables
 
 
-@pytest.mark.parametrize(
-    ("answer", "hint"),
-    [(1_000, "does not wait that long"), (100, "needs 10,000"), ("500", "or a timeout")],
-)
-def test_when(answer: Any, hint: str) -> None:
-    verdict = check("05.1", answer)
-    assert not verdict.is_accepted and hint in verdict.why
-
-
 def one_poll(consumer: Consumer) -> list[Any]:
     return list(consumer.poll(timeout_ms=1_000))
 

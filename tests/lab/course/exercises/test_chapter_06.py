@@ -13,20 +13,6 @@ from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 
 
-@pytest.mark.parametrize(
-    ("answer", "hint"),
-    [
-        (lambda ends, isr: min(ends.values()), "waits only for the ISR"),
-        (lambda ends, isr: max(ends[each] for each in isr), "who has its last record"),
-        (lambda ends, isr: None, "Return a number"),
-        (lambda ends, isr: 6, "which is wrong"),
-    ],
-)
-def test_the_leaders_rule(answer: Any, hint: str) -> None:
-    verdict = check("06.1", answer)
-    assert not verdict.is_accepted and hint in verdict.why
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("copies", "least", "acks", "hint"),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,7 +10,6 @@ from minikafka.engine.admin import NewTopic
 from minikafka.lab.course.exercises import check
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import GroupView
-from minikafka.viz.instruments.group_view.group_run import GroupRun
 
 pytestmark = pytest.mark.slow
 
@@ -40,8 +38,8 @@ def commit_each_first(consumer: Any, records: Any, bill: Any) -> None:
         bill(record)
 
 
-def view(**acts: str) -> Any:
-    return SimpleNamespace(run=GroupRun([(2_000, what, name) for name, what in acts.items()]))
+def steps(**acts: str) -> Any:
+    return [(2_000, what, name) for name, what in acts.items()]
 
 
 CONFIGS = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll_records": 5}
@@ -50,9 +48,6 @@ CONFIGS = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll
 @pytest.mark.parametrize(
     ("exercise", "answer", "hint"),
     [
-        ("09.1", (49, 40), "the next record to read"),
-        ("09.1", (44, 40), "all records that poll has returned"),
-        ("09.1", (50, 44), "reach its commit"),
         ("09.2", commit_last, "[5, 6] were billed twice"),
         ("09.2", commit_position, "nobody billed [6, 7, 8, 9]"),
         ("09.2", commit_same_offset, "[5, 6] were billed twice"),
@@ -60,9 +55,9 @@ CONFIGS = {"session_timeout_ms": 6_000, "max_poll_interval_ms": 5_000, "max_poll
         ("09.3", {**CONFIGS, "session_timeout_ms": 60_000}, "heartbeats were on time"),
         ("09.3", {**CONFIGS, "max_poll_records": 4}, "B has left"),
         ("09.3", {**CONFIGS, "max_poll_interval_ms": 8_000}, "a program that hangs"),
-        ("09.4", view(A="leave", C="join"), "still running on B"),
-        ("09.4", view(A="leave", B="leave", C="join"), "two new members"),
-        ("09.4", view(A="kill", B="leave", C="join", D="join"), "the longest gap"),
+        ("09.4", steps(A="leave", C="join"), "still running on B"),
+        ("09.4", steps(A="leave", B="leave", C="join"), "two new members"),
+        ("09.4", steps(A="kill", B="leave", C="join", D="join"), "the longest gap"),
     ],
 )
 def test_a_wrong_answer_gets_a_hint(exercise: str, answer: Any, hint: str) -> None:

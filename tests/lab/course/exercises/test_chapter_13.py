@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.compat.chapters.http_server import http_server
 from minikafka.lab import check
 from minikafka.lab.course.helpers.database import Database
 
@@ -50,8 +49,3 @@ def test_a_database_runs_one_transaction_and_leaves_no_files():
     del database
     gc.collect()
     assert not folder.exists()
-
-
-def test_a_server_that_cannot_start_says_why():
-    with pytest.raises(RuntimeError, match="--wrong"), http_server("rest", "--wrong"):
-        pass

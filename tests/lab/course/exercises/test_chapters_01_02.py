@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from typing import Any
 
 import pytest
@@ -68,30 +68,6 @@ def key(number: int) -> bytes:
 )
 def test_grow_without_moving(answer: Any, hint: str) -> None:
     verdict = check("01.3", answer)
-    assert not verdict.is_accepted and hint in verdict.why
-
-
-@pytest.mark.parametrize(
-    ("answer", "hint"),
-    [
-        (
-            lambda offset, bases: f"{bases[max(0, bisect_left(bases, offset) - 1)]:020}.log",
-            "'00000000000000000000.log' is the wrong file. A file starts at its base offset",
-        ),
-        (
-            lambda offset, bases: f"{min(bases, key=lambda base: abs(base - offset)):020}.log",
-            "is the wrong file",
-        ),
-        (
-            lambda offset, bases: f"{bases[bisect_right(bases, offset) - 1]}.log",
-            "its name is '00000000000000000000.log'",
-        ),
-        (lambda offset, bases: f"{bases[bisect_right(bases, offset) - 1]:020}", "its name is"),
-    ],
-    ids=["the one before", "the nearest", "no zeros", "no suffix"],
-)
-def test_which_file(answer: Any, hint: str) -> None:
-    verdict = check("02.1", answer)
     assert not verdict.is_accepted and hint in verdict.why
 
 

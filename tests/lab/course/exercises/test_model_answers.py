@@ -10,12 +10,10 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 from typing import Any
-from zlib import crc32
 
 import pytest
 
 import minikafka as mk
-from minikafka.compat.chapters.client_helpers import count_fetches, librdkafka_partitions, measure
 from minikafka.engine.admin import Acl
 from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.producer.partitioner import murmur2, partition_of_key
@@ -97,14 +95,6 @@ def test_place_takes_any_number() -> None:
     assert place(0) in range(4) and place(10**30) in range(8)
 
 
-def test_librdkafka_agrees_on_one_customer_or_with_murmur2_on_all() -> None:
-    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
-    keys = [b"bob", b"carol", b"alice", b"frank", b"erin", b"heidi"]
-    assert librdkafka_partitions(keys, 3) == [2, 2, 2, 2, 0, 2] == [crc32(key) % 3 for key in keys]
-    agreed = librdkafka_partitions(keys, 3, partitioner="murmur2_random")
-    assert agreed == [partition_of_key(key, 3) for key in keys]
-
-
 # --- 09 ---
 
 
@@ -175,11 +165,6 @@ def test_send_all_outlasts_an_outage_or_reports_it(count: int, outage_s: int) ->
             answer("04", "send_all")(producer, lines)
 
 
-def test_gzip_shrinks_large_batches_to_a_quarter() -> None:
-    plain, small = (measure(2, linger_ms=20, compression_type=codec) for codec in ("none", "gzip"))
-    assert 0.2 < small["producer"]["bytes"] / plain["producer"]["bytes"] < 0.3
-
-
 # --- 05 ---
 
 
@@ -218,11 +203,6 @@ def test_read_all_outlasts_an_outage_or_reports_it(outage_s: int) -> None:
     else:
         with pytest.raises(TimeoutError, match="for a minute"):
             answer("05", "read_all")(consumer)
-
-
-def test_counting_fetches_needs_a_trace() -> None:
-    with pytest.raises(ValueError, match="trace=True"):
-        count_fetches(mk.Simulator(seed=1, trace=False))
 
 
 # --- 11 to 14 ---

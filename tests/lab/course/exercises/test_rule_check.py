@@ -249,31 +249,5 @@ def test_an_answer_that_never_returns_gets_a_verdict(timeout_ms, monkeypatch):
     sim.run(3_000)
 
 
-def vote(me, candidate):
-    is_free = candidate["term"] > me["term"] or me["voted_for"] in (None, candidate["name"])
-    return candidate["term"] >= me["term"] and is_free and candidate["log"] >= me["log"]
-
-
-def clean(log, active):
-    last = {key: offset for offset, key, _ in log if offset < active}
-    return [each for each in log if each[0] >= last.get(each[1], 0)]
-
-
-EARLIER = {
-    "02.1": lambda offset, bases: f"{max(base for base in bases if base <= offset):020}.log",
-    "04.1": 10_000_000,
-    "05.1": 500,
-    "06.1": lambda ends, isr: min(ends[broker] for broker in isr),
-    "07.1": vote,
-    "09.1": (50, 40),
-    "10.2": clean,
-}
-
-
-@pytest.mark.parametrize("exercise", EARLIER)
-def test_an_earlier_copy_of_the_chapter_keeps_its_exercise(exercise):
-    assert check(exercise, EARLIER[exercise]).is_accepted
-
-
 def test_other_exercises_take_no_rule():
     assert "takes no rule" in check("00.1", rule=print).why

@@ -1,1 +1,0 @@
-"""The helpers that only readers' copies of earlier chapters import."""
