@@ -1,3 +1,3 @@
 """Kafka's hash of a key, for `minikafka.lab`, whose lazy names must be in its own files."""
 
-from minikafka.engine.producer.partitioner import murmur2 as murmur2
+from minikafka.rules.batching import murmur2 as murmur2

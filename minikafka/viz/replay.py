@@ -40,10 +40,8 @@ from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import NETWORKS, Link
-from minikafka.simulator.replay.fault_phrases import *  # noqa: F403 (earlier releases had these names here)
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts, quoted
 from minikafka.simulator.replay.playback import ms_of
-from minikafka.simulator.replay.stories import *  # noqa: F403 (and these)
 from minikafka.simulator.replay.stories import Story, check_acts, play, rack_of, with_settings
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import plain

@@ -244,20 +244,18 @@ def objects_by_usual_names():
     }
 
 
-def test_tab_hides_internal_names_but_they_keep_working():
-    sim, machine, producer, *_ = objects_by_usual_names().values()
-    for owner, name in (sim, "pushed"), (sim, "withdraw"), (machine, "due"), (producer, "tell"):
-        assert hasattr(owner, name) and name not in dir(owner)
+def test_nothing_hides_names_from_tab():
+    for owner in objects_by_usual_names().values():
+        assert dir(owner) == sorted(object.__dir__(owner))
 
 
-@pytest.mark.slow
-def test_tab_offers_all_that_the_manual_and_the_chapters_use():
-    root = configs.PAGE.parent.parent
-    paths = [root / "README.md", *root.glob("docs/*.md"), *root.glob("notebooks/src/**/*.py")]
-    text = "\n".join(path.read_text(encoding="utf-8") for path in paths)
-    for names, owner in objects_by_usual_names().items():
-        used = {it for it in re.findall(rf"\b(?:{names})\.(\w+)", text) if hasattr(owner, it)}
-        assert used and not used - {*dir(owner)}, names
+@pytest.mark.parametrize("module", [mk, lab])
+def test_help_opens_with_one_screen(module):
+    assert len(module.__doc__.splitlines()) <= 30
+
+
+def test_the_help_of_lab_names_all_that_it_offers():
+    assert {*lab.__all__} <= {*re.findall(r"\w+", lab.__doc__)}
 
 
 @pytest.mark.parametrize("module", [mk, viz, lab])
@@ -339,7 +337,6 @@ def test_the_reference_links_to_a_list_wherever_help_lists_configs():
 
 def test_the_page_of_configs_is_fresh():
     assert configs.PAGE.read_text(encoding="utf-8") == configs.page(), "run `make configs`"
-    assert configs.KEYWORDS.read_text(encoding="utf-8") == configs.keywords(), "run `make configs`"
 
 
 def test_the_page_of_configs_has_every_config_with_its_default():

@@ -117,7 +117,12 @@ def _imports(module: str) -> str:
 
 
 def constant_doc(module: str, name: str) -> str:
-    """The string below an assignment, which Python does not keep. "" if there is none."""
+    """The string below an assignment, which Python does not keep. "" if there is none.
+
+    For a module, this is the first paragraph of its docstring.
+    """
+    if inspect.ismodule(value := getattr(import_module(module), name)):
+        return (value.__doc__ or "").partition("\n\n")[0]
     for before, node in pairwise(ast.parse(inspect.getsource(import_module(module))).body):
         match before, node:
             case ast.Assign([ast.Name(assigned)]), ast.Expr(ast.Constant(str(text))):

@@ -22,7 +22,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Call
 from minikafka.viz.instruments.microscope.timeline import Arrivals
-from minikafka.viz.instruments.microscope.widget import Microscope
+from minikafka.viz.instruments.microscope.widget import Compared, Microscope
 from minikafka.viz.instruments.space_time.widget import SpaceTime
 from minikafka.viz.shared.trace_index import IN_TRANSIT
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
@@ -68,6 +68,12 @@ class TimedView(StoryView):
     """What the JavaScript draws. The time axis goes from "since" to "until", in µs. Only the
     built-in story has an "origin", which is the time that the axis labels as 0."""
     _axis_ms: ClassVar[int]  # the least length of the built-in story's time axis
+
+    @property
+    def result(self) -> Compared:
+        """The measurements of the built-in story, as in `Microscope.result`."""
+        microscope: Microscope = self._open_instrument()
+        return microscope.result
 
     def _play(self, producer: Any, kafka: Any, **options: Any) -> None:
         self._story = {"producer": producer, "kafka": kafka, **options}

@@ -159,8 +159,6 @@ def test_with_a_kernel_each_version_that_is_turned_to_is_asked(messages: dict[st
     assert list(widget.corruptions) == ["13"]
     widget.version = 9
     assert list(widget.corruptions) == ["13", "9"]
-    widget.lie = "all bits"  # the former names
-    assert widget.mask == "all bits" and widget.lies["9"]["lies"][widget.lie]["mask"] == 0xFF
 
 
 def test_corrupting_a_byte_in_a_page_without_a_kernel(browser: Any, tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def test_batches_are_those_of_the_producer(linger_ms, batch_size, counts):
     view = Batching()
     chosen = {"linger_ms": linger_ms, "batch_size": batch_size}
     view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
-    assert [batch.count for batch in view.runs["a"].batches] == counts
+    assert [batch.count for batch in view._made.runs["a"].batches] == counts
     assert view.text().startswith(f"12 records were sent in {len(counts)} batches")
 
 

@@ -31,7 +31,7 @@ either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "ti
 def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority():
     view = Election()
     for acts in (["3 s: kill node-3"], ["3 s: kill node-1", "4 s: kill node-2"]):
-        view.play(acts)
+        view._made.play(acts)
         steps = run("election", "electionOf", **view._shown)["steps"]
         assert all(arrow["words"] for step in steps for arrow in step["arrows"])
         roles = [event.what["role"] for event in view.sim.trace.of("quorum_role")]
@@ -42,7 +42,7 @@ def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority(
 def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
     view = Election()
     kills = ["4.2 s: kill node-1", "4.3 s: kill node-2", "4.4 s: kill node-3"]
-    view.play(["3 s: kill node-1", "3.001 s: restart node-1", *kills])
+    view._made.play(["3 s: kill node-1", "3.001 s: restart node-1", *kills])
     steps = run("election", "electionOf", **view._shown)["steps"]
     said = {step["ms"]: step["sentence"] for step in steps}
     assert said[4_201].endswith("The leader still has a majority.")  # also a quiet moment
@@ -299,7 +299,7 @@ def test_random_clicks(kafka, seed):
                 for claim, test in CLAIMS.items()
                 if (found := re.fullmatch(claim, sentence))
             ]
-            assert is_true(facts, who, *found.groups()), (view.token, sentence)
+            assert is_true(facts, who, *found.groups()), (view._made.token, sentence)
         silent = [it["to"][-1] for it in step["arrows"] if it["words"] == ["no answer"]]
         assert facts.alive.isdisjoint(silent)
         labels = [shape.text for shape in still("election", width=810, **view._shown).shapes]

@@ -68,7 +68,7 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
     for scene in Random(1).sample([*SCENES], len(SCENES)):
         view.scene = scene
         what, name = scene.split()
-        trace, said = view.run.play("eager").trace, view.text()
+        trace, said = view._made.run.play("eager").trace, view.text()
         before, after = {}, {}
         for event in messages(trace, "delivered", "SyncGroupResponse"):
             data = protocol.unpack(protocol.ConsumerProtocolAssignment, event.what.body.assignment)
@@ -233,7 +233,7 @@ def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, h
     )
     added = page.get_by_role("button", name="Choose member D")
     added.wait_for()
-    assert view.run.acts[-1] == (7_000, "join", "D")
+    assert view._made.run.acts[-1] == (7_000, "join", "D")
     if has_kernel_ended:
         view.set_state = lambda _: None
     click(page, "less")
@@ -242,19 +242,19 @@ def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, h
     expect(page.locator(".mk-picture")).to_contain_text("member C")
     expect(page.locator(".mk-picture")).not_to_contain_text("member D")
     if not has_kernel_ended:
-        assert view.story == view.scenes["kill C"] and len(view.run.acts) == 1
+        assert view.story == view.scenes["kill C"] and len(view._made.run.acts) == 1
 
 
 @pytest.mark.slow
 def test_a_busy_kernel_undoes_the_readers_acts_but_not_those_of_a_program():
     view = Groups()
-    view.act(7_000, "join")
+    view._made.act(7_000, "join")
     view.set_state({"greeting": "first"})
-    assert len(view.run.acts) == 2
+    assert len(view._made.run.acts) == 2
     view.set_state({"more": True, "request": {"what": "kill", "at_ms": 8_000, "member": "A"}})
-    assert len(view.run.acts) == 3
+    assert len(view._made.run.acts) == 3
     view.set_state({"more": True, "greeting": "second"})  # "less" and "more" in one message
-    assert view.story == view.scenes[view.scene] and len(view.run.acts) == 1
+    assert view.story == view.scenes[view.scene] and len(view._made.run.acts) == 1
 
 
 @each_protocol

@@ -45,7 +45,7 @@ def test_offsets_are_those_of_the_broker_and_the_consumers():
         view.act(act)
     (log,) = view.sim.broker_hosts()[0].statistics().partitions
     assert log.log_end_offset == len(view.log["orders"]) == 15
-    stored = view.story["lanes"][0]["batches"]["records"]
+    stored = view._open_instrument().story["lanes"][0]["batches"]["records"]
     assert [value for ((_, value),) in stored] == view.log["orders"]
     assert view.log["positions"] == {"billing": 14, "audit": 1}
     assert view.text().startswith("audit has read “tea” at offset 0.")
@@ -140,7 +140,7 @@ def test_the_newest_orders_stay_readable_until_the_story_starts_again(kafka):
         first["orders"],
         first["positions"],
     ]
-    assert view.story["lanes"][0]["log_end"]["value"][-1] == 6
+    assert view._open_instrument().story["lanes"][0]["log_end"]["value"][-1] == 6
 
 
 def test_a_click_that_changes_nothing_still_plays_its_answer():
@@ -194,12 +194,16 @@ def test_no_button_moves_at_any_width(show):
 
 def places_in_the_strip(view, step):
     """What "more" says of the readers if it is opened at this step."""
-    events = view.story["moments"]["events"]
+    events = view._open_instrument().story["moments"]["events"]
     moment = max(0, sum(event <= step["moment"] for event in events) - 1)
     script = (
         """({ story, moment }) => still({ story, moment, width: 1200 }).shapes.map(it => it.text)"""
     )
-    return " ".join(filter(None, evaluated("log_strip", script, story=view.story, moment=moment)))
+    return " ".join(
+        filter(
+            None, evaluated("log_strip", script, story=view._open_instrument().story, moment=moment)
+        )
+    )
 
 
 @pytest.mark.slow
@@ -235,7 +239,11 @@ def test_more_opens_at_the_step_in_the_picture_with_the_same_colours(show):
     click(page, "more")
     expect(page.locator(".mk-strip .mk-picture svg")).to_contain_text("audit reads 2 next")
     readers = view.film["steps"][-1]["rows"][0]["readers"]
-    assert view.story["colours"] == {it[0]: it[-1] for it in readers} == {"billing": 1, "audit": 2}
+    assert (
+        view._open_instrument().story["colours"]
+        == {it[0]: it[-1] for it in readers}
+        == {"billing": 1, "audit": 2}
+    )
     assert "who-1" in picture.inner_html() and "who-2" in picture.inner_html()
 
 
@@ -244,9 +252,18 @@ def test_the_call_out_is_beside_the_reader_that_it_names():
     view = Offsets()
     for _ in range(6):
         view.act("send")
-    (anchor,) = [anchor for anchor, words, _ in view.look_for if "audit ends with" in words]
+    (anchor,) = [
+        anchor
+        for anchor, words, _ in view._open_instrument().look_for
+        if "audit ends with" in words
+    ]
     script = "({ story, moment }) => still({ story, moment, width: 800 })"
-    drawn = evaluated("log_strip", script, story=view.story, moment=view.moment)
+    drawn = evaluated(
+        "log_strip",
+        script,
+        story=view._open_instrument().story,
+        moment=view._open_instrument().moment,
+    )
     (label,) = [it for it in drawn["shapes"] if it["text"] == "lag 10"]
     assert drawn["anchors"][anchor][1] == label["attributes"]["y"] - 4
 
@@ -392,7 +409,7 @@ def test_the_built_in_story_has_a_plain_log_and_its_instruments_traits():
     assert view.has_trait("moment") and [*view.log] == ["orders", "positions", "last", "count"]
     view.observe(lambda change: moments.append(change.new), "moment")
     view.act("send")
-    assert moments == [view.moment]
+    assert moments == [view._open_instrument().moment]
 
 
 @pytest.mark.slow

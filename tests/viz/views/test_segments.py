@@ -87,7 +87,7 @@ def test_a_reader_appends_and_asks_for_offsets(show):
 @pytest.mark.parametrize(("kafka", "width"), [(None, 300), (None, 840), (tiny, 520)])
 def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, kafka, width):
     view = Segments(kafka=kafka)
-    first = view.log, view.story
+    first = view.log, view._open_instrument().story
     page = show(view)
     page.emulate_media(reduced_motion="reduce")
     resize(page, width)
@@ -100,7 +100,7 @@ def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, 
     assert width < 840 or page.locator(".mk-widget").bounding_box()["height"] <= 440
     click(page, "start again")
     says(page, "For offset 20")
-    assert (view.log, view.story) == first and places_of(page) == places
+    assert (view.log, view._open_instrument().story) == first and places_of(page) == places
     click(page, "append a record")
     says(page, "Record 23 went")
 

@@ -128,23 +128,6 @@ class WireExplorer(Widget, files="wire_explorer"):
         return dict(Counter(kinds_of(results, self.mask))) if results else {}
 
     @property
-    def lie(self) -> str:
-        """The former name of `mask`."""
-        return self.mask
-
-    @lie.setter
-    def lie(self, mask: str) -> None:
-        self.mask = mask
-
-    @property
-    def lies(self) -> dict[str, Any]:
-        """The former name of `corruptions`, with its former keys."""
-        return {
-            version: {**results, "honest": results["normal"], "lies": results["masks"]}
-            for version, results in self.corruptions.items()
-        }
-
-    @property
     def _frame(self) -> dict[str, Any]:
         return next(frame for frame in self.frames if frame["version"] == self.version)
 

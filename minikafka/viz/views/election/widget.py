@@ -94,6 +94,10 @@ class Election(StoryView, files="election"):
         """The simulator of the displayed run."""
         return self._drawn.sim
 
+    def act(self, act: str) -> None:
+        """Add a fault or repair to the built-in story, such as "5 s: kill node-3"."""
+        self._open_instrument().act(act)
+
     def __repr__(self) -> str:
         return f"Election({self._made.token if self.is_built_in else repr(self.sim)})"
 

@@ -10,6 +10,7 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
+from minikafka.viz.instruments.group_view.group_history import GroupCost
 from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.instruments.group_view.widget import GroupView
 from minikafka.viz.views.groups.story import Story
@@ -85,6 +86,12 @@ class Groups(StoryView, files="groups"):
         self.scenes = scenes
         self.films = films
         self._on_scene()
+
+    @property
+    def costs(self) -> dict[str, GroupCost]:
+        """What the rebalances have cost under each protocol, as in `GroupView.costs`."""
+        details: GroupView = self._open_instrument()
+        return details.costs
 
     def __repr__(self) -> str:
         return f"Groups({self.scene if self.is_built_in else escaped(self.film.get('group', ''))})"

@@ -22,6 +22,7 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.forks import Forks
+from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Fork
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.shared.labels import records_text
@@ -113,6 +114,12 @@ class ThreeLogs(StoryView):
     def sim(self) -> Simulator:
         """The simulator of the displayed run."""
         return self._made.sim if self.is_built_in else self._drawn.sim
+
+    @property
+    def price(self) -> Price:
+        """The cost of the faults in the displayed run, as in `Theatre.price`."""
+        theatre: Theatre = self._open_instrument()
+        return theatre.price
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
         """The partition and the write to draw. Raises `Missing` if none suits this view."""
