@@ -77,7 +77,8 @@ Apache Kafka 4.3.
 The largest differences:
 
 - There are no share groups, streams groups, tiered storage or ZooKeeper, and no Kerberos, OAuth or
-  delegation tokens. confluent-kafka's `ShareConsumer` raises UNSUPPORTED_VERSION.
+  delegation tokens. confluent-kafka's `ShareConsumer` raises UNSUPPORTED_VERSION. The APIs 77 to
+  79 and 83 to 92, which belong to those groups, are neither served nor decoded.
 - A broker has one thread and one data directory. It has metrics for Prometheus instead of JMX.
 - On real disks, a killed replica's log [is trusted](design.md#trusting-a-killed-brokers-log).
 - Connect and Streams are Python libraries. They do not run Java's connectors or programs.
@@ -121,10 +122,7 @@ def apis() -> Iterator[str]:
             declared[int(title[2])] = path, title[1], title[3]
     for key, (path, name, what) in sorted(declared.items()):
         text = docstring(path)
-        api = APIS.get(key)
-        handled = "not supported"
-        if api is not None:
-            handled = f"`{api.on_broker}`" if api.on_broker else "controllers"
+        handled = f"`{APIS[key].on_broker}`" if APIS[key].on_broker else "controllers"
         versions = re.search(r"Versions? (\S+)\.", text)
         assert versions is not None, f"{path} does not say which versions it has"
         if key in handlers:

@@ -165,8 +165,10 @@ class _Walk:
         """A frame whose body cannot be read."""
         if len(self.data) < 8:
             return self.whole(f"{len(self.data)} bytes", (), "the frame is too short")
-        api = REQUESTS[key].NAME if key in API_KEYS else f"API {key}"
-        why = f"there is no {api} in version {version}"
+        api, why = f"API {key}", f"minikafka does not know API {key}"
+        if key in API_KEYS:
+            api = REQUESTS[key].NAME
+            why = f"there is no {api} in version {version}"
         headers = (("header", RequestHeader, 1),) if kind == "request" else ()
         return self.whole(f"{api} {kind} v{version}", headers, why)
 

@@ -18,7 +18,7 @@ schema, and its encoder and decoder are generated when a version is first used. 
 not exist in a version has its default, so handlers need not check versions. The sender gets
 `UnsupportedVersion` for a value that the version cannot hold.
 
-These are not dataclasses, because importing all 477 would take 0.2 s. A small metaclass takes 9 ms.
+These are not dataclasses, because a small metaclass creates them about 20 times as fast.
 """
 
 from __future__ import annotations

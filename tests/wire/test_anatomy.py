@@ -189,7 +189,7 @@ def test_garbage_and_apis_that_nobody_knows() -> None:
     root = dissect_request(frame)
     assert root.name == "API 99 request v2"
     assert named(root, "client_id")[0].value == '"me"'
-    assert unread(root) == "there is no API 99 in version 2"
+    assert unread(root) == "minikafka does not know API 99"
     assert dissect_response(frame, 99, 0).name == "API 99 response v0"
     assert dissect_request(b"").name == "0 bytes"
 

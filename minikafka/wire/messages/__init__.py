@@ -1,7 +1,8 @@
 """Protocol messages: one file per API, with its request and its response.
 
 Classes and fields have Kafka's names, with fields in snake case. `REQUESTS` finds a request by the
-API key in its header, and its response is `REQUESTS[key].RESPONSE`.
+API key in its header, and its response is `REQUESTS[key].RESPONSE`. Only the APIs that the engine
+serves have a file.
 """
 
 from __future__ import annotations
@@ -75,21 +76,8 @@ _FILES = {
     74: "list_config_resources",
     75: "describe_topic_partitions",
     76: "share_group_heartbeat",
-    77: "share_group_describe",
-    78: "share_fetch",
-    79: "share_acknowledge",
     80: "add_raft_voter",
     81: "remove_raft_voter",
-    83: "initialize_share_group_state",
-    84: "read_share_group_state",
-    85: "write_share_group_state",
-    86: "delete_share_group_state",
-    87: "read_share_group_state_summary",
-    88: "streams_group_heartbeat",
-    89: "streams_group_describe",
-    90: "describe_share_group_offsets",
-    91: "alter_share_group_offsets",
-    92: "delete_share_group_offsets",
 }
 
 _FILES_OF_NODES = {

@@ -35,12 +35,14 @@ from .talk import batch_of, fetch_request, produce_request
 from .test_topics import REFUSED, wish
 
 
-def test_every_api_that_kafka_advertises_is_declared_in_the_same_versions(judge: Judge) -> None:
+def test_the_apis_are_declared_in_the_versions_that_kafka_advertises(judge: Judge) -> None:
     answer = judge.peers["kafka"].ask(
         ApiVersionsRequest(client_software_name="judge", client_software_version="1"), 4
     )
     theirs = {api.api_key: (api.min_version, api.max_version) for api in answer.api_keys}
     theirs[0] = (3, theirs[0][1])  # advertised from 0 on, refused below 3 (KAFKA-18659)
+    for key in (77, 78, 79, *range(83, 93)):  # those of share groups and streams groups
+        del theirs[key]
     assert theirs == {key: tuple(REQUESTS[key].VERSIONS) for key in theirs}
     assert set(API_KEYS) - set(theirs) == {71, 72}  # telemetry: only with a plug-in that takes it
 
