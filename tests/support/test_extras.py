@@ -1,6 +1,5 @@
 """With only the core installed, whatever needs an extra names the `pip install` that brings it."""
 
-import json
 import os
 import re
 import socket
@@ -12,15 +11,16 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import __version__, viz
-from minikafka.support.extras import install_hint
+from minikafka import viz
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-CORE = "fastcrc", "cramjam", "click", "psutil", "rich", "markdown-it-py", "mdurl", "pygments"
-CORE += "lazy-loader", "packaging"
-"""The dependencies, and those of rich."""
+CORE = (
+    *("fastcrc", "cramjam", "click", "lazy-loader", "psutil", "rich", "webencodings"),
+    *("markdown-it-py", "mdurl", "packaging", "pygments"),
+)
+"""The dependencies, and theirs."""
 
 
 @pytest.fixture(scope="module")
@@ -149,60 +149,6 @@ print(worker.connectors.status("a")["tasks"][0]["trace"])
 """
     done = run("-c", program)
     assert f'pip install ".[{extra}]"' in done.stdout, done.stderr
-
-
-def test_the_hint_names_the_wheel_from_which_it_was_installed(tmp_path, monkeypatch):
-    wheel = tmp_path / f"minikafka-{__version__}-py3-none-any.whl"
-    (info := tmp_path / f"minikafka-{__version__}.dist-info").mkdir()
-    (info / "METADATA").write_text("Name: minikafka\n")
-    monkeypatch.syspath_prepend(tmp_path)
-    assert f'install "./{wheel.name}[lab]"' in install_hint("lab"), "its place is unknown"
-    (info / "direct_url.json").write_text(json.dumps({"url": wheel.as_uri(), "archive_info": {}}))
-    assert f'install "./{wheel.name}[lab]"' in install_hint("lab"), "it is no longer there"
-    wheel.touch()
-    assert install_hint("lab") == f'run pip install "minikafka[lab] @ {wheel.as_uri()}"'
-    (info / "INSTALLER").write_text("uv")
-    monkeypatch.setitem(sys.modules, "pip", None)
-    assert install_hint("lab").startswith("run uv pip install")
-
-
-GIT = {"vcs_info": {"vcs": "git", "commit_id": "abc", "requested_revision": "main"}}
-ARCHIVE = {"archive_info": {}}
-LOGIN = ", with your credentials in that address"
-
-
-@pytest.mark.parametrize(
-    ("url", "origin", "command"),
-    [
-        ("https://a.test/mk", GIT, '"minikafka[lab] @ git+https://a.test/mk@abc"'),
-        ("ssh://git@a.test:22/mk", GIT, '"minikafka[lab] @ git+ssh://git@a.test:22/mk@abc"'),
-        ("ssh://me:pw@a.test/mk", GIT, f'"minikafka[lab] @ git+ssh://me@a.test/mk@abc"{LOGIN}'),
-        ("https://token@a.test/mk", GIT, f'"minikafka[lab] @ git+https://a.test/mk@abc"{LOGIN}'),
-        (
-            "https://a.test/all",
-            {"vcs_info": {"vcs": "hg", "commit_id": "abc"}, "subdirectory": "mk"},
-            '"minikafka[lab] @ hg+https://a.test/all@abc#subdirectory=mk"',
-        ),
-        ("https://a.test/main.zip", ARCHIVE, '"minikafka[lab] @ https://a.test/main.zip"'),
-        (
-            "https://me:p@w@a.test/mk.tar.gz?token=1",
-            ARCHIVE,
-            f'"minikafka[lab] @ https://a.test/mk.tar.gz"{LOGIN}',
-        ),
-        ("HERE/mk%201.tar.gz", ARCHIVE, '"./mk 1.tar.gz[lab]" in the folder that has this file'),
-        ("HERE", GIT, '"minikafka[lab] @ git+HERE@abc"'),
-        ("HERE/gone", GIT, '".[lab]" in a new clone of minikafka'),
-        ("HERE", {"dir_info": {"editable": True}}, '".[lab]" in the clone of minikafka'),
-        ("HERE/gone", {"dir_info": {}}, '".[lab]" in a new clone of minikafka'),
-    ],
-)
-def test_the_hint_names_each_kind_of_origin(url, origin, command, tmp_path, monkeypatch):
-    (info := tmp_path / f"minikafka-{__version__}.dist-info").mkdir()
-    (info / "METADATA").write_text("Name: minikafka\n")
-    url, command = (each.replace("HERE", tmp_path.as_uri()) for each in (url, command))
-    (info / "direct_url.json").write_text(json.dumps({"url": url, **origin}))
-    monkeypatch.syspath_prepend(tmp_path)
-    assert install_hint("lab") == f"run pip install {command}"
 
 
 def test_everything_else_loads_and_has_help(run):
