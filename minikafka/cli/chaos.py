@@ -7,7 +7,6 @@ seed 17: StrongIsr: broker-2 is in the ISR (2,) of orders-0, and has 98 of 108 c
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -18,12 +17,13 @@ from typing import IO, TYPE_CHECKING, Any
 import click
 
 from minikafka.cli.common import as_json, progress, show
+from minikafka.support.text import decode
 
 if TYPE_CHECKING:
     from minikafka.lab.chaos.schedules import Fault, Setup
 
 
-class Seeds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
+class Seeds(click.ParamType[range]):
     """A number, or FIRST:END. The end is exclusive, as in Python."""
 
     name = "seeds"
@@ -132,8 +132,7 @@ def play_and_print(
 
     try:
         if file is not None:
-            data = file.read()  # PowerShell redirects output as UTF-16
-            setup, faults = read_schedule(data.decode(json.detect_encoding(data)))
+            setup, faults = read_schedule(decode(file.read()))
             if seed is None and not setup.get("seed", "").isdecimal():
                 raise ValueError("the file names no seed, so pass one, such as --seeds 17")
         else:

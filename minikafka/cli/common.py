@@ -28,20 +28,11 @@ class Group(click.Group):
     """A command with subcommands. It prints its help if none is given."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        # click's own no_args_is_help is unsuitable: since click 8.2, it reports an error.
+        # click's own no_args_is_help is unsuitable, because it reports an error.
         return super().parse_args(ctx, args or ["--help"])
 
-    def resolve_command(
-        self, ctx: click.Context, args: list[str]
-    ) -> tuple[str | None, click.Command | None, list[str]]:
-        if self.get_command(ctx, args[0]) is None and not ctx.resilient_parsing:
-            from minikafka.cli.hints import unknown_command
 
-            raise unknown_command(ctx, args[0])
-        return super().resolve_command(ctx, args)
-
-
-class Setting(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
+class Setting(click.ParamType[tuple[str, str]]):
     """`key=value`."""
 
     name = "key=value"
@@ -56,7 +47,7 @@ class Setting(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # clic
         return key, text
 
 
-class Address(click.ParamType):  # type: ignore[type-arg, unused-ignore]
+class Address(click.ParamType[str]):
     """`host:port`."""
 
     name = "host:port"
@@ -88,17 +79,28 @@ def read_settings(path: Path) -> dict[str, Any]:
     """Read a JSON object or a .properties file."""
     from minikafka.engine.config import ConfigError
     from minikafka.engine.properties import read_properties
+    from minikafka.support.text import decode
 
     data = path.read_bytes()
     try:
-        is_json = path.suffix == ".json" or data.lstrip(b"\xef\xbb\xbf \t\r\n").startswith(b"{")
-        found = json.loads(data) if is_json else read_properties(data)
+        is_json = path.suffix == ".json" or decode(data, "replace").lstrip().startswith("{")
+        found = json.loads(decode(data)) if is_json else read_properties(data)
     except (ValueError, RecursionError) as error:
-        text = re.sub("(?<=has no key): .*", "", str(error))  # the line may hold a password
-        raise ConfigError(f"{path}: {text}") from None
+        raise ConfigError(f"{path}: {error}") from None
     if not isinstance(found, dict):
         raise ConfigError(f"{path}: the JSON must be an object")
     return found
+
+
+def properties_in(file: IO[bytes]) -> dict[str, str]:
+    """Read a node's .properties file."""
+    from minikafka.engine.config import ConfigError
+    from minikafka.engine.properties import read_properties
+
+    try:
+        return read_properties(file.read())
+    except ConfigError as error:
+        raise ConfigError(f"{file.name}: {error}") from None
 
 
 def overridden(configs: Mapping[str, Any], overrides: Pairs | Mapping[str, Any]) -> dict[str, Any]:
@@ -162,7 +164,7 @@ class Server:
 
 def _check_names(names: Collection[str], typed: Collection[str], clients: Collection[str]) -> None:
     """A file may have keys for Java or for other clients, but no mistyped or security ones."""
-    from minikafka.engine.admin.machine import AdminConfig
+    from minikafka.engine.client.config import AdminConfig
     from minikafka.engine.config import ConfigError, ConfigTable, most_similar
     from minikafka.engine.consumer.config import ConsumerConfig
     from minikafka.engine.producer.config import ProducerConfig

@@ -119,7 +119,7 @@ def administer(
     similar name.
     """
     from minikafka.engine.admin import Admin
-    from minikafka.engine.admin.machine import AdminConfig
+    from minikafka.engine.client.config import AdminConfig
 
     reach(server)
     with Admin(server.tool_configs(AdminConfig)) as admin:

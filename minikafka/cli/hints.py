@@ -1,19 +1,30 @@
-"""Suggestions for a command or an option that does not exist.
+"""The message for a command or an option that does not exist.
 
-$ minikafka topic list             did you mean `minikafka topics`?
-$ minikafka list topics            did you mean `minikafka topics list`?
-$ minikafka kafka-consumer-groups  did you mean `minikafka groups`?     (a Kafka tool)
-$ minikafka help                   did you mean `minikafka --help`?
-$ minikafka consume t --offset 5   did you mean --from?       (an option in Kafka's tools)
+$ minikafka topic list             Did you mean 'topics'?      (click's own suggestion)
+$ minikafka kafka-consumer-groups  Did you mean 'groups'?      (a Kafka tool)
+$ minikafka consume t --offset 5   Did you mean '--from'?      (an option in Kafka's tools)
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
-from difflib import get_close_matches
-
 import click
+
+KAFKA_TOOLS = {
+    "connect-distributed": "connect",
+    "connect-mirror-maker": "mirror",
+    "connect-standalone": "connect",
+    "console-consumer": "consume",
+    "console-producer": "produce",
+    "consumer-groups": "groups",
+    "delete-records": "topics trim",
+    "get-offsets": "offsets",
+    "leader-election": "elect",
+    "metadata-quorum": "quorum",
+    "reassign-partitions": "reassign",
+    "server-start": "broker",
+    **{action: f"topics {action}" for action in ("create", "delete", "describe", "list")},
+}
+"""Kafka's scripts without `kafka-` and `.sh`, and actions, that have other names in minikafka."""
 
 KAFKA_OPTIONS = {
     "--add-config": "--set",
@@ -24,7 +35,7 @@ KAFKA_OPTIONS = {
     "--consumer.config": "--command-config",
     "--delete-config": "--unset",
     "--formatter-property": "--key-separator",
-    "--from-beginning": "--from beginning (the default)",
+    "--from-beginning": "--from beginning",
     "--isolation-level": "--isolation",
     "--max-messages": "--count",
     "--offset": "--from",
@@ -42,63 +53,29 @@ KAFKA_OPTIONS = {
 """Options from Kafka's command-line tools, and their equivalents in minikafka."""
 
 
-def unknown_command(ctx: click.Context, word: str) -> click.UsageError:
-    """The error for a word that is not a command in the current group."""
-    root = ctx.find_root()
-    group = ctx.command
-    assert isinstance(group, click.Group)
-    names = group.list_commands(ctx)
-    matches = get_close_matches(word, names, n=1, cutoff=0.8)
-    paths = [f"{ctx.command_path} {name}" for name in matches]
-    if not paths:
-        paths = [path for path in _every_command(root) if path.rpartition(" ")[2] == word]
-    if not paths:
-        matches = get_close_matches(word, names, n=1) or [it for it in names if word.endswith(it)]
-        paths = [f"{ctx.command_path} {name}" for name in matches]
-    if not paths and any(f"--{word}" in param.opts for param in group.get_params(ctx)):
-        paths = [f"{ctx.command_path} --{word}"]
-    if paths:
-        return click.UsageError(f"no command {word!r}; did you mean `{'` or `'.join(paths)}`?")
-    available = f"`{ctx.command_path}` has {', '.join(names)}"
-    return click.UsageError(f"no command {word!r}; {available}")
+def unknown_command(name: str, ctx: click.Context) -> str:
+    """Suggest a command, or else list those of the current group."""
+    assert isinstance(ctx.command, click.Group)
+    names = ctx.command.list_commands(ctx)
+    tool = name.removeprefix("kafka-").removesuffix(".sh")
+    ours = KAFKA_TOOLS.get(tool, tool)
+    error = click.NoSuchCommand(name, possibilities=names)
+    if ours.partition(" ")[0] in names:
+        return f"{error.message} Did you mean {ours!r}?"
+    if error.possibilities:
+        return error.format_message()
+    return f"{error.message} `{ctx.command_path}` has {', '.join(names)}"
 
 
-def _every_command(root: click.Context) -> Iterator[str]:
-    """The full path of every command, such as "minikafka topics list"."""
-    top = root.command
-    assert isinstance(top, click.Group)
-    for name in top.list_commands(root):
-        yield f"{root.command_path} {name}"
-        command = top.get_command(root, name)
-        if isinstance(command, click.Group):
-            for inner in command.list_commands(root):
-                yield f"{root.command_path} {name} {inner}"
-
-
-def unknown_option(error: click.NoSuchOption) -> str:
-    """The error message for an unknown option."""
-    name, ctx = error.option_name, error.ctx
-    text = f"unknown option {name}"
-    if ctx is None:
-        return text
-    command = ctx.command
-    known = [option for param in command.params for option in param.opts if option[0] == "-"]
-    kafka = KAFKA_OPTIONS.get(name, "")
-    if kafka.partition(" ")[0] in known:
-        return f"{text}; did you mean {kafka}?"
-    if close := get_close_matches(name, known, n=1, cutoff=0.7):
-        return f"{text}; did you mean {close[0]}?"
-    word = name.lstrip("-")
-    if isinstance(command, click.Group):
-        if word in command.list_commands(ctx):
-            return f"{text}; did you mean `{ctx.command_path} {word}`?"
-        return f"{text} here; options follow the command: {usage(ctx)}"
-    if word.upper() in re.findall(r"\w+", usage(ctx)):
-        return f"{text}: pass the {word} as an argument; {usage(ctx)}"
-    return f"{text}; {usage(ctx)}"
+def unknown_option(error: click.NoSuchOption, ctx: click.Context) -> str:
+    """Suggest an option. The usage line shows what to pass as an argument instead."""
+    ours = KAFKA_OPTIONS.get(error.option_name, "")
+    if any(ours.partition(" ")[0] in param.opts for param in ctx.command.params):
+        return f"{error.message} Did you mean {ours!r}?"
+    return f"{error.format_message()} {usage(ctx)}"
 
 
 def usage(ctx: click.Context) -> str:
     """The usage line of a command."""
     pieces = " ".join(ctx.command.collect_usage_pieces(ctx))
-    return f"usage: {ctx.command_path} {pieces}"
+    return f"Usage: {ctx.command_path} {pieces}"

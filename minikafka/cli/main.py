@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, NoReturn, cast
 import click
 
 from minikafka.cli.common import Group
+from minikafka.cli.hints import unknown_command, unknown_option, usage
 from minikafka.engine.runtime.system import STOP_SIGNALS, is_broken_pipe
 
 if TYPE_CHECKING:
@@ -146,14 +147,12 @@ def exit_code(error: Exception) -> int | None:
 def in_one_line(error: Exception) -> str:
     """The error message for the user."""
     match error:
-        case click.NoSuchOption():
-            from minikafka.cli.hints import unknown_option
-
-            text = unknown_option(error)
+        case click.NoSuchCommand(ctx=click.Context() as ctx):
+            text = unknown_command(error.command_name, ctx)
+        case click.NoSuchOption(ctx=click.Context() as ctx):
+            text = unknown_option(error, ctx)
         case click.MissingParameter(ctx=click.Context() as ctx):
-            from minikafka.cli.hints import usage
-
-            text = f"{error.format_message().rstrip('.')}; {usage(ctx)}"
+            text = f"{error.format_message().rstrip('.')}. {usage(ctx)}"
         case click.ClickException():
             text = error.format_message()
         case OSError(filename=str(path), strerror=str(reason)):

@@ -55,7 +55,7 @@ class Position(NamedTuple):
 BEGINNING = Position("beginning")
 
 
-class PositionType(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # click 8.4
+class PositionType(click.ParamType[Position]):
     """Parses a position. With `has_distance`, it also accepts relative positions."""
 
     name = "position"

@@ -15,7 +15,7 @@ from typing import IO
 
 import click
 
-from minikafka.cli.common import Group
+from minikafka.cli.common import Group, properties_in
 from minikafka.engine.runtime.system import command_line
 
 
@@ -102,7 +102,6 @@ def format_storage(
     from minikafka.engine.broker.storage.identity import Identity
     from minikafka.engine.disk.files import RealFiles
     from minikafka.engine.log.checkpoint import META_PROPERTIES
-    from minikafka.engine.properties import read_properties
     from minikafka.engine.raft.voters import VoterSet
     from minikafka.wire.types import random_uuid, uuid_text
 
@@ -113,9 +112,9 @@ def format_storage(
             "surrounding spaces; try `minikafka storage random-uuid`"
         )
     credentials = [parse_credential(text, os.urandom(16)) for text in users]
-    source = file.read()
-    config = BrokerConfig.of(read_file(source)[0])
-    membership = membership_of(read_properties(source), config.node_id, is_member=True)
+    written = properties_in(file)
+    config = BrokerConfig.of(read_file(written)[0])
+    membership = membership_of(written, config.node_id, is_member=True)
     needs_choice = membership is not None and bool(membership.listeners) and not membership.voters
     options = "--standalone, --initial-controllers or --no-initial-controllers"
     if (standalone or initial is not None) and not needs_choice:
@@ -172,11 +171,10 @@ def convert_storage(file: IO[bytes]) -> None:
     from minikafka.engine.broker.storage.conversion import convert
     from minikafka.engine.broker.storage.format import lone_voter
     from minikafka.engine.disk.files import RealFiles
-    from minikafka.engine.properties import read_properties
 
-    source = file.read()
-    config = BrokerConfig.of(read_file(source)[0])
-    membership = membership_of(read_properties(source), config.node_id)
+    written = properties_in(file)
+    config = BrokerConfig.of(read_file(written)[0])
+    membership = membership_of(written, config.node_id)
     if membership is None or not (membership.is_alone and membership.is_broker):
         raise click.UsageError(
             f"{file.name} must describe a broker and controller whose {SERVERS} is its own listener"

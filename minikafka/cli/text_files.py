@@ -16,19 +16,13 @@ which other encoding it uses.
 
 from __future__ import annotations
 
-import codecs
 import io
 import re
 from collections.abc import Iterator
 from typing import Any
 
-MARKS = {
-    codecs.BOM_UTF8: "utf-8-sig",
-    codecs.BOM_UTF32_LE: "utf-32",  # check first: this BOM starts with the UTF-16 BOM
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
+import webencodings
+
 QUOTED_FIELDS = re.compile(rb'"((?:[^"\\]|""|\\.)*+)"'), re.compile(rb'"((?:[^"]|"")*+)"')
 """A quotation mark inside one is doubled, as in CSV, or follows a backslash, as in JSON.
 
@@ -42,12 +36,16 @@ def text_lines(file: Any, longest: int) -> Iterator[bytes]:
     `file` is a buffered binary file. Raises UnicodeDecodeError if the text is not in the encoding
     that its byte-order mark declares.
     """
-    begin = file.peek(4)
-    encoding = next((MARKS[mark] for mark in MARKS if begin.startswith(mark)), "utf-8")
-    text = io.TextIOWrapper(file, encoding, "surrogateescape")
+    begin = file.peek(4)[:4]
+    first, encoding = webencodings.decode(begin, "utf-8")
+    if encoding is not webencodings.UTF8 and first == "\0":
+        raise UnicodeDecodeError(encoding.name, begin, 2, 4, "UTF-32 is not supported")
+    text = io.TextIOWrapper(file, encoding.name, "surrogateescape")
+    mark = "\ufeff"  # only the first line can have one
     try:
-        while line := text.readline(longest + 1):
-            yield line.removesuffix("\n").encode(errors="surrogateescape")
+        while line := text.readline(longest + 1 + len(mark)).removeprefix(mark):
+            yield line.removesuffix("\n")[: longest + 1].encode(errors="surrogateescape")
+            mark = ""
     finally:
         if not file.closed:
             text.detach()  # otherwise it closes the file

@@ -379,13 +379,6 @@ class ConfigTable:
         return f"; did you mean {near}?" if near else ""
 
 
-def read_properties(text: str | bytes) -> dict[str, str]:
-    """Parse a `.properties` file. Programs for release 0.1.0 import this function from here."""
-    from minikafka.engine import properties  # it imports this module
-
-    return properties.read_properties(text)
-
-
 def most_similar(name: str, names: Iterable[str], cutoff: float = 0.6) -> str | None:
     """The most similar name, if one is similar enough.
 

@@ -9,9 +9,11 @@ r"""Reads and writes Java `.properties` files, the format of Kafka's config file
 
 See `java.util.Properties.load`. tests/engine/test_properties.py compares the two.
 
-**Encodings.** Most editors save UTF-8, so files are read as UTF-8 unless a byte-order mark
-indicates UTF-16. If a file uses a legacy encoding, non-ASCII characters are accepted in comments
-only, because the encoding cannot be determined.
+**Encodings.** A file is UTF-8, or UTF-16 with a byte-order mark. As in Kafka, its comments may be
+in any encoding that includes ASCII.
+
+The `javaproperties` package is not used, because it would make every broker import `ssl` and
+`urllib.request` at startup.
 
 Differs: a `.properties` file is read as UTF-8 or UTF-16. Kafka reads Latin-1, so a `grün` that was
 saved as UTF-8 becomes `grÃ¼n` there. Both read `gr\u00fcn` correctly.
@@ -19,12 +21,11 @@ saved as UTF-8 becomes `grÃ¼n` there. Both read `gr\u00fcn` correctly.
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 
 from minikafka.engine.config import ConfigError
+from minikafka.support.text import decode
 
 BLANKS = " \t\f"
 END_OF_LINE = re.compile(r"\r\n|\r|\n")  # str.splitlines() also splits at form feeds, etc.
@@ -33,25 +34,21 @@ ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|(.))", re.DOTALL)
 CONTROL = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 SPECIAL_IN_KEY = re.compile(r"[^!-~]|[\\=:#!]")
 SPECIAL_IN_VALUE = re.compile(r"[^ -~]|\\|^ ")
-MARKS = {
-    codecs.BOM_UTF8: "utf-8",
-    codecs.BOM_UTF16_LE: "utf-16-le",
-    codecs.BOM_UTF16_BE: "utf-16-be",
-}
+UNDECODED = re.compile(r"[\udc80-\udcff]")  # what "surrogateescape" makes of an invalid byte
 
 
 def read_properties(source: str | bytes) -> dict[str, str]:
     """Parse a `.properties` file. If a key is repeated, the last value wins.
 
-    Pass bytes if possible, so that the encoding is detected. Raises ConfigError with the line
-    number.
+    Raises ConfigError with the line number.
     """
-    knows_encoding = True
-    if isinstance(source, bytes):
-        source, knows_encoding = _decode(source)
+    try:
+        text = decode(source, "surrogateescape") if isinstance(source, bytes) else source
+    except ValueError as error:
+        raise ConfigError(error) from None
     found: dict[str, str] = {}
-    for number, line in _logical_lines(source.removeprefix("\ufeff")):
-        if not (knows_encoding or line.isascii()):
+    for number, line in _logical_lines(text.removeprefix("\ufeff")):
+        if UNDECODED.search(line):
             raise ConfigError(
                 f"line {number} is not UTF-8: save the file as UTF-8, or write characters outside "
                 "ASCII as \\uXXXX"
@@ -60,7 +57,7 @@ def read_properties(source: str | bytes) -> dict[str, str]:
         assert match is not None, line
         key, value = (_unescape(part, number) for part in match.groups())
         if not key:
-            raise ConfigError(f"line {number} has no key: {line}")
+            raise ConfigError(f"line {number} has no key")  # the line itself may hold a password
         found[key] = value
     return found
 
@@ -78,24 +75,6 @@ def _escape(character: re.Match[str]) -> str:
         return "\\\\"
     units = character[0].encode("utf-16-be", "surrogatepass").hex(" ", 2).split()
     return "".join(f"\\u{unit}" for unit in units)
-
-
-def _decode(data: bytes) -> tuple[str, bool]:
-    """The decoded text, and whether its encoding is certain."""
-    for mark, encoding in MARKS.items():
-        if data.startswith(mark):
-            try:
-                return data.decode(encoding), True
-            except UnicodeDecodeError as error:
-                number = data.count(b"\n", 0, error.start) + 1
-                raise ConfigError(
-                    f"line {number} is not {encoding.upper()}, despite the file's byte-order mark"
-                ) from None
-    if b"\0" in data:
-        raise ConfigError("this is not a text file, or is UTF-16 without a byte-order mark")
-    with suppress(UnicodeDecodeError):
-        return data.decode(), True
-    return data.decode("latin-1"), False
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 
@@ -11,6 +9,7 @@ import click
 import pytest
 
 import minikafka as mk
+from minikafka.cli.hints import KAFKA_TOOLS
 from minikafka.cli.main import commands
 
 from .conftest import Call
@@ -45,6 +44,11 @@ def test_the_help_begins_with_the_course_and_ends_with_the_maintainers_commands(
     assert [it for each in names for it in each] == commands.list_commands(click.Context(commands))
 
 
+def test_each_hint_for_a_kafka_tool_names_a_command() -> None:
+    names = commands.list_commands(click.Context(commands))
+    assert {ours.split()[0] for ours in KAFKA_TOOLS.values()} <= {*names}
+
+
 def test_every_option_is_explained() -> None:
     bare = [
         f"{command.name} {option.opts[-1]}"
@@ -56,47 +60,44 @@ def test_every_option_is_explained() -> None:
 
 
 SUGGESTIONS = [
-    ("topic list", "`minikafka topics`"),
-    ("config", "`minikafka configs`"),
-    ("consumer t", "`minikafka consume`"),
-    ("producer t", "`minikafka produce`"),
-    ("kafka-topics", "`minikafka topics`"),
-    ("list topics", "`minikafka topics list`"),
-    ("create topic t", "`minikafka topics create`"),
-    ("describe topic t", "`minikafka topics describe` or `minikafka groups describe`"),
-    ("topics lst", "`minikafka topics list`"),
-    ("help", "`minikafka --help`"),
-    ("topics help", "`minikafka topics --help`"),
-    ("version", "`minikafka --version`"),
-    ("topics --list", "`minikafka topics list`"),
+    ("topic list", "No such command 'topic'. Did you mean 'topics'?"),
+    ("config", "'configs'?"),
+    ("consumer t", "'consume'?"),
+    ("producer t", "'produce'?"),
+    ("kafka-topics", "'topics'?"),
+    ("kafka-console-consumer.sh", "'consume'?"),
+    ("list topics", "'topics list'?"),
+    ("create topic t", "'topics create'?"),
+    ("describe topic t", "'topics describe'?"),
+    ("topics lst", "'list'?"),
+    ("help", "`minikafka` has lab, broker"),
+    ("topics help", "`minikafka topics` has create"),
+    ("topics --list", "Usage: minikafka topics [OPTIONS] COMMAND"),
     ("topics t describe", "create, delete, describe, grow, list, trim"),
-    ("topics -b localhost:9092 list", "usage: minikafka topics [OPTIONS] COMMAND"),
-    ("topics list --bootstrap-servers localhost:9092", "did you mean --bootstrap-server?"),
-    ("topics list --broker-list localhost:9092", "did you mean --bootstrap-server?"),
-    ("topics create t --partition 3", "did you mean --partitions?"),
-    ("topics create t --config retention.ms=1", "did you mean --set?"),
-    ("topics describe --topic t", "usage: minikafka topics describe [OPTIONS] [TOPIC...]"),
-    (
-        "consume --topic t",
-        "pass the topic as an argument; usage: minikafka consume [OPTIONS] TOPIC",
-    ),
-    ("consume t --from-beginning", "did you mean --from beginning (the default)?"),
-    ("consume t --max-messages 5", "did you mean --count?"),
-    ("consume t --offset 5", "did you mean --from?"),
+    ("topics -b localhost:9092 list", "Usage: minikafka topics [OPTIONS] COMMAND"),
+    ("topics list --bootstrap-servers localhost:9092", "Did you mean '--bootstrap-server'?"),
+    ("topics list --broker-list localhost:9092", "Did you mean '--bootstrap-server'?"),
+    ("topics create t --partition 3", "Did you mean '--partitions'?"),
+    ("topics create t --config retention.ms=1", "Did you mean '--set'?"),
+    ("topics describe --topic t", "Usage: minikafka topics describe [OPTIONS] [TOPIC...]"),
+    ("consume --topic t", "Usage: minikafka consume [OPTIONS] TOPIC"),
+    ("consume t --from-beginning", "Did you mean '--from beginning'?"),
+    ("consume t --max-messages 5", "Did you mean '--count'?"),
+    ("consume t --offset 5", "Did you mean '--from'?"),
     ("consume t --group g --from 5", "`minikafka groups reset g --to POSITION`"),
     ("consume t --group g --partition 0", "the group assigns the partitions"),
     ("consume t --set group.id=g", "use --group"),
-    ("consume t --timeout 5", "unknown option --timeout; usage: minikafka consume"),
-    ("kafka-consumer-groups", "`minikafka groups`"),
-    ("group list", "`minikafka groups`"),
-    ("groups --list", "`minikafka groups list`"),
-    ("groups describe --group g", "usage: minikafka groups describe [OPTIONS] [GROUP...]"),
-    ("groups reset g --to-earliest", "did you mean --to beginning?"),
-    ("groups reset g --to-latest", "did you mean --to end?"),
-    ("groups reset g --to-offset 5", "did you mean --to?"),
-    ("groups reset g --shift-by -5", "did you mean --to -N?"),
-    ("groups reset g --to-datetime x", "did you mean --to @TIME?"),
-    ("consume", "Missing argument 'TOPIC'; usage: minikafka consume [OPTIONS] TOPIC"),
+    ("consume t --timeout 5", "Usage: minikafka consume"),
+    ("kafka-consumer-groups", "'groups'?"),
+    ("group list", "'groups'?"),
+    ("groups --list", "Usage: minikafka groups [OPTIONS] COMMAND"),
+    ("groups describe --group g", "Usage: minikafka groups describe [OPTIONS] [GROUP...]"),
+    ("groups reset g --to-earliest", "Did you mean '--to beginning'?"),
+    ("groups reset g --to-latest", "Did you mean '--to end'?"),
+    ("groups reset g --to-offset 5", "Did you mean '--to'?"),
+    ("groups reset g --shift-by -5", "Did you mean '--to -N'?"),
+    ("groups reset g --to-datetime x", "Did you mean '--to @TIME'?"),
+    ("consume", "Missing argument 'TOPIC'. Usage: minikafka consume [OPTIONS] TOPIC"),
     ("consume t u", "unexpected extra argument (u)"),
 ]
 
@@ -107,19 +108,6 @@ def test_a_mistake_gets_a_suggestion(typed: str, hint: str, call: Call) -> None:
     assert (done.code, done.output) == (2, "")
     assert done.errors.startswith("minikafka: ") and done.errors.count("\n") == 1
     assert hint in done.errors
-
-
-def test_click_8_1_is_new_enough() -> None:
-    """Its classes cannot be subscripted: `ParamType[str]` came with click 8.4."""
-    code = """if True:
-        import click
-        click.ParamType.__class_getitem__ = None
-        from importlib import import_module
-        from minikafka.cli.main import _FILE_OF
-        for file in _FILE_OF.values():
-            import_module(f"minikafka.cli.{file}")
-    """
-    assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 
 @pytest.mark.parametrize(

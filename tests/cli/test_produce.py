@@ -58,7 +58,7 @@ BETTER = {
     "UTF-8 with a mark": (b"\xef\xbb\xbffirst\nsecond\n", [b"first", b"second"]),
     "UTF-16, little end first": ("\ufeffGrüße\r\n둘\r\n".encode("utf-16-le"), ["Grüße", "둘"]),
     "UTF-16, big end first": ("\ufeffGrüße\r\n둘".encode("utf-16-be"), ["Grüße", "둘"]),
-    "UTF-32": ("\ufeffGrüße\n둘\n".encode("utf-32-le"), ["Grüße", "둘"]),
+    "only a mark": (b"\xef\xbb\xbf", []),
 }
 """Files that Kafka's console producer misreads."""
 
@@ -202,14 +202,21 @@ def test_a_record_that_the_broker_refuses_is_named(
     assert f"{file}: line 2: MESSAGE_TOO_LARGE" in done.errors and "records sent: 1" in done.errors
 
 
-def test_half_a_character_at_the_end_of_utf_16(
-    call: Call, address: str, topic: str, tmp_path: Path
+@pytest.mark.parametrize(
+    ("data", "cause"),
+    [
+        ("\ufeffone\n".encode("utf-16-le")[:-1], "truncated"),
+        ("\ufeffone\n".encode("utf-32-le"), "UTF-32 is not supported"),
+    ],
+)
+def test_a_file_that_only_begins_like_utf_16(
+    data: bytes, cause: str, call: Call, address: str, topic: str, tmp_path: Path
 ) -> None:
     file = tmp_path / "cut.txt"
-    file.write_bytes("\ufeffone\n".encode("utf-16-le")[:-1])
+    file.write_bytes(data)
     done = call("produce", topic, str(file), "-b", address)
     assert done.code == 1
-    assert "utf-16" in done.errors and "truncated" in done.errors
+    assert "utf-16" in done.errors and cause in done.errors
     assert stored(address, topic) == []
 
 

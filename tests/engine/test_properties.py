@@ -67,8 +67,9 @@ def test_a_value_may_have_any_character(data: bytes) -> None:
         ("a=1\nb=Büro".encode("cp1252"), r"line 2 is not UTF-8: .*as \\uXXXX$"),
         ("a=1\nb=서울".encode("cp949"), r"line 2 is not UTF-8: .*as \\uXXXX$"),
         ("a=1\nb=2".encode("utf-16-le"), "UTF-16 without a byte-order mark"),
-        (b"\xef\xbb\xbfa=1\nb=\xfc", "line 2 is not UTF-8, despite the file's byte-order mark"),
-        (b"a=1\n =2", "line 2 has no key: =2"),
+        (b"\xef\xbb\xbfa=1\nb=\xfc", "line 2 is not UTF-8"),
+        ("a=1\nb=2".encode("utf-16")[:-1], "line 2 is not valid UTF-16"),
+        (b"a=1\n =2", "line 2 has no key$"),
         (b"a=\\\n\\u12x4", r"line 1: \\u must be followed by four hexadecimal digits"),
         (b"a=\\ud83d", "line 1: .* unpaired surrogate"),
     ],
@@ -150,9 +151,3 @@ def test_java_reads_the_same_from_thousands_of_files(tmp_path: Path) -> None:
 @example({"log.dirs": "C:\\Users\\민수 🍵\\tom", "#a b=c": " d\\"})
 def test_what_we_write_is_ascii_and_is_read_back(settings: dict[str, str]) -> None:
     assert read_properties(properties_text(settings).encode("ascii")) == settings
-
-
-def test_the_first_release_had_the_reader_in_another_module() -> None:
-    from minikafka.engine import config
-
-    assert config.read_properties(text="a=1\nb: 2") == {"a": "1", "b": "2"}

@@ -31,8 +31,8 @@ from minikafka.cli.web.consumers import JOIN_S, POLL_MS, Instance, now_s
 from minikafka.cli.web.formats import parameter, read_body
 from minikafka.cli.web.server import MAX_BODY_BYTES, HttpError, respond, serve
 from minikafka.engine.admin.answers import PartitionDescription
-from minikafka.engine.admin.machine import AdminConfig
 from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.config import Config
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.records import ConsumerRecord

@@ -10,11 +10,12 @@ and is admitted as User:ANONYMOUS. Python's `ssl` cannot name them. Remove that 
 
 from __future__ import annotations
 
-import codecs
 import re
 import ssl
 from pathlib import Path
 from tempfile import TemporaryDirectory
+
+import webencodings
 
 from minikafka.engine.config import ConfigError
 from minikafka.engine.security.config import SslConfig
@@ -136,5 +137,4 @@ def _read(store: str, path: str) -> str:
             f"{name}: this is a Java keystore, and only PEM files work here. Convert it with "
             f"`{command}`, name the new file, and set ssl.{store}.type=PEM"
         )
-    is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_utf_16 else "ascii", "replace")
+    return str(webencodings.decode(data, "utf-8")[0])  # text between the blocks may be invalid

@@ -7,10 +7,17 @@ from importlib.resources import files
 import pytest
 
 import minikafka as mk
+from minikafka.engine.broker.settings import file
 from minikafka.engine.broker.settings.config import BrokerConfig
-from minikafka.engine.broker.settings.file import likely_mistakes, read_file
+from minikafka.engine.broker.settings.file import likely_mistakes
 from minikafka.engine.broker.settings.listeners import check_unsecured
 from minikafka.engine.config import ConfigError
+from minikafka.engine.properties import read_properties
+
+
+def read_file(text, more=()):
+    return file.read_file(read_properties(text), dict(more))
+
 
 COMMON = """
 num.network.threads=3

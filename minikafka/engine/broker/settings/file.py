@@ -22,11 +22,10 @@ from collections.abc import Iterator, Mapping, Set
 from typing import Any
 
 from minikafka.engine.broker.settings.config import BrokerConfig
-from minikafka.engine.broker.settings.described import other_keys, read_lines
+from minikafka.engine.broker.settings.ignored import other_keys, read_lines
 from minikafka.engine.broker.settings.listeners import (
     PLAINTEXT,
     PROTOCOL_MAP,
-    PROTOCOLS,
     check_ports,
     elements,
     only,
@@ -34,9 +33,8 @@ from minikafka.engine.broker.settings.listeners import (
 )
 from minikafka.engine.broker.settings.security import PREFIXED, is_for_listener
 from minikafka.engine.config import ConfigError, most_similar, text_of
-from minikafka.engine.properties import read_properties
 from minikafka.engine.runtime.journal import log_event
-from minikafka.engine.security.config import SASL_SSL, SSL
+from minikafka.engine.security.config import PROTOCOLS, SASL_SSL, SSL
 from minikafka.node import ANONYMOUS
 from minikafka.support.loggers import hidden
 from minikafka.support.numeric import plain
@@ -73,13 +71,13 @@ MISTAKES = (
 
 
 def read_file(
-    source: str | bytes | dict[str, str], more: Mapping[str, str] = {}
+    written: Mapping[str, str], more: Mapping[str, str] = {}
 ) -> tuple[dict[str, str], list[str]]:
     """A file's settings, and the names of those that have no effect. Raises ConfigError.
 
     `more` overrides the file. It follows the same rules, but all its names must be known.
     """
-    given = {**(source if isinstance(source, dict) else read_properties(source)), **more}
+    given = {**written, **more}
     ignored_names = ["", *read_lines("without_effect.txt")]  # "=value" has an empty name
     others = {key.name for key in other_keys()}.union(ignored_names) - OLDER_NAMES.keys()
     known = others | BrokerConfig.TABLE.keys.keys() | OLDER_NAMES.keys()
