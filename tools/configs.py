@@ -1,6 +1,6 @@
 """CONFIGS.md: every config with its default, from the classes that parse them.
 
-    python tools/configs.py            writes CONFIGS.md, and config_keywords.py for Tab
+    python tools/configs.py            writes CONFIGS.md
 
 The website has the same page, and its API reference links to it.
 """
@@ -8,7 +8,6 @@ The website has the same page, and its API reference links to it.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from inspect import signature
 from pathlib import Path
 
 from pages.reference import escaped
@@ -28,23 +27,9 @@ from minikafka.engine.group.config import GroupConfig
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.raft.config import QuorumConfig
-from minikafka.simulator.simulator import Simulator
 from minikafka.streams.config import StreamsConfig
 
 PAGE = Path(__file__).parent.parent / "docs/CONFIGS.md"
-KEYWORDS = PAGE.parent.parent / "minikafka/engine/config_keywords.py"
-KEYWORDS_HEAD = '''\
-"""The configs that Tab completes if it can only read the source. `make configs` writes this file.
-
-That happens in the cell that imports minikafka or creates a simulator, and in a function. IPython's
-completer then follows `**configs` to the functions that receive them. So our functions pass them to
-these, under `if TYPE_CHECKING`. This file never runs.
-"""
-
-# mypy: allow-untyped-defs, allow-incomplete-defs
-
-from math import inf
-'''
 INTRODUCTION = """\
 # Configs
 
@@ -220,18 +205,5 @@ def item(key: ConfigKey) -> str:
     return f"- **`{key.name}`** = `{default}`{allowed}<br>{escaped(key.meaning)}"
 
 
-def keywords() -> str:
-    """The text of config_keywords.py, from the signatures that `lists_configs` has extended."""
-    parts = [KEYWORDS_HEAD]
-    for name in "broker", "cluster", "producer", "consumer", "admin":
-        lines = [f"def {name}(", "*,"]
-        for each in signature(getattr(Simulator, name)).parameters.values():
-            if each.kind is each.KEYWORD_ONLY and each.annotation is each.empty:
-                lines.append(f"{each},".replace("'", '"'))
-        parts.append("\n    ".join([*lines, "**configs,\n) -> None: ...\n"]))
-    return "\n\n".join(parts)
-
-
 if __name__ == "__main__":
-    KEYWORDS.write_text(keywords(), encoding="utf-8")
     PAGE.write_text(page(), encoding="utf-8")

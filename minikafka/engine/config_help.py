@@ -2,7 +2,10 @@
 
 A function that takes `**configs` tells Tab nothing. IPython completes the names in a function's
 `__signature__`, so the configs are added there. That does not change what the function accepts.
-config_keywords.py does the same where IPython can only read the source.
+
+In the cell that creates a simulator, and in a function, IPython can only read the source. It then
+follows `**configs` to the calls that receive them. So such a function also passes them to its class
+of configs, under `if TYPE_CHECKING`, and IPython offers that class's fields.
 """
 
 from __future__ import annotations

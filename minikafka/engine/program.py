@@ -36,9 +36,6 @@ from minikafka.node import Host, Node, World
 from minikafka.ruleset import RuleError
 from minikafka.support.numeric import plain
 
-if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
-
 Servers = str | Sequence[str] | Mapping[str, Any]
 """A cluster's addresses, or a dict with `bootstrap.servers` and configs such as a password."""
 
@@ -105,7 +102,7 @@ class App:
         See `help(mk.Producer)` for the configs.
         """
         if TYPE_CHECKING:
-            config_keywords.producer(**configs)
+            Producer(world=None, **configs)  # for Tab (config_help.py)
         return self._client(AsyncProducer, "producer", given, configs)
 
     def consumer(self, given: Servers | None = None, /, **configs: Any) -> AsyncConsumer:
@@ -114,7 +111,7 @@ class App:
         See `help(mk.Consumer)` for the configs.
         """
         if TYPE_CHECKING:
-            config_keywords.consumer(**configs)
+            Consumer(world=None, **configs)  # for Tab (config_help.py)
         return self._client(AsyncConsumer, "consumer", given, configs)
 
     def admin(self, given: Servers | None = None, /, **configs: Any) -> AsyncAdmin:
@@ -123,7 +120,7 @@ class App:
         See `help(mk.Admin)` for the configs.
         """
         if TYPE_CHECKING:
-            config_keywords.admin(**configs)
+            Admin(world=None, **configs)  # for Tab (config_help.py)
         return self._client(AsyncAdmin, "admin", given, configs)
 
     def configure(self, configs: Mapping[str, Any]) -> None:

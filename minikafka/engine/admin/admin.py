@@ -67,13 +67,7 @@ from minikafka.engine.admin.arguments import (
     voter_listeners,
 )
 from minikafka.engine.admin.groups import ConsumerGroupDescription, GroupListing
-from minikafka.engine.admin.machine import (
-    ANY_BROKER,
-    CONTROLLER,
-    AdminConfig,
-    AdminNode,
-    Group,
-)
+from minikafka.engine.admin.machine import ANY_BROKER, CONTROLLER, AdminNode, Group
 from minikafka.engine.admin.quorum import METADATA_TOPIC, QuorumDescription, Reassignment
 from minikafka.engine.admin.security import SecurityCalls
 from minikafka.engine.admin.transactions import TransactionCalls
@@ -90,6 +84,7 @@ from minikafka.engine.client.arguments import (
     topic_names,
     whole_number,
 )
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.facade import given_configs
 from minikafka.engine.client.waiting import waits
 from minikafka.engine.config_help import lists_configs
@@ -156,9 +151,6 @@ from minikafka.wire.messages.offset_delete import (
 from minikafka.wire.messages.offset_fetch import OffsetFetchRequest
 from minikafka.wire.schema import Message, RequestFor
 
-if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
-
 THIS_NAME, DEFAULT_NAME = 0, 1  # match types of DescribeClientQuotas
 UPGRADE, SAFE_DOWNGRADE = 1, 2  # upgrade types of UpdateFeatures
 INT16_MAX = (1 << 15) - 1
@@ -192,7 +184,7 @@ class Admin(TransactionCalls, SecurityCalls):
         **configs: object,
     ) -> None:
         if TYPE_CHECKING:
-            config_keywords.admin(**configs)
+            AdminConfig(**configs)  # type: ignore[arg-type]  # for Tab (config_help.py)
         self.config = AdminConfig.of(given_configs(bootstrap_servers, configs))
         self._node = AdminNode(self.config)
         super().__init__(self._node, world)

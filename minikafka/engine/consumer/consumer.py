@@ -61,9 +61,6 @@ from minikafka.ruleset import Rules
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.primitives import MAX_STRING_BYTES
 
-if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
-
 ITERATION_POLL_MS = 1_000
 """The longest time that the iterator waits in one poll."""
 
@@ -145,7 +142,7 @@ class Consumer(Lookups):
         self._key_deserializer, self._value_deserializer = key_deserializer, value_deserializer
         self._iteration_ms = milliseconds(consumer_timeout_ms, "consumer_timeout_ms")
         if TYPE_CHECKING:
-            config_keywords.consumer(**configs)
+            ConsumerConfig(**configs)  # type: ignore[arg-type]  # for Tab (config_help.py)
         self.config = ConsumerConfig.of(given_configs(bootstrap_servers, configs))
         self._node = ConsumerNode(self.config, given_rules(rules, world))
         self._listeners: dict[str, Listener | None] = {}  # keyed by `subscribe` argument name

@@ -21,7 +21,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.config import (
     Allowed,
@@ -346,6 +346,17 @@ def _in_units(value: Value, unit_ms: int) -> Value:
 
 class BrokerLogConfig(Config, kind="broker", more=_broker_keys()):
     """The broker's log configs, including topic defaults."""
+
+    if TYPE_CHECKING:  # Tab offers only fields, so these main topic defaults are declared too
+        log_cleanup_policy: tuple[str, ...] = ("delete",)
+        log_flush_interval_messages: int = UNLIMITED
+        log_retention_bytes: int = -1
+        log_retention_hours: int = 168
+        log_retention_ms: int | None = None
+        log_segment_bytes: int = 1 << 30
+        message_max_bytes: int = 1_048_588
+        min_insync_replicas: int = 1
+        unclean_leader_election_enable: bool = False
 
     log_cleaner_backoff_ms: int = long(
         15_000, "How long the cleaner waits when no log needs cleaning.", at_least(0)

@@ -43,7 +43,6 @@ from minikafka.engine.producer.block import TransactionBlock
 from minikafka.engine.producer.config import ProducerConfig
 from minikafka.engine.producer.errors import TransactionError
 from minikafka.engine.producer.future import DeliveryFuture as DeliveryFuture
-from minikafka.engine.producer.future import RecordMetadata as RecordMetadata
 from minikafka.engine.producer.partitioner import Partitioner, ask
 from minikafka.engine.producer.sender import SenderNode
 from minikafka.node import MS, World, WorldStopped
@@ -55,7 +54,6 @@ from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.client.node import Pending
     from minikafka.engine.producer.transactions import TransactionalSender
 
@@ -138,7 +136,7 @@ class Producer(Facade):
             if given is not None:
                 function(name, given, example)
         if TYPE_CHECKING:
-            config_keywords.producer(**configs)
+            ProducerConfig(**configs)  # type: ignore[arg-type]  # for Tab (config_help.py)
         self.config = ProducerConfig.of(given_configs(bootstrap_servers, configs))
         self._key_serializer, self._value_serializer = key_serializer, value_serializer
         sender = SenderNode
