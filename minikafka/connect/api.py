@@ -12,7 +12,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from minikafka.connect.connector import Connector
-from minikafka.connect.plugins import Plugins, log, type_of
+from minikafka.connect.originals import log
+from minikafka.connect.plugins import Plugins, type_of
 from minikafka.connect.settings import Setup, WorkerSettings, texts
 from minikafka.connect.store import TIMEOUT_MS, Store
 from minikafka.engine.config import ConfigError

@@ -13,8 +13,7 @@ from importlib import import_module
 from importlib.metadata import entry_points
 
 from minikafka.connect.connector import Connector, Sink, Source
-from minikafka.connect.originals import log as log
-from minikafka.connect.originals import meant, unknown
+from minikafka.connect.originals import log, meant, unknown
 from minikafka.engine.config import ConfigError
 
 BUILT_IN = (

@@ -29,7 +29,7 @@ from minikafka.connect.originals import USE_THE_ORIGINAL, require_known
 from minikafka.connect.passwords import Passwords
 from minikafka.connect.plugins import Plugins
 from minikafka.connect.transforms import transforms
-from minikafka.engine.admin.machine import AdminConfig
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.config import (
     Config,
     ConfigError,

@@ -27,7 +27,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.connect.plugins import log
+from minikafka.connect.originals import log
 from minikafka.connect.settings import login_of
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.config import ConfigError

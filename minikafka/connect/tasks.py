@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
 from minikafka.connect.connector import NO_LEASE, Context, Record, RetriableError, Sink, Source
-from minikafka.connect.plugins import log
+from minikafka.connect.originals import log
 from minikafka.connect.schema import DataError
 from minikafka.connect.settings import login_of
 from minikafka.connect.store import create_topic, to_json

@@ -41,7 +41,8 @@ from zlib import crc32
 
 from minikafka.connect.api import Connectors, checked
 from minikafka.connect.connector import Connector
-from minikafka.connect.plugins import Plugins, log
+from minikafka.connect.originals import log
+from minikafka.connect.plugins import Plugins
 from minikafka.connect.settings import Setup, WorkerConfig, WorkerSettings
 from minikafka.connect.store import Store
 from minikafka.connect.tasks import Task

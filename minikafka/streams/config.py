@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from pathlib import PurePath
 from typing import Any, Self
 
-from minikafka.engine.admin.machine import AdminConfig
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.config import (
     Config,
     ConfigError,

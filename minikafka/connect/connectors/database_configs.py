@@ -9,7 +9,6 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 from zoneinfo import ZoneInfo
 
-from minikafka.connect.connectors.postgres_config import PostgresConfig as PostgresConfig
 from minikafka.engine.config import (
     Config,
     ConfigError,

@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from minikafka.connect.connector import Context, RetriableError
 from minikafka.connect.connectors.database_configs import SESSION, SqlConfig, address_of, zone_of
-from minikafka.connect.plugins import log
+from minikafka.connect.originals import log
 
 
 def quoted(name: str) -> sa.quoted_name:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from minikafka.engine.admin.machine import AdminConfig, AdminNode, Place
+from minikafka.engine.admin.machine import AdminNode, Place
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.facade import Facade
 from minikafka.node import MS
 from minikafka.wire.schema import Message, RequestFor

@@ -24,7 +24,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from minikafka.engine.client.arguments import TopicPartition
-from minikafka.engine.client.config import AdminConfig as AdminConfig
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import NO_LEADER
 from minikafka.engine.client.node import ClientNode, Pending

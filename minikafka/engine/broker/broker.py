@@ -48,7 +48,7 @@ from minikafka.engine.broker.refusals import Refusals
 from minikafka.engine.broker.sessions import SessionCache
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.dynamic import LeftOut, left_out_of_topics, stored
-from minikafka.engine.broker.settings.listeners import PROTOCOLS, Endpoint
+from minikafka.engine.broker.settings.listeners import Endpoint
 from minikafka.engine.broker.storage.identity import BOOTSTRAP, WrongDirectory, identify
 from minikafka.engine.controller.controller import PRODUCER_ID_BLOCK, Controller, NewTopic
 from minikafka.engine.controller.topics import check_case
@@ -68,6 +68,7 @@ from minikafka.engine.raft.voters import IN_CONFIG, Quorum, Voter, VoterSet
 from minikafka.engine.replica.decisions import Decisions
 from minikafka.engine.replica.manager import ReplicaManager
 from minikafka.engine.replica.partition import Partition, PartitionStatistics
+from minikafka.engine.security.config import PROTOCOLS
 from minikafka.engine.timers import Timers
 from minikafka.engine.transaction.coordinator import TOPIC as TRANSACTION_TOPIC
 from minikafka.engine.transaction.coordinator import TransactionCoordinator

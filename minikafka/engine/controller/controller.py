@@ -30,7 +30,7 @@ from minikafka.engine.controller import brokers, features, partitions, topics
 from minikafka.engine.controller.brokers import Session, State
 from minikafka.engine.controller.configs import elr_records
 from minikafka.engine.controller.elections import Plan, keep_eligible
-from minikafka.engine.controller.topics import INTERNAL_TOPICS, MAX_RECORDS, NewTopic
+from minikafka.engine.controller.topics import MAX_RECORDS, NewTopic
 from minikafka.engine.metadata.cluster import MIN_ISR, Cluster, Configs, Decided
 from minikafka.engine.metadata.controller_config import ControllerConfig
 from minikafka.engine.metadata.image import BROKER_RESOURCE, MetadataImage
@@ -71,7 +71,7 @@ if TYPE_CHECKING:
     from minikafka.wire.messages.unregister_broker import UnregisterBrokerRequest
     from minikafka.wire.messages.update_features import UpdateFeaturesRequest
 
-__all__ = ["INTERNAL_TOPICS", "MAX_RECORDS", "Controller", "NewTopic"]
+__all__ = ["MAX_RECORDS", "Controller", "NewTopic"]
 
 PRODUCER_ID_BLOCK = 1_000
 """The number of producer ids reserved per commit. A restart skips the rest of the block."""

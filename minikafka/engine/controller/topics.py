@@ -20,11 +20,11 @@ from typing import NamedTuple
 from minikafka.engine.config import ConfigError, Value
 from minikafka.engine.controller.configs import elr_records
 from minikafka.engine.controller.placement import place
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.log.config import LogConfig
-from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.metadata.cluster import Cluster
-from minikafka.engine.metadata.image import INTERNAL_TOPICS as INTERNAL_TOPICS
 from minikafka.engine.metadata.image import (
+    INTERNAL_TOPICS,
     TOPIC_RESOURCE,
     PartitionImage,
     is_active,

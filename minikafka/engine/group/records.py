@@ -24,7 +24,7 @@ from functools import lru_cache
 from struct import Struct as Layout
 from typing import Any, NamedTuple
 
-from minikafka.engine.coordinator.shard import UnknownType as UnknownType
+from minikafka.engine.coordinator.shard import UnknownType
 from minikafka.engine.group.consumer_records import RECORDS
 from minikafka.record.builder import BatchBuilder
 from minikafka.wire.errors import MalformedFrame

@@ -29,8 +29,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from typing import NamedTuple
 
-from minikafka.engine.disk.files import METADATA_TOPIC as METADATA_TOPIC
-from minikafka.engine.disk.files import flush_together, remove_later, rename_all
+from minikafka.engine.disk.files import METADATA_TOPIC, flush_together, remove_later, rename_all
 from minikafka.engine.log import checkpoint, names
 from minikafka.engine.log.checkpoint import Emit, TopicPartition
 from minikafka.engine.log.cleaner import Cleaner

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.raft.quorum_state import NOBODY
 from minikafka.engine.raft.replicated_log import TOPIC_ID
 from minikafka.engine.raft.snapshots import SnapshotId, SnapshotWriter

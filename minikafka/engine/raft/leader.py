@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.raft.followers import Followers
 from minikafka.engine.raft.reconfiguration import Reconfiguration, Reply
 from minikafka.engine.raft.replicated_log import control_batch

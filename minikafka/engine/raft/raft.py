@@ -47,7 +47,7 @@ from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Protocol
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.engine.raft.follower import Follower
 from minikafka.engine.raft.leader import Leader

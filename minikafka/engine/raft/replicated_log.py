@@ -21,10 +21,9 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from minikafka.engine.disk.files import remove_later
+from minikafka.engine.disk.files import METADATA_TOPIC, remove_later
 from minikafka.engine.log.checkpoint import Emit
 from minikafka.engine.log.config import UNLIMITED, LogConfig
-from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.log.recovery import open_log
 from minikafka.engine.log.retention import apply_retention
 from minikafka.engine.raft.snapshots import SnapshotId, Snapshots

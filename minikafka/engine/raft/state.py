@@ -12,7 +12,7 @@ from enum import Enum
 from random import Random
 from typing import TYPE_CHECKING, Any, Protocol
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.peers import Answered, Peers
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.engine.raft.delivery import Delivery, Listener

@@ -9,15 +9,9 @@ import pytest
 
 from minikafka.engine.admin import Admin, NewTopic, groups
 from minikafka.engine.admin.arguments import creatable
-from minikafka.engine.admin.machine import (
-    ANY_BROKER,
-    CONTROLLER,
-    AdminConfig,
-    AdminNode,
-    Group,
-    Place,
-)
+from minikafka.engine.admin.machine import ANY_BROKER, CONTROLLER, AdminNode, Group, Place
 from minikafka.engine.client.arguments import TopicPartition
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.node import Pending
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator

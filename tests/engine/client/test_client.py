@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.engine.admin.machine import ANY_BROKER, AdminConfig, AdminNode
+from minikafka.engine.admin.machine import ANY_BROKER, AdminNode
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.metadata import Backoff
 from minikafka.engine.client.node import Pending
 from minikafka.node import MS, NEVER

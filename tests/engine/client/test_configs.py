@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.engine.admin.machine import AdminConfig
+from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.config import ConfigError
 from minikafka.engine.consumer.config import ConsumerConfig, duration_ms
 from minikafka.engine.producer.config import ProducerConfig

@@ -13,8 +13,8 @@ from collections.abc import Callable
 import pytest
 
 from minikafka.engine.admin import NewTopic
-from minikafka.engine.admin.machine import CONTROLLER, AdminConfig
-from minikafka.engine.client.config import ClientConfig
+from minikafka.engine.admin.machine import CONTROLLER
+from minikafka.engine.client.config import AdminConfig, ClientConfig
 from minikafka.engine.config import ConfigError, ConfigType
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.producer.config import ProducerConfig

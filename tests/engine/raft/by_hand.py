@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Any, NamedTuple
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.peers import Answered
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.engine.raft.raft import Raft, Role

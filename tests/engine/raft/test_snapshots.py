@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.engine.log.directory import METADATA_TOPIC
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.raft import replicated_log, snapshots
 from minikafka.engine.raft.replicated_log import DIRECTORY
 from minikafka.engine.raft.snapshots import SnapshotId

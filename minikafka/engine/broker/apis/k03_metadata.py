@@ -21,9 +21,13 @@ from collections.abc import Sequence, Set
 from typing import TYPE_CHECKING
 
 from minikafka.engine.broker.needs import CLUSTER, TOPIC
-from minikafka.engine.controller.controller import INTERNAL_TOPICS
-from minikafka.engine.log.directory import METADATA_TOPIC
-from minikafka.engine.metadata.image import MetadataImage, PartitionImage, TopicImage
+from minikafka.engine.disk.files import METADATA_TOPIC
+from minikafka.engine.metadata.image import (
+    INTERNAL_TOPICS,
+    MetadataImage,
+    PartitionImage,
+    TopicImage,
+)
 from minikafka.engine.security.acls import CLUSTER_NAME, Operation
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError

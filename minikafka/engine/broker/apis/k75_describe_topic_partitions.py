@@ -11,8 +11,12 @@ from __future__ import annotations
 
 from minikafka.engine.broker.access import Access
 from minikafka.engine.broker.needs import TOPIC
-from minikafka.engine.controller.controller import INTERNAL_TOPICS
-from minikafka.engine.metadata.image import MetadataImage, PartitionImage, TopicImage
+from minikafka.engine.metadata.image import (
+    INTERNAL_TOPICS,
+    MetadataImage,
+    PartitionImage,
+    TopicImage,
+)
 from minikafka.engine.security.acls import Operation
 from minikafka.node import Request
 from minikafka.wire.errors import ErrorCode, KafkaError

@@ -35,7 +35,6 @@ from minikafka.engine.broker.settings.file import INTER_BROKER, INTER_BROKER_PRO
 from minikafka.engine.broker.settings.listeners import (
     PLAINTEXT,
     PROTOCOL_MAP,
-    PROTOCOLS,
     Endpoint,
     Listener,
     elements,
@@ -46,6 +45,7 @@ from minikafka.engine.config import ConfigError
 from minikafka.engine.raft.config import QuorumConfig
 from minikafka.engine.raft.voters import Listener as VoterListener
 from minikafka.engine.raft.voters import Voter, VoterSet
+from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
 CONTROLLER = "CONTROLLER"

@@ -22,7 +22,6 @@ from typing import Any, Self
 
 from minikafka.engine.broker.settings.listeners import (
     PLAINTEXT,
-    PROTOCOLS,
     Endpoint,
     Listener,
     listeners_of,
@@ -52,6 +51,7 @@ from minikafka.engine.config import (
 from minikafka.engine.group.config import CoordinatorConfig
 from minikafka.engine.metadata.controller_config import ControllerConfig
 from minikafka.engine.replica.config import ReplicaConfig
+from minikafka.engine.security.config import PROTOCOLS
 from minikafka.engine.transaction.config import TransactionConfig
 from minikafka.support.numeric import plain
 

@@ -24,10 +24,10 @@ from typing import NamedTuple
 
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.dynamic import DYNAMIC, ONLY_DYNAMIC, Layers
-from minikafka.engine.broker.settings.ignored import SPECIAL_DEFAULTS as SPECIAL_DEFAULTS
-from minikafka.engine.broker.settings.ignored import changeable_keys
-from minikafka.engine.broker.settings.ignored import other_keys as other_keys
-from minikafka.engine.broker.settings.ignored import read_lines as read_lines
+from minikafka.engine.broker.settings.ignored import (
+    changeable_keys,
+    other_keys,
+)
 from minikafka.engine.broker.settings.security import PREFIXED
 from minikafka.engine.config import ConfigError, ConfigKey, ConfigType, Value, text_of
 from minikafka.engine.group.config import GroupConfig

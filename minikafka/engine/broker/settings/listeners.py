@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 from minikafka.engine.config import ConfigError, text_of
 from minikafka.engine.security.config import PLAINTEXT as PLAINTEXT
-from minikafka.engine.security.config import PROTOCOLS as PROTOCOLS
+from minikafka.engine.security.config import PROTOCOLS
 
 PROTOCOL_MAP = "listener.security.protocol.map"
 WILDCARDS = ("", "0.0.0.0", "::")

@@ -21,12 +21,12 @@ from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING, NamedTuple
 
+from minikafka.engine.disk.files import METADATA_TOPIC
 from minikafka.engine.log.checkpoint import (
     META_PROPERTIES,
     read_meta_properties,
     write_meta_properties,
 )
-from minikafka.engine.log.directory import METADATA_TOPIC
 from minikafka.engine.log.names import holds_log, parse_partition
 from minikafka.engine.raft.quorum_state import FILE as QUORUM_STATE
 from minikafka.wire.types import is_uuid, random_uuid, uuid_from_text, uuid_text
