@@ -27,9 +27,8 @@ from minikafka.engine.client.arguments import (
     whole_number,
 )
 from minikafka.engine.disk import system
-from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.group import classic_member, consumer
-from minikafka.engine.launch.serve import broker_driver, local_config
+from minikafka.engine.launch.serve import broker_driver, local_config, running_in_thread
 from minikafka.engine.runtime.accepting import written
 from minikafka.engine.runtime.tcp import Driver
 from minikafka.engine.security import scram
@@ -76,10 +75,7 @@ class Commands:
         self.drivers = _drivers(self.state, configs)
         for driver in self.drivers:
             cast(FaultyBroker, driver.node).faults = self.faults
-            driver.start()
-            driver.run_in_thread()
-            self.running.callback(cast(RealFiles, driver.node.files).close)
-            self.running.callback(driver.close)
+            self.running.enter_context(running_in_thread(driver))
         if len(self.drivers) > 1:
             self._wait("startup", lambda member: member.is_ready(len(self.drivers)))
         if not self.state.listeners:

@@ -193,15 +193,14 @@ def test_a_broker_that_has_crashed_is_told_and_hides_no_error_of_the_test() -> N
         broker.topic()
 
 
-def test_a_run_without_kafka_pays_for_six_small_files() -> None:
+def test_a_run_without_kafka_pays_for_four_small_files() -> None:
     code = (
         "import sys, pytest; before = set(sys.modules); import minikafka.pytest_plugin; "
         "print(*sorted(set(sys.modules) - before))"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
-    names = "compat", "compat.import_hook", "compat.old_paths", "pytest_plugin", "version"
-    small = [f"minikafka.{name}" for name in names]
-    assert done.stdout.split() == ["minikafka", *small], done.stderr
+    small = ["lazy_loader", "minikafka", "minikafka.pytest_plugin", "minikafka.version"]
+    assert done.stdout.split() == small, done.stderr
 
 
 @pytest.mark.parametrize("brokers", [1, 3])

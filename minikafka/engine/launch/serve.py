@@ -31,7 +31,6 @@ from minikafka.support.loggers import Level, Loggers
 from minikafka.trace import Trace
 
 if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
     from minikafka.engine.broker.member import Member
     from minikafka.engine.broker.settings.cluster_file import Membership
 
@@ -150,19 +149,26 @@ def local_broker(*, trace: bool = False, rules: Rules = None, **configs: Any) ->
     from tempfile import TemporaryDirectory  # takes 5 ms, and other brokers do not need it
 
     if TYPE_CHECKING:
-        config_keywords.broker(**configs)
+        BrokerConfig(**configs)  # for Tab (config_help.py)
     config, rules = local_config(configs), RuleSet.of(rules)
     with TemporaryDirectory(prefix="minikafka-", ignore_cleanup_errors=True) as data:
         directory = config.log_dirs[0] if "log.dirs" in config.given else data
         driver = broker_driver(config, directory, Trace() if trace else None, rules=rules)
         try:
-            with closing(cast(RealFiles, driver.node.files)), closing(driver):
-                driver.start()
-                driver.run_in_thread()
+            with running_in_thread(driver):
                 yield driver
         finally:
             if isinstance(driver.failure, RuleError):  # also the cause of any client's timeout
                 raise driver.failure
+
+
+@contextmanager
+def running_in_thread(driver: Driver) -> Iterator[None]:
+    """Run a driver from `broker_driver` during a `with` block, and then close it and its files."""
+    with closing(cast(RealFiles, driver.node.files)), closing(driver):
+        driver.start()
+        driver.run_in_thread()
+        yield
 
 
 def local_config(arguments: Mapping[str, object]) -> BrokerConfig:
