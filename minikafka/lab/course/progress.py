@@ -1,7 +1,8 @@
 """A reader's solved exercises, predictions and functions, stored in one small file.
 
     ~/.local/share/minikafka/progress.json        ($XDG_DATA_HOME if that is set)
-    {"exercises": ["00.1"], "predictions": {"00.a": {"answer": "3", "actual": "4", "within": 0}},
+    {"format": 2, "exercises": ["00.1"],
+     "predictions": {"00.a": {"answer": "3", "actual": "4", "within": 0}},
      "functions": {"Log.append": "def append(self, batch): …"}}
 
 `MINIKAFKA_PROGRESS` names another file. If it is empty, as in tests and builds, or if it names a
@@ -9,8 +10,12 @@ device, nothing is stored. A symbolic link is followed.
 
 Several notebooks share the file, so each change locks, reads and replaces it. If the file cannot be
 read or written, the cell continues with a warning, and progress is kept in memory. The file may
-be edited by hand: unknown keys are kept. A file that is damaged, or in an unknown encoding, is
-renamed, and its readable parts are carried over.
+be edited by hand: unknown keys are kept. A file that cannot be decoded raises an error, and is left
+as it is.
+
+A file in an earlier format is migrated, and the readable parts of a damaged file are carried over.
+In both cases, the original is first copied to a name such as `progress.json.old1` or
+`progress.json.damaged1`. Each file is replaced in one step, so an interruption loses nothing.
 """
 
 from __future__ import annotations
@@ -24,9 +29,15 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cache
+from itertools import count
 from math import inf
 from pathlib import Path
 from typing import Any
+
+from minikafka.support.text import read_text
+
+FORMAT = 2
+"""A file without the key "format" has format 1."""
 
 
 @dataclass(slots=True)
@@ -40,11 +51,16 @@ class Done:
     """The code that the reader has written for the tiny Kafka (build_kafka/)."""
     checked: dict[str, Any] = field(default_factory=dict)
     """For each function, a checksum of the stories that it has passed."""
+    unfit: dict[str, str] = field(default_factory=dict)
+    """The functions that a migration could not adapt. They stay stored, but do not run."""
+    format: int = FORMAT
 
 
 def done() -> Done:
     """The reader's progress in all notebooks."""
-    return _record(_path()).read()
+    record = _record(_path())
+    with record.locked():  # reading may migrate or repair the file
+        return record.read()
 
 
 def accept(exercise: str) -> None:
@@ -114,48 +130,44 @@ class _Record:
         if self._path is None:
             return self._remembered
         try:
-            data = self._path.read_bytes()
+            text = read_text(self._path)
         except FileNotFoundError:
             return Done()
         except OSError as error:
             return self._use_memory(error)
-        text, is_whole = _decoded(data)
         try:
             found = _parsed(json.loads(text.strip() or "{}"))
         except (ValueError, RecursionError) as error:
-            return self._repair(self._path, _salvaged(text), error)
-        if not is_whole:
-            return self._repair(self._path, found, "it is not UTF-8, so some letters are missing")
+            found = _salvaged(text)
+            if copy := self._migrate(self._path, found, "damaged"):
+                kept = f"the original is now {copy.name}, and its readable parts were kept"
+                _warn(f"{self._path} is damaged ({error}): {kept}")
+        else:
+            if found.format < FORMAT:
+                self._migrate(self._path, found, "old")
         return found
 
     def write(self, now: Done) -> None:
-        if self._path is None:
-            self._remembered = now
-            return
-        aside = self._path.with_name(f"{self._path.name}.{os.getpid()}")
-        content = {"exercises": now.exercises, "predictions": now.predictions, **now.others}
-        content |= {"functions": now.functions, "checked": now.checked} if now.functions else {}
-        text = json.dumps(content, indent=1, ensure_ascii=False) + "\n"
-        try:
-            self._path.parent.mkdir(parents=True, exist_ok=True)
-            aside.write_text(text, "utf-8", errors="backslashreplace")  # half of an emoji
-            aside.replace(self._path)
-        except OSError as error:
-            self._remembered = now
-            self._use_memory(error)
+        self._remembered = now
+        if self._path is not None:
+            try:
+                _replace(self._path, _encoded(now))
+            except OSError as error:
+                self._use_memory(error)
 
-    def _repair(self, path: Path, salvaged: Done, error: Exception | str) -> Done:
-        self._remembered = salvaged
-        number = 1
-        while (aside := path.with_name(f"{path.name}.damaged{number}")).exists():
-            number += 1
+    def _migrate(self, path: Path, found: Done, label: str) -> Path | None:
+        """Bring `found` to today's format, copy the file, and replace it. Returns the copy."""
+        _adapt_functions(found)
+        found.format, self._remembered = FORMAT, found
+        names = (path.with_name(f"{path.name}.{label}{number}") for number in count(1))
+        copy = next(name for name in names if not name.exists())
         try:
-            path.replace(aside)
-        except OSError as rename_error:
-            return self._use_memory(rename_error)
-        _warn(f"{path} is damaged ({error}): it is now {aside.name}; readable parts were copied")
-        self.write(salvaged)
-        return salvaged
+            _replace(copy, path.read_bytes())
+            _replace(path, _encoded(found))
+        except OSError as error:
+            self._use_memory(error)
+            return None
+        return copy
 
     def _use_memory(self, error: OSError) -> Done:
         _warn(f"progress cannot be saved: {error}")
@@ -166,22 +178,40 @@ class _Record:
 _record = cache(_Record)
 
 
-def _decoded(data: bytes) -> tuple[str, bool]:
-    """A file's text, and whether every letter could be read.
+def _replace(path: Path, data: bytes) -> None:
+    """Write a file in one step: after a crash, it has either its old content or all of `data`."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    temporary = path.with_name(f"{path.name}.{os.getpid()}")
+    try:
+        with temporary.open("wb") as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
 
-    Editors on Windows may add a byte-order mark, or save as UTF-16 or, in Korea, as CP949. Text in
-    other encodings can be valid CP949 too, but its letters are then seldom nearly all Hangul.
-    """
-    encoding = json.detect_encoding(data)
-    with suppress(UnicodeError):
-        return data.decode(encoding), True
-    with suppress(UnicodeError):
-        text = data.decode("cp949")
-        letters = "".join(each for each in text if each.isalpha() and not each.isascii())
-        common = letters.encode("iso2022_kr", errors="ignore")  # it lacks CP949's rare syllables
-        if common and len(re.findall("[가-힣ㄱ-ㅣ]", letters)) > 0.8 * len(letters):
-            return text, True
-    return data.decode(encoding, errors="replace"), False
+
+def _adapt_functions(found: Done) -> None:
+    """Adapt the functions of format 1, and move those that no longer fit to `unfit`."""
+    if not found.functions:
+        return
+    from minikafka.lab.course.build_kafka.migration import migrated  # it loads the tiny Kafka
+
+    for name, code in list(found.functions.items()):
+        if adapted := migrated(name, code):
+            found.functions[name] = adapted
+        else:
+            found.unfit[name] = found.functions.pop(name)
+
+
+def _encoded(now: Done) -> bytes:
+    content = {"format": now.format, "exercises": now.exercises, "predictions": now.predictions}
+    content |= now.others
+    content |= {"unfit": now.unfit} if now.unfit else {}  # `_salvaged` prefers what comes later
+    content |= {"functions": now.functions, "checked": now.checked} if now.functions else {}
+    text = json.dumps(content, indent=1, ensure_ascii=False) + "\n"
+    return text.encode(errors="backslashreplace")  # half of an emoji
 
 
 def _parsed(found: Any) -> Done:
@@ -192,12 +222,16 @@ def _parsed(found: Any) -> Done:
     if not isinstance(exercises, list) or not isinstance(predictions, dict):
         raise ValueError("its exercises are not a list, or its predictions are not an object")
     notes = {name: _valid(each) for name, each in predictions.items() if isinstance(each, dict)}
-    functions = found.pop("functions", {})
-    if not isinstance(functions, dict) or not all(type(it) is str for it in functions.values()):
-        raise ValueError("its functions are not an object of strings")
-    checked = found.pop("checked", None)
+    functions, unfit = found.pop("functions", {}), found.pop("unfit", {})
+    for each in functions, unfit:
+        if not isinstance(each, dict) or not all(type(code) is str for code in each.values()):
+            raise ValueError("its functions are not an object of strings")
+    checked, number = found.pop("checked", None), found.pop("format", 1)
+    if not isinstance(number, int):
+        raise ValueError("its format is not a number")
     ticks = [each for each in exercises if isinstance(each, str)]
-    return Done(ticks, notes, found, functions, checked if isinstance(checked, dict) else {})
+    checked = checked if isinstance(checked, dict) else {}
+    return Done(ticks, notes, found, functions, checked, unfit, number)
 
 
 def _valid(note: dict[str, Any]) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""The reader's progress file: its location, and that it never makes a cell fail."""
+"""The reader's progress file: its location, and what happens if it is damaged or read-only."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.lab import check
 from minikafka.lab.course import progress
 
 
@@ -32,7 +33,7 @@ def test_it_lies_where_the_data_of_a_user_lie(
     monkeypatch.setenv("HOME", str(tmp_path))
     progress.accept("00.2")
     kept = json.loads((tmp_path / ".local/share/minikafka/progress.json").read_text())
-    assert kept == {"exercises": ["00.2"], "predictions": {}}
+    assert kept == {"format": 2, "exercises": ["00.2"], "predictions": {}}
 
 
 def test_named_nothing_it_is_nowhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -59,7 +60,7 @@ def test_a_home_may_be_short_or_missing(tmp_path: Path, monkeypatch: pytest.Monk
 
 def test_what_another_notebook_wrote_is_not_lost(file: Path) -> None:
     progress.accept("00.1")
-    other = {"exercises": ["00.1", "03.2"], "predictions": {"03.a": {"answer": "12"}}}
+    other = {"format": 2, "exercises": ["00.1", "03.2"], "predictions": {"03.a": {"answer": "12"}}}
     file.write_text(json.dumps(other))
     progress.note("00.a", answer="4")
     assert progress.done().exercises == ["00.1", "03.2"]
@@ -85,16 +86,18 @@ def test_nothing_new_writes_nothing(file: Path) -> None:
     assert (file.stat().st_mtime_ns, file.stat().st_ino) == before
 
 
-@pytest.mark.parametrize("damage", ["{", "[]", "null", '{"exercises": 1}', "\udcff"])
+@pytest.mark.parametrize("damage", ["{", "[]", "null", '{"exercises": 1}', '{"format": "new"}'])
 def test_a_damaged_file_is_told_and_kept_aside(file: Path, damage: str) -> None:
     file.parent.mkdir()
     for number in (1, 2):
-        file.write_bytes(damage.encode(errors="surrogateescape"))
-        with pytest.warns(UserWarning, match=f"is damaged .* it is now .*damaged{number}"):
+        file.write_bytes(damage.encode())
+        with pytest.warns(
+            UserWarning, match=f"is damaged .* the original is now .*damaged{number}"
+        ):
             progress.accept("00.1")
         assert progress.done().exercises == ["00.1"]
     aside = file.with_name("progress.json.damaged1")
-    assert aside.read_bytes() == damage.encode(errors="surrogateescape")
+    assert aside.read_bytes() == damage.encode()
 
 
 def test_where_nothing_can_be_written_it_is_told_once_and_remembered(file: Path) -> None:
@@ -132,7 +135,8 @@ def test_a_file_that_an_editor_saved_is_read_and_unknown_keys_stay(
     file.parent.mkdir()
     file.write_text(SAVED, encoding=encoding)
     progress.accept("00.2")
-    assert json.loads(file.read_bytes()) == json.loads(SAVED) | {"exercises": ["00.1", "00.2"]}
+    changed = {"format": 2, "exercises": ["00.1", "00.2"]}
+    assert json.loads(file.read_bytes()) == json.loads(SAVED) | changed
 
 
 @pytest.mark.parametrize(
@@ -175,22 +179,14 @@ def test_a_special_file_is_not_replaced(file: Path) -> None:
     assert file.is_fifo() and progress.done().exercises == ["00.1"]
 
 
-@pytest.mark.filterwarnings("error::UserWarning")
-def test_korean_text_in_cp949_is_kept(file: Path) -> None:
+@pytest.mark.parametrize(("words", "encoding"), [("네 개", "cp949"), ("café", "cp1252")])
+def test_a_file_that_cannot_be_decoded_is_named_and_left_as_it_is(file, words, encoding) -> None:
     file.parent.mkdir()
-    file.write_text('{"predictions": {"00.a": {"answer": "똠양꿍 네 개 → ㅎ"}}}', encoding="cp949")
-    progress.accept("00.2")
-    assert "똠양꿍 네 개 → ㅎ" in file.read_text(encoding="utf-8")
-
-
-@pytest.mark.parametrize(
-    ("words", "encoding"),
-    [("café", "cp1252"), ("Äpfel", "cp1252"), ("四个消息", "gbk"), ("よっつ", "cp932")],
-)
-def test_a_file_in_an_unknown_encoding_is_named_and_kept(file, words, encoding) -> None:
-    file.parent.mkdir()
-    file.write_bytes(saved := f'{{"exercises": ["00.1"], "note": "{words}"}}'.encode(encoding))
-    with pytest.warns(UserWarning, match="not UTF-8"):
-        progress.accept("00.2")
-    assert progress.done().exercises == ["00.1", "00.2"]
-    assert file.with_name(f"{file.name}.damaged1").read_bytes() == saved
+    text = f'{{"exercises": ["00.1"], "note": "{words}"}}'
+    file.write_text(text, encoding=encoding)
+    for exercise, answer in ("00.1", (10, 4, 6)), ("Log.append", print):
+        with pytest.raises(ValueError, match=r"progress\.json.*UTF-8"):
+            check(exercise, answer)
+    assert [path.read_text(encoding) for path in file.parent.iterdir()] == [text]
+    file.write_text(text, encoding="utf-8")
+    assert progress.done().others == {"note": words}

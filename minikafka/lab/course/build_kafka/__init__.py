@@ -13,38 +13,49 @@ stories/        the stories, in a file for each notebook
 lessons.py      checks a learner's functions, keeps them, and shows ours
 record_path.py  draws a record's way, and says which of their functions have run
 export.py       writes their Kafka to a folder, with its tests
+migration.py    adapts the functions in a progress file of an earlier format
 """
 
 LESSONS = {
     "segments": ("Log.append", "Segment.position_of", "Log.recover_segment"),
     "broker": ("Tasks.poll", "Partition.write", "Log.read"),
-    "batching": ("Producer.send", "Producer.linger", "Producer.seal"),
+    "batching": ("Producer.send", "Producer.linger", "Producer.seal", "Partition.find_duplicate"),
     "fetcher": ("Broker.handle_fetch", "Consumer.talk_to", "Consumer.poll"),
-    "coordinator": ("Group.begin_generation", "Group.sync", "Group.watch"),
-    "partitions": ("Replica.copy", "Replica.follow", "Replica.on_fetch"),
-    "raft": ("Raft.enter", "Raft.handle_vote", "Raft.campaign"),
-    "failover": ("Failover.decide", "Failover.watch", "Failover.send_heartbeats"),
+    "coordinator": (
+        "Group.begin_generation",
+        "Group.sync",
+        "Group.watch",
+        "Coordinator.commit_offset",
+    ),
+    "partitions": (
+        "Replica.copy",
+        "Replica.follow",
+        "Replica.on_fetch",
+        "Replica.advance",
+        "Replica.belongs_in_isr",
+    ),
+    "raft": (
+        "Raft.enter",
+        "Raft.handle_vote",
+        "Raft.campaign",
+        "Raft.ask_for_votes",
+        "Raft.advance",
+    ),
+    "failover": (
+        "Failover.decide",
+        "Failover.watch",
+        "Failover.send_heartbeats",
+        "Failover.without_dead",
+    ),
 }
-FUNCTIONS = {
+TASKS = {
     f"B{lesson}.{number}": name
     for lesson, names in enumerate(LESSONS.values(), 1)
     for number, name in enumerate(names, 1)
 }
-"""The first 24 exercises. Older exports have a test for each entry, so this dict must not grow."""
-
-DECISIONS = {
-    "B3.4": "Partition.find_duplicate",
-    "B5.4": "Coordinator.commit_offset",
-    "B6.4": "Replica.advance",
-    "B6.5": "Replica.belongs_in_isr",
-    "B7.4": "Raft.ask_for_votes",
-    "B7.5": "Raft.advance",
-    "B8.4": "Failover.without_dead",
-}
-"""In these, the learner writes what a rule of `minikafka/rules/` decides for our function."""
-
-TASKS = dict(sorted((FUNCTIONS | DECISIONS).items()))
 """The function of each exercise. Progress files have these ids, so an id never changes."""
+DECISIONS = ("B3.4", "B5.4", "B6.4", "B6.5", "B7.4", "B7.5", "B8.4")
+"""In these, the learner writes what a rule of `minikafka/rules/` decides for our function."""
 IDS = {name: exercise for exercise, name in TASKS.items()}
 READING_ORDER = {
     "B1": ["B1.1", "B1.2", "B1.3"],

@@ -1,4 +1,9 @@
-"""Writes a learner's Kafka to a folder of plain files, and reads it again for its tests."""
+"""Writes a learner's Kafka to a folder of plain files, and reads it again for its tests.
+
+An exported folder is stored data. Its tests import only `minikafka.lab.build_kafka`. The tests in a
+folder from 0.7.0 import `TASKS`, `REQUIRED`, `read`, `is_written`, `judge` and `shop` from this
+package's files instead, so those names cannot move.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +23,8 @@ from minikafka.lab.course.build_kafka.kafka import (
     texts_with,
 )
 from minikafka.lab.course.build_kafka.lessons import own_functions
+from minikafka.lab.course.build_kafka.stories.failover import shop
+from minikafka.lab.experiments.search.search import Finding, search
 
 CHECKSUMS = ".exported.json"
 NOT_WRITTEN = "# Not written yet: this is minikafka's function. Replace it, and delete this line."
@@ -28,13 +35,9 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.lab import search
-from minikafka.lab.course.build_kafka import TASKS
-from minikafka.lab.course.build_kafka.export import is_written, read
-from minikafka.lab.course.build_kafka.lessons import judge
-from minikafka.lab.course.build_kafka.stories.failover import shop
+from minikafka.lab.build_kafka import TASKS, is_written, judge, read_export, search_faults
 
-KAFKA = read(Path(__file__).parent)
+KAFKA = read_export(Path(__file__).parent)
 sys.modules["__init__"] = KAFKA.package  # pytest imports this name in a folder such as "ada-2"
 
 
@@ -47,12 +50,12 @@ def test_function(name):
 
 
 def test_faults_do_no_harm():
-    found = search(shop, {"kafka": KAFKA}, seeds=20, workers=1)
+    found = search_faults(KAFKA)
     assert not found, found
 '''
 SCORE = '''"""Ends the output of `pytest` with a score."""
 
-from minikafka.lab.course.build_kafka import REQUIRED
+from minikafka.lab.build_kafka import REQUIRED
 
 
 def pytest_terminal_summary(terminalreporter):
@@ -135,6 +138,11 @@ def is_written(kafka: Kafka, name: str) -> bool:
     text = kafka.texts[find(name)[0]]
     node = definitions(text).get(name)
     return node is not None and text.split("\n")[node.lineno - 2].strip() != NOT_WRITTEN
+
+
+def search_faults(kafka: Kafka) -> Finding:
+    """Run a shop on this Kafka with injected faults. The result is true if a run does harm."""
+    return search(shop, {"kafka": kafka}, seeds=20, workers=1)
 
 
 def _checksum(data: bytes) -> str:

@@ -23,8 +23,6 @@ from types import CodeType, ModuleType
 from typing import Any
 
 from minikafka import tiny
-from minikafka.compat.stored_function_events import REPORTS, correct_event
-from minikafka.compat.stored_functions import lost_imports
 from minikafka.lab.course.build_kafka import TASKS
 from minikafka.lab.course.helpers.show_rule import PASTABLE
 from minikafka.simulator.event_limit import spend
@@ -86,10 +84,9 @@ class Kafka:
     """A package like `minikafka.tiny`, from the `texts` of its files. `about` describes it.
 
     It has the names of that package, such as `cluster` and `Producer`, and a module for each file.
-    `own` names the learner's functions in it, whose events it corrects
-    (compat/stored_function_events.py). `called` has the name of each exercise's function that has
-    run in it. `warning` is the part of `about` that names stored functions which need the learner's
-    attention. If it is `quiet`, its `print` is hidden in every run.
+    `own` names the learner's functions in it. `called` has the name of each exercise's function
+    that has run in it. `warning` is the part of `about` that names stored functions which need the
+    learner's attention. If it is `quiet`, its `print` is hidden in every run.
     """
 
     def __init__(
@@ -120,9 +117,6 @@ class Kafka:
         finally:
             for name in [it for it in sys.modules if it.partition(".")[0] == package.__name__]:
                 del sys.modules[name]
-        for name in REPORTS.keys() & self.own:
-            module = vars(package)[find(name)[0]]
-            correct_event(getattr(module, name.partition(".")[0]), name)
 
     @contextmanager
     def noting_calls(self, file: str, note: Callable[[str], None]) -> Iterator[None]:
@@ -159,9 +153,6 @@ def texts_with(functions: Mapping[str, str]) -> dict[str, str]:
         texts[file] = "\n".join(lines)
         if PASTABLE not in texts[file]:  # an annotation may name something that the file lacks
             texts[file] = texts[file].replace('"""\n\n', f'"""\n\n{PASTABLE}', 1)
-        for statement in lost_imports(code, getattr(tiny, file)):
-            if statement not in texts[file]:
-                texts[file] = texts[file].replace(PASTABLE, PASTABLE + statement, 1)
     return texts
 
 
@@ -200,6 +191,17 @@ def fits(node: Any, ours: Function) -> bool:
     if type(node) is not type(ours) or node.decorator_list:
         return False
     return len({(len(it.args.args), len(it.args.defaults)) for it in (node, ours)}) == 1
+
+
+def parsed_if_it_fits(name: str, code: str) -> ast.stmt | None:
+    """The syntax tree of stored code, if that is one function that can take the place of ours."""
+    try:
+        compile(code, name, "exec")
+    except SyntaxError, ValueError:
+        return None
+    nodes, (_, ours) = ast.parse(code).body, find(name)
+    has_our_name = [getattr(node, "name", "") for node in nodes] == [ours.name]
+    return nodes[0] if has_our_name and fits(nodes[0], ours) else None
 
 
 @lru_cache(maxsize=64)

@@ -18,13 +18,17 @@ from types import FunctionType
 from typing import Any
 from zlib import crc32
 
-from minikafka import tiny
-from minikafka.compat.stored_functions import uses_what_is_gone
 from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka import DECISIONS, LESSONS, REQUIRED, TASKS
+from minikafka.lab.course.build_kafka import DECISIONS, IDS, LESSONS, REQUIRED, TASKS
 from minikafka.lab.course.build_kafka.diagnosis import wrong_unit
 from minikafka.lab.course.build_kafka.judging import STORIES, LessonStory, judge
-from minikafka.lab.course.build_kafka.kafka import Kafka, find, fits, our_code, texts_with
+from minikafka.lab.course.build_kafka.kafka import (
+    Kafka,
+    find,
+    our_code,
+    parsed_if_it_fits,
+    texts_with,
+)
 from minikafka.lab.course.build_kafka.storable import STATE, code_for
 from minikafka.lab.course.exercises.verdict import Verdict, not_yet
 from minikafka.lab.course.helpers.show_rule import PASTABLE, Source
@@ -53,18 +57,15 @@ def my_kafka(*, quiet: bool = False) -> Kafka:
     A stored function is never deleted. If it fails a test in a later version of minikafka, you get
     a warning, but the function is still used. If it needs something that a later `minikafka.tiny`
     no longer has, the built-in function is used instead.
-
-    If your `Log.append`, `Producer.seal` or `Raft.enter` emits an incorrect trace event, the event
-    is corrected so that the diagrams remain accurate.
     """
-    own, stored = own_functions(), progress.done().functions
+    own, done = own_functions(), progress.done()
     others = len([name for name in REQUIRED.values() if name not in own])
     about = "None of your functions has been accepted yet, so this Kafka uses ours."
     if own:
         about = f"This Kafka uses your {', '.join(own)}"
         about += f", and ours for the other {others} exercises." if others else ". That is all!"
     warning = ""
-    if unusable := [name for name in stored if name not in own]:
+    if unusable := [name for name in done.unfit | done.functions if name not in own]:
         warning += f" Your {', '.join(unusable)} stays stored, but does not fit this version."
     if outdated := [name for name, code in own.items() if not _passes_today(name, code)]:
         warning += f" Your {', '.join(outdated)} keeps its tick and its text, but fails a newer"
@@ -90,21 +91,10 @@ def show_tiny(name: str, *others: str, folded: bool = False) -> Source:
 
 
 def own_functions() -> dict[str, str]:
-    """The stored functions, except those that a person or another version has made unusable."""
-    stored, found = progress.done().functions, {}
-    for name in filter(stored.__contains__, TASKS.values()):
-        try:
-            compile(stored[name], name, "exec")
-        except SyntaxError, ValueError:
-            continue
-        file, ours = find(name)
-        nodes = ast.parse(stored[name]).body
-        if [getattr(it, "name", "") for it in nodes] != [ours.name] or not fits(nodes[0], ours):
-            continue
-        owner = getattr(getattr(tiny, file), name.partition(".")[0])
-        if not uses_what_is_gone(nodes[0], owner):
-            found[name] = stored[name]
-    return found
+    """The stored functions, except those that an edit of the progress file has made unusable."""
+    stored = progress.done().functions
+    names = [name for name in TASKS.values() if name in stored]
+    return {name: stored[name] for name in names if parsed_if_it_fits(name, stored[name])}
 
 
 def check_function(name: str, function: Any) -> Verdict:
@@ -118,17 +108,17 @@ def check_function(name: str, function: Any) -> Verdict:
         code, with_own_lists, remade = code_for(name, function)
     except ValueError as error:
         return not_yet(f"{error}".removesuffix(".") + "." * (not str(error).endswith("?")))
-    if name in DECISIONS.values() and _calls_a_rule(code):
+    if IDS[name] in DECISIONS and _calls_a_rule(code):
         return not_yet("this decision is yours to write. Do not ask minikafka's `rules` for it.")
     verdict = judge(Kafka(texts_with({name: with_own_lists})), name)
     if not verdict.is_accepted:
         stories = _failed_stage(name, verdict)
-        if why := wrong_unit(code, lambda changed: _quietly({name: changed}, name, *stories)):
+        if why := wrong_unit(code, lambda changed: judge_quietly({name: changed}, name, *stories)):
             return replace(verdict, why=verdict.why.replace("\n", f"\n{why}\n", 1))
         return verdict
     if remade:
         anew = f"In your Kafka, each call gets {remade}."
-        if not (stored := _quietly({name: code}, name)).is_accepted:
+        if not (stored := judge_quietly({name: code}, name)).is_accepted:
             problem = stored.why.partition("\n")[0]
             return not_yet(f"it passes only in this notebook. {anew} Then {problem}\n{STATE}")
         verdict = replace(verdict, why=f"{verdict.why}\n{anew}")
@@ -137,9 +127,11 @@ def check_function(name: str, function: Any) -> Verdict:
     count = len([each for each in REQUIRED.values() if each in own])
     why = f"{verdict.why}\nIt is now part of your Kafka: {count} of {len(REQUIRED)}."
     why += " An optional task does not count." * (name not in REQUIRED.values())
-    if len(own) > 1 and not (together := _quietly(own, name)).is_accepted:
+    if len(own) > 1 and not (together := judge_quietly(own, name)).is_accepted:
         pairs = ({other: own[other], name: code} for other in own if other != name)
-        faulty = next((next(iter(it)) for it in pairs if not _quietly(it, name).is_accepted), "")
+        faulty = next(
+            (next(iter(it)) for it in pairs if not judge_quietly(it, name).is_accepted), ""
+        )
         why = re.sub(r"\n\(The picture shows .*", "", why)  # it now shows the story that fails
         problem = together.why.partition("\n\n")[0]  # without a second list of the stages
         why += f"\nBut with your {faulty or 'other functions'} in the same Kafka, {problem}"
@@ -159,10 +151,9 @@ def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:
     return [failed, *(each for each in stories[: last + 1] if each is not failed)]
 
 
-def _quietly(functions: dict[str, str], name: str, *only: LessonStory) -> Verdict:
-    others = [each for each in functions if each != name]  # their events are corrected
+def judge_quietly(functions: dict[str, str], name: str, *only: LessonStory) -> Verdict:
     with redirect_stdout(StringIO()):
-        return judge(Kafka(texts_with(functions), own=others), name, only)
+        return judge(Kafka(texts_with(functions)), name, only)
 
 
 def _stamp(name: str, code: str) -> int:
@@ -175,7 +166,7 @@ def _passes_today(name: str, code: str) -> bool:
     """Whether a stored function passes today's stories. They are played only if they are new."""
     if not __debug__ or progress.done().checked.get(name) == _stamp(name, code):
         return True
-    if not _quietly({name: code}, name).is_accepted:
+    if not judge_quietly({name: code}, name).is_accepted:
         return False
     progress.keep(name, code, checked=_stamp(name, code))
     return True

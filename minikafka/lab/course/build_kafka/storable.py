@@ -176,7 +176,7 @@ def code_for(name: str, function: FunctionType) -> tuple[str, str, str]:
         f"its own {'class' if isinstance(NOTEBOOK[each], type) else 'empty'} `{each}`"
         for each in needs.remade
     ]
-    return _beginning_with([needed], code), _beginning_with(real, code), " and ".join(told)
+    return beginning_with([needed], code), beginning_with(real, code), " and ".join(told)
 
 
 def _is_filled(name: str, code: str) -> bool:
@@ -198,14 +198,14 @@ def _is_decorated(function: FunctionType) -> bool:
     return any(_source_of(it).startswith("@") for it in named)
 
 
-def _beginning_with(statements: list[str], code: str) -> str:
+def beginning_with(statements: list[str], code: str) -> str:
     """Put statements at the beginning of a function's body."""
     text = "\n".join(statements).strip()
     if not text:
         return code
     first = _parsed(code).body[0]
     if code.split("\n")[first.lineno - 1][: first.col_offset].strip():  # on the line of the `def`
-        return _beginning_with(statements, ast.unparse(_parsed(code)))
+        return beginning_with(statements, ast.unparse(_parsed(code)))
     lines = code.split("\n")
     margin = lines[first.lineno - 1][: first.col_offset]
     line = min(each.lineno for each in (first, *getattr(first, "decorator_list", ())))

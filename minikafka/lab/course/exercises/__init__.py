@@ -106,6 +106,7 @@ def check(exercise: str, answer: Any = ..., *, rule: Any = ...) -> Verdict:
 
     Raises KeyError for an unknown exercise.
     """
+    progress.done()  # an unreadable file must raise here, where it is not blamed on the answer
     verdict = _judge(IDS.get(exercise, exercise), answer, rule)
     return replace(verdict, fingerprint=fingerprint_of(sys._getframe(1), verdict.why))
 

@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.lab import export_kafka, my_kafka, show_map
 from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka import FUNCTIONS, OPTIONAL, REQUIRED, TASKS
+from minikafka.lab.course.build_kafka import OPTIONAL, REQUIRED, TASKS
 from minikafka.lab.course.build_kafka.export import read
 from minikafka.lab.course.build_kafka.judging import judge
 from minikafka.lab.course.build_kafka.kafka import our_code
@@ -30,7 +30,7 @@ def cell(name, first="pass", before="", code=None):
 
 
 def test_the_numbers_of_the_exercises():
-    assert (len(REQUIRED), len(OPTIONAL), len(FUNCTIONS)) == (27, 4, 24)
+    assert (len(REQUIRED), len(OPTIONAL)) == (27, 4)
 
 
 def test_a_pass_lists_its_runs_and_counts():

@@ -1,7 +1,9 @@
 """A learner's functions are kept, used, and exported."""
 
+import ast
 import json
 import pickle
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -11,8 +13,7 @@ import pytest
 from minikafka import tiny
 from minikafka.lab import export_kafka, my_kafka
 from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka import FUNCTIONS
-from minikafka.lab.course.build_kafka.kafka import find, our_code
+from minikafka.lab.course.build_kafka.kafka import our_code
 from minikafka.viz import Batching
 
 from .test_stories import run_cell
@@ -114,42 +115,6 @@ def beginning_with(line, name):
     return f"{head}\n    {line}\n{body}"
 
 
-EARLIER_NAMES = Path(__file__).with_name("earlier_names.txt").read_text(encoding="utf-8")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("words", EARLIER_NAMES.split("\n\n"), ids=lambda words: words.split()[0])
-def test_a_stored_function_still_has_the_names_that_its_file_had(words):
-    file, *names = words.split()
-    function = next(name for name in FUNCTIONS.values() if find(name)[0] == file)
-    progress.keep(function, beginning_with(", ".join(names), function))
-    module = getattr(my_kafka(), file)
-    assert [name for name in names if not hasattr(module, name)] == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("name", "line", "is_used"),
-    [
-        ("Broker.handle_fetch", "await self.for_each_partition(request, print)", True),
-        ("Broker.handle_fetch", "await self.describe('orders', True)", False),
-        ("Partition.write", "self.log.history_of(read_header(batch))", False),
-        ("Failover.decide", "self.broker.appliers['brokers'](alive)", False),
-        ("Failover.watch", "self.broker.is_ready = True", False),
-        ("Failover.watch", "is_ready = self.broker.is_ready  # no appliers", True),
-        ("Group.sync", "self.leader = next(iter(self.members))", False),
-        ("Raft.enter", "self.leader = leader", True),
-    ],
-)
-def test_ours_stands_in_for_a_function_that_needs_what_is_gone(name, line, is_used):
-    code = beginning_with(line, name)
-    progress.keep(name, code)
-    kafka = my_kafka()
-    assert (line in kafka.texts[find(name)[0]]) == is_used
-    assert (f"Your {name} stays stored" not in " ".join(repr(kafka).split())) == is_used
-    assert progress.done().functions[name] == code
-
-
 def test_functions_are_saved_from_a_damaged_file(progress_file):
     run_cell(HELPED)
     before = progress.done()
@@ -193,3 +158,22 @@ def test_an_instructor_grades_a_folder(tmp_path, folder):
     command = [sys.executable, "-m", "pytest", "-q", "-k", "test_function", folder]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
     assert "1 failed, 1 passed, 29 skipped" in output and "Is each one flushed?" in output
+
+
+def test_an_export_imports_only_what_the_manual_names(tmp_path):
+    progress.keep("Log.read", our_code("Log.read"))
+    export_kafka(tmp_path / "mine")
+    pages = (Path(__file__).parents[4] / f"docs/{name}.md" for name in ("nodes", "teaching"))
+    manual = "".join(page.read_text(encoding="utf-8") for page in pages)
+    for file in tmp_path.glob("mine/*.py"):
+        for node in ast.walk(ast.parse(file.read_bytes())):
+            if not isinstance(node, ast.ImportFrom) or not (node.module or "").startswith(
+                "minikafka"
+            ):
+                continue
+            if file.name in ("test_kafka.py", "conftest.py"):
+                assert node.module == "minikafka.lab.build_kafka"
+            if not node.module.startswith("minikafka.wire.messages"):  # described as a whole
+                assert f"`{node.module}`" in manual
+                for alias in node.names:
+                    assert re.search(rf"\b{alias.name}\b", manual), f"{file.name}: {alias.name}"

@@ -10,8 +10,7 @@ from textwrap import dedent
 import pytest
 
 from minikafka.lab import check, my_kafka, search
-from minikafka.lab.course import progress
-from minikafka.lab.course.build_kafka import DECISIONS, FUNCTIONS, TASKS
+from minikafka.lab.course.build_kafka import DECISIONS, IDS, TASKS
 from minikafka.lab.course.build_kafka.judging import STORIES, stages_of
 from minikafka.lab.course.build_kafka.kafka import Kafka, definitions, our_code, texts_with
 from minikafka.lab.course.build_kafka.lessons import judge
@@ -27,7 +26,8 @@ from .mutants import mutants
 pytestmark = pytest.mark.slow
 
 NOTEBOOKS = Path(__file__).parents[4] / "notebooks"
-each_function = pytest.mark.parametrize("name", FUNCTIONS.values())
+FUNCTIONS = [name for exercise, name in TASKS.items() if exercise not in DECISIONS]
+each_function = pytest.mark.parametrize("name", FUNCTIONS)
 
 
 def run_cell(code):
@@ -85,7 +85,7 @@ def test_a_notebook_refuses_the_untouched_cell_and_accepts_the_answer(exercise):
 def answers_in(file):
     text = Path(__file__).with_name(file).read_text(encoding="utf-8")
     lines, found = text.split("\n"), definitions(text)
-    places = {name: (found[name].lineno - 1, found[name].end_lineno) for name in FUNCTIONS.values()}
+    places = {name: (found[name].lineno - 1, found[name].end_lineno) for name in FUNCTIONS}
     return {name: dedent("\n".join(lines[start:end])) for name, (start, end) in places.items()}
 
 
@@ -98,12 +98,11 @@ def test_another_answer_is_accepted(name):
 
 
 @pytest.mark.parametrize("file", ["earlier_answers.py", "other_answers.py"])
-def test_functions_that_were_stored_with_an_earlier_version_all_run(file):
-    for name, code in answers_in(file).items():
-        progress.keep(name, code)
+def test_the_functions_in_a_file_of_format_1_all_run(file, progress_file):
+    progress_file.write_text(json.dumps({"functions": answers_in(file)}))
     kafka = my_kafka()
-    assert kafka.own == tuple(FUNCTIONS.values()) and "Your " not in repr(kafka)
-    for name in FUNCTIONS.values():
+    assert kafka.own == tuple(FUNCTIONS) and "Your " not in repr(kafka)
+    for name in FUNCTIONS:
         verdict = judge(kafka, name)
         assert verdict.is_accepted, verdict.why
     found = search(shop, {"kafka": kafka}, seeds=3, workers=1)
@@ -114,7 +113,7 @@ def test_functions_that_were_stored_with_an_earlier_version_all_run(file):
 def test_our_function_and_other_answers_are_accepted(name):
     others = ANSWERS.get(name, [])
     others = [others] if isinstance(others, str) else others
-    assert others or name not in DECISIONS.values()
+    assert others or IDS[name] not in DECISIONS
     for code in our_code(name), *others:
         verdict = verdict_of(name, code.strip())
         assert verdict.is_accepted, verdict.why

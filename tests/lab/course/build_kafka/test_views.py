@@ -1,11 +1,11 @@
 """The views say only what is true of a learner's Kafka, however its functions are written."""
 
-import pickle
+import json
 
 import pytest
 
 import minikafka as mk
-from minikafka import tiny, viz
+from minikafka import viz
 from minikafka.lab import my_kafka, search
 from minikafka.lab.course import progress
 from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
@@ -15,7 +15,7 @@ from tests.viz.views.helpers import steps_of
 
 from .attempts import ANSWERS
 from .test_own_kafka import beginning_with
-from .test_stories import answer_of, run_cell, verdict_of
+from .test_stories import verdict_of
 
 pytestmark = pytest.mark.slow
 
@@ -106,46 +106,15 @@ def test_a_batch_that_opens_in_another_partition_is_refused():
     assert "has partition=0. It needs partition=1" in verdict.why
 
 
-def pictures_of(name, kafka):
-    if name == "Log.append":
-        view = viz.Failover(kafka=kafka, fault="kill")
-        return view.text(), view.svg(), [run["logs"] for run in view.runs.values()]
-    if name == "Producer.seal":
-        views = viz.Batching(kafka=kafka), viz.Fetching(kafka=kafka)
-        return [(view.text(), view.story) for view in views]
-    view = viz.Election(kafka=kafka, at_ms=6_000)
-    return view.text(), view.svg(), view.stories[-1]["quorum"]
-
-
 @each_wrong_event
-def test_a_stored_function_with_a_wrong_event_gets_true_pictures(name, right, wrong, words):
-    progress.keep(name, code := with_wrong_event(name, right, wrong))
-    kafka = pickle.loads(pickle.dumps(my_kafka()))
-    assert f"Your {name} keeps its tick" in " ".join(repr(kafka).split())
-    assert kafka.texts == texts_with({name: code}) and progress.done().functions[name] == code
-    assert pictures_of(name, kafka) == pictures_of(name, tiny)
-
-
-def test_right_events_stay_as_they_are():
-    def trace_of(kafka, **options):
-        sim = mk.Simulator(seed=7, **options)
-        kafka.cluster(sim, brokers=3, default_replication_factor=3)
-        producer = kafka.Producer(sim, sim.address(), "orders", batch_size=80)
-        for _ in range(5):
-            producer.send(b"tea")
-        producer.flush()
-        return sim.trace and [*sim.trace.lines()]
-
-    for name in WRONG_EVENTS:
-        progress.keep(name, our_code(name))
-    assert trace_of(my_kafka()) == trace_of(tiny)
-    assert trace_of(my_kafka(), trace=False) is None
-
-
-def test_a_stored_wrong_event_does_not_spoil_the_check_of_another_function():
-    progress.keep(*changed("Producer.seal", CLOSE, "batch.is_closed = True"))
-    verdict = run_cell(f"{answer_of('Producer.send')}\ncheck('B3.1', send)")
-    assert verdict.is_accepted and "But with" not in verdict.why
+def test_a_wrong_event_in_a_file_of_format_1_reaches_no_picture(
+    name, right, wrong, words, progress_file
+):
+    stored = {name: with_wrong_event(name, right, wrong)}
+    progress_file.write_text(json.dumps({"functions": stored}))
+    kafka = my_kafka()
+    assert not kafka.own and f"Your {name} stays stored" in kafka.warning
+    assert progress.done().unfit == stored
 
 
 # --- groups ---

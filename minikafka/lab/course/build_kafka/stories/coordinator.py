@@ -95,7 +95,7 @@ class Member:
 
 
 def group_of(run: Run) -> Any:
-    coordinator = run.hosts[1].node.handlers[FindCoordinatorRequest].__self__  # in old exports too
+    coordinator = run.hosts[1].node.handlers[FindCoordinatorRequest].__self__  # in any export
     (group,) = coordinator.groups.values()
     return group
 

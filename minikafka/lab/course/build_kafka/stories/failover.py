@@ -67,7 +67,7 @@ def leader_of(host: Any, first: Any) -> int:
 
 
 def failover_of(host: Any) -> Any:
-    return host.node.handlers[BrokerHeartbeatRequest].__self__  # in older exports too
+    return host.node.handlers[BrokerHeartbeatRequest].__self__  # in any export
 
 
 def show_copies(run: Run, title: str, index: int) -> None:
