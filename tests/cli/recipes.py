@@ -2,7 +2,8 @@
 
 A `properties` block is saved under the name in its first line. Each line of an `sh` block is a
 command. In a `console` block, a command follows `$`, and the lines below it must appear in its
-output, where `…` stands for any text.
+output, where `…` stands for any text. A block with `until` loops is meant to be pasted, so it gets
+no other help with waiting.
 """
 
 import os
@@ -71,14 +72,17 @@ class Reader(ExitStack):
         self.ports = dict(ports)
         self.next_port = free_range(100)
         self.servers = []
+        self.is_pasted = False
 
     def follow(self, language, text):
         if language == "properties":
             name = text.splitlines()[0].removeprefix("# ")
             (self.folder / name).write_text(self.moved(text), encoding="utf-8")
             return
+        self.is_pasted = "$ until " in text
         for line, shown in steps_of(language, text):
-            if not re.match("minikafka broker|kafka-", line):  # nodes may need each other
+            is_node = re.match("minikafka broker|kafka-", line)  # nodes may need each other
+            if not (is_node or self.is_pasted):
                 for server in self.servers:
                     self.wait_for(*server)
             is_server = re.match("minikafka (broker|cluster|rest|connect|watch)|kafka-server", line)
@@ -125,7 +129,7 @@ class Reader(ExitStack):
 
     def run(self, line, shown):
         """A reader tries again while a result is on its way, or a broker is still joining."""
-        is_patient = shown or "--replication-factor" in line
+        is_patient = (shown or "--replication-factor" in line) and not self.is_pasted
         deadline = monotonic() + (TIMEOUT_S if is_patient else 0)
         pattern = ".*".join(map(re.escape, shown.split("…")))
         while True:
