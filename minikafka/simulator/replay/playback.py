@@ -7,7 +7,7 @@ call takes as long as necessary, and the later calls wait for it.
 A process is different: its function runs again, so it does react to the fault.
 
 Not done: a playback does not repeat the program's decisions. It makes the same calls regardless of
-their results, and continues after a call that fails. A story (replay.py) can react to a fault.
+their results, and continues after a call that fails. A story (stories.py) can react to a fault.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any
 from minikafka.engine.client.facade import Facade
 from minikafka.node import MS
 from minikafka.ruleset import RuleError
-from minikafka.simulator.replay.recording import Call, Callback
+from minikafka.simulator.replay.recording import CREATE_SEVERAL, Call, Callback
 from minikafka.simulator.simulator import Simulator
 
 
@@ -49,10 +49,10 @@ class Playback:
         if name == "__init__":
             self._new[id(target)] = object.__new__(target._plain_class)
         keywords = {key: self._translate(value) for key, value in call.keywords.items()}
-        if name == "wait_for":  # its condition is `future.done`
+        if name == "_wait_for":  # its condition is `future.done`
             arguments[0] = self._new[id(arguments[0].__self__)].done
         result = call.function(self._new[id(target)], *map(self._translate, arguments), **keywords)
-        created = result if name.endswith("cluster") else [result]
+        created = result if name in CREATE_SEVERAL else [result]
         self._new.update(zip(map(id, call.created), created, strict=False))
         for old in call.created or [target]:
             if isinstance(old, Facade):  # the program may call `client.host.kill()`

@@ -1,20 +1,31 @@
 """Records a program's calls to a simulator, so that the theatre can replay them with a fault.
 
+`Theatre(sim)` gets a finished run, and not a function that it could call again. To show that run
+with another fault, it repeats the program's calls on a new simulator (playback.py):
+
       shop = sim.producer()                      Call(producer, sim)       ─► shop
       sim.arrivals(0.1, lambda: shop.send(…))    Call(arrivals, sim, 0.1, Callback)
                                                      first time:  Call(send, shop, …)
                                                      second time: Call(send, shop, …)
       sim.run(20)                                Call(run, sim, 20)
 
-A recording holds the calls to the simulator, its machines and its clients, but not the calls that
-these make to each other. playback.py replays them. A simulator without a trace records nothing,
-and its clients are the plain classes.
+Only the program's own calls belong in a recording. `sim.run` calls `run_until`, but a playback of
+`run` does that again by itself. One field, `Recording.current`, knows whose code is running:
+
+      the program                  `Recording.calls`, where its next call is appended
+        └─ a call to minikafka     None, so nothing is recorded
+             └─ a callback         a new list, which the `Callback` keeps
+
+The simulator and its machines mark their methods with `@recorded`. A client gets a subclass that
+does so, because `@recorded` in its own class would slow down every `send` on real sockets. A
+simulator without a trace records nothing, and its clients are the plain classes.
 """
 
 from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import cache, partial, wraps
 from types import FunctionType, GeneratorType
 from typing import Any, cast
@@ -26,40 +37,49 @@ MOST_CALLS = 20_000
 MOST_BYTES = 32 << 20
 """The same limit for the keys, values and other strings that a recording keeps alive."""
 
-_TAKE_CALLBACKS = {"call_later", "arrivals", "run_until", "subscribe", "commit_async"}
-_CREATE = {"broker", "cluster", "producer", "consumer", "admin", "process", "arrivals"}
-_CREATE |= {"add_broker", "server", "send", "__iter__", "_start_cluster"}
-_SPECIAL = ("__init__", "__iter__", "__exit__", "_wait_for")  # `future.result` calls the last
+TAKE_CALLBACKS = {"call_later", "arrivals", "run_until", "subscribe", "commit_async"}
+"""The methods that get a function of the program's, which may make calls of its own."""
+CREATE_ONE = {
+    *("broker", "add_broker", "server", "producer", "consumer", "admin", "process"),
+    *("arrivals", "send", "__iter__"),
+}
+CREATE_SEVERAL = {"cluster", "_start_cluster"}
+"""With `CREATE_ONE`, the methods whose results can appear in later calls."""
+SPECIAL = "__init__", "__iter__", "__exit__", "_wait_for"
+"""The methods of a client that are recorded besides its public ones. A future calls the last."""
 
 
+@dataclass(slots=True, eq=False)
 class Call:
-    """One call. `created` holds the machines, clients or futures that it returned."""
+    """One call. The first of its `arguments` is the object whose method was called."""
 
-    __slots__ = ("arguments", "created", "function", "keywords", "took_us")
-
-    def __init__(
-        self, function: Callable[..., Any], arguments: tuple[Any, ...], keywords: dict[str, Any]
-    ) -> None:
-        self.function, self.arguments, self.keywords = function, arguments, keywords
-        self.created: tuple[Any, ...] = ()
-        self.took_us = 0
+    function: Callable[..., Any]
+    arguments: tuple[Any, ...]
+    keywords: dict[str, Any]
+    created: tuple[Any, ...] = ()
+    """The machines, clients or futures that it returned. A playback maps them to its own."""
+    took_us: int = 0
+    """In virtual time. A playback cannot evaluate a condition, so it waits this long instead."""
 
 
 class Callback:
-    """An application callback. `calls[n]` lists the calls that it made on its nth invocation."""
+    """Wraps one of the program's functions, to record the calls that it makes."""
 
     def __init__(self, recording: Recording, function: Callable[..., Any]) -> None:
-        self._recording, self._function = recording, function
-        self.calls: dict[int, list[Call]] = {}
-        self.count = 0
+        self._recording = recording
+        self._function = function
+        self.count = 0  # how often it has been invoked
+        self.calls: dict[int, list[Call]] = {}  # of each invocation that made any, by its number
 
     def run(self, *arguments: object) -> Any:
         recording = self._recording
         if recording.problem:
             return self._function(*arguments)
+        self.count += 1
+        number = self.count  # a function that blocks may be invoked again before it returns
         calls: list[Call] = []
-        outer, recording.current = recording.current, calls
-        self.count = number = self.count + 1
+        outer = recording.current
+        recording.current = calls
         try:
             return self._function(*arguments)
         finally:
@@ -69,67 +89,108 @@ class Callback:
 
 
 class Recording:
-    """The calls to one simulator, which was created with `options`."""
+    """The calls to one simulator. `clock` returns its time."""
 
     def __init__(self, clock: Callable[[], int], options: dict[str, Any]) -> None:
-        self._clock, self.options = clock, options
+        self._clock = clock
+        self.options = options  # the simulator's arguments, with which a playback creates its own
         self.calls: list[Call] = []
         self.current: list[Call] | None = self.calls
         """The list for the next call. None while minikafka's own code runs, and after `stop`."""
         self.problem = ""
-        """Why the recording stopped."""
+        """Why the recording has stopped, and so why the run cannot be replayed."""
         self.is_listening = False
-        """Whether a listener runs the events, so that each call has to wait for its turn."""
-        self._count = self._bytes = 0
-        self._clients: list[Any] = []
+        """Whether a listener's thread runs the events. `@recorded` then takes its lock instead."""
+        self._clients: list[Any] = []  # those whose class records, until `stop` restores it
+        self._call_count = 0  # including the calls of callbacks, for MOST_CALLS
+        self._size_bytes = 0  # for MOST_BYTES
+
+    def new_client(self, kind: type) -> Any:
+        """An uninitialised client of this class, whose public methods are recorded."""
+        if self.problem or not kind.__module__.startswith("minikafka."):
+            return object.__new__(kind)
+        if "_recording" in vars(kind):  # it is a recorded class already, as in `type(client)(…)`
+            kind = kind.__bases__[0]
+        client: Any = object.__new__(_recorded_class(kind))
+        client._recording = self
+        client._plain_class = kind
+        self._clients.append(client)
+        return client
 
     def stop(self, problem: str) -> None:
-        self.problem, self.calls, self.current = problem, [], None
-        while self._clients:  # restore the clients to full speed
+        """Discard the recording, and let the clients run at full speed again."""
+        self.problem = problem
+        self.calls = []
+        self.current = None
+        while self._clients:
             client = self._clients.pop()
             client.__class__ = client._plain_class
 
     def resume(self, calls: list[Call] | None) -> None:
+        """Restore `current` after a call or a callback, unless that has stopped the recording."""
         self.current = None if self.problem else calls
 
     def call(self, function: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
         """Call a function, and record the call if the caller is the program."""
-        calls, name = self.current, function.__name__
+        calls = self.current
         if calls is None:
             return function(*arguments, **keywords)
-        if name in _TAKE_CALLBACKS:
-            arguments = tuple(map(self._watched, arguments))
-            keywords = {key: self._watched(value) for key, value in keywords.items()}
+        name = function.__name__
+        if name in TAKE_CALLBACKS:
+            arguments = tuple(map(self._as_callback, arguments))
+            keywords = {key: self._as_callback(value) for key, value in keywords.items()}
         if name == "__exit__":  # without the exception, which would keep its frames alive
             call = Call(function, arguments[:2], {})
         else:
             call = Call(function, self._copy(arguments), self._copy(keywords))
         if len(arguments) == 2 and isinstance(arguments[1], GeneratorType | map | filter):
-            call.arguments = arguments[0], []  # such as create_topics(… for name in names)
-            arguments = arguments[0], _collecting(arguments[1], call.arguments[1])
+            # As in `create_topics(… for name in names)`. It can be read only once.
+            items: list[Any] = []
+            call.arguments = arguments[0], items
+            arguments = arguments[0], _collecting(arguments[1], items)
         calls.append(call)
-        self._count += 1
-        if self._count > MOST_CALLS:
-            self.stop(f"its program made more than {MOST_CALLS:,} calls")
-        elif self._bytes > MOST_BYTES:
-            self.stop(f"its program sent more than {MOST_BYTES >> 20} MiB")
-        self.current, began = None, self._clock()
+        self._check_limits()
+
+        began = self._clock()
+        self.current = None
         try:
             result = function(*arguments, **keywords)
         finally:
             call.took_us = self._clock() - began
             self.resume(calls)
-        if name in _CREATE:
-            call.created = tuple(result) if name.endswith("cluster") else (result,)
-        if name == "arrivals":  # it returns a function that stops them
+        return self._note_result(call, name, result)
+
+    def _check_limits(self) -> None:
+        self._call_count += 1
+        if self._call_count > MOST_CALLS:
+            self.stop(f"its program made more than {MOST_CALLS:,} calls")
+        elif self._size_bytes > MOST_BYTES:
+            self.stop(f"its program sent more than {MOST_BYTES >> 20} MiB")
+
+    def _note_result(self, call: Call, name: str, result: Any) -> Any:
+        """Returns what the program gets. If it can call that, those calls are recorded too."""
+        if name in CREATE_ONE:
+            call.created = (result,)
+        elif name in CREATE_SEVERAL:
+            call.created = tuple(result)
+        if name == "arrivals":  # the result is a function that stops them
             return partial(self.call, operator.call, result)
-        return self._items(result) if name == "__iter__" else result
+        if name == "__iter__":
+            return self._iterate(result)
+        return result
+
+    def _iterate(self, iterator: Iterator[Any]) -> Iterator[Any]:
+        while (item := self.call(next, iterator, None)) is not None:
+            yield item
+
+    def _as_callback(self, argument: Any) -> Any:
+        return Callback(self, argument).run if callable(argument) else argument
 
     def _copy(self, value: Any, depth: int = 5) -> Any:
         """Copy built-in containers, which the program may change later, and count the bytes."""
         kind = type(value)
         if kind in (bytes, str, bytearray):
-            self._bytes += len(value)
+            self._size_bytes += len(value)
             return value[:]
         if depth and kind is dict:
             return {key: self._copy(each, depth - 1) for key, each in value.items()}
@@ -137,27 +198,12 @@ class Recording:
             return kind([self._copy(each, depth - 1) for each in value])
         return value.copy() if kind is set else value
 
-    def _watched(self, argument: Any) -> Any:
-        return Callback(self, argument).run if callable(argument) else argument
-
-    def _items(self, iterator: Iterator[Any]) -> Iterator[Any]:
-        while (item := self.call(next, iterator, None)) is not None:
-            yield item
-
-    def new_client(self, kind: type) -> Any:
-        """An uninitialised client of this class, whose public methods are recorded."""
-        if self.problem or not kind.__module__.startswith("minikafka."):
-            return object.__new__(kind)
-        if "_recording" in vars(kind):  # from type(client)(…)
-            kind = kind.__bases__[0]
-        client: Any = object.__new__(_recorded_class(kind))
-        client._recording, client._plain_class = self, kind
-        self._clients.append(client)
-        return client
-
 
 def recorded[F: Callable[..., Any]](method: F) -> F:
-    """Record calls to this method in its object's `recording`, or keep them from a listener."""
+    """Record the calls of a method, or of a function whose first argument has a `_recording`.
+
+    These are the calls that change a simulation, so they must also wait for a listener's lock.
+    """
 
     @wraps(method)
     def record(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
@@ -171,13 +217,17 @@ def recorded[F: Callable[..., Any]](method: F) -> F:
     return cast(F, record)
 
 
-def _collecting(iterator: Iterator[Any], items: list[Any]) -> Iterator[Any]:
-    for item in iterator:
-        items.append(item)
-        yield item
+@cache
+def _recorded_class(kind: type) -> type:
+    """A subclass that looks like a client's class, but has `@recorded` on its methods."""
+    members = {"__doc__": kind.__doc__, "__module__": kind.__module__, "_recording": None}
+    for name in dir(kind):
+        if (name in SPECIAL or not name.startswith("_")) and callable(getattr(kind, name, None)):
+            members[name] = recorded(_inherited(kind, name))
+    return type(kind.__name__, (kind,), members)
 
 
-def _inherited(kind: type, name: str) -> Callable[..., Any]:
+def _inherited(kind: type, name: str) -> Any:
     """Look up a method for each call, because a test may patch it in the plain class."""
 
     @wraps(getattr(kind, name), updated=())
@@ -191,12 +241,7 @@ def _inherited(kind: type, name: str) -> Callable[..., Any]:
     return method
 
 
-@cache
-def _recorded_class(kind: type) -> type:
-    names = [name for name in dir(kind) if not name.startswith("_")]
-    members = {name: getattr(kind, name, None) for name in (*names, *_SPECIAL)}
-    methods = {
-        name: recorded(_inherited(kind, name)) for name in members if callable(members[name])
-    }
-    about = {"__doc__": kind.__doc__, "__module__": kind.__module__, "_recording": None}
-    return type(kind.__name__, (kind,), {**methods, **about})
+def _collecting(iterator: Iterator[Any], items: list[Any]) -> Iterator[Any]:
+    for item in iterator:
+        items.append(item)
+        yield item
