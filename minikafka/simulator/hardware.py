@@ -136,6 +136,3 @@ def links_of(network: Link | str) -> tuple[Link, ...]:
         names = ", ".join(map(repr, NETWORKS))
         raise ValueError(f"network must be a Link or one of {names}, not {network!r}")
     return NETWORKS[network]
-
-
-LOOPBACK = Link(latency_us=20, jitter_us=5, bytes_per_us=3_000.0)

@@ -60,14 +60,10 @@ def leader_of(hosts: Sequence[Machine], topic: str, partition: int) -> Machine:
             "expected a topic's name and a partition's number, as in leader_of('orders', 0), "
             f"not {topic!r} and {partition!r}"
         )
-    catalogs = [newest_metadata(group).topics for group in _by_metadata_log(hosts)]
-    found = [topics[topic] for topics in catalogs if topic in topics]
-    if not found:
-        names = sorted(name for topics in catalogs for name in topics)
-        raise ValueError(f"there is no topic {topic!r}; {_about_topics(topic, names)}")
-    if len(found) > 1:
-        raise ValueError(f"several stand-alone brokers have their own topic {topic!r}")
-    partitions = found[0]
+    topics = newest_metadata(_kafka_among(hosts)).topics
+    if topic not in topics:
+        raise ValueError(f"there is no topic {topic!r}; {_about_topics(topic, sorted(topics))}")
+    partitions = topics[topic]
     if partition not in partitions:
         raise ValueError(f"{topic} has the partitions 0 to {max(partitions)}, but not {partition}")
     state = partitions[partition]
@@ -92,11 +88,8 @@ def _about_topics(missing: str, names: list[str]) -> str:
 
 def active_controller(hosts: Sequence[Machine]) -> Machine:
     """The living leader of the quorum with the highest epoch. Raises ValueError if none leads."""
-    members, *others = _by_metadata_log(hosts)
-    if others:
-        raise ValueError("each stand-alone broker is its own controller; use sim.cluster instead")
     by_epoch = {}
-    for host in members:
+    for host in _kafka_among(hosts):
         node = host.node
         if not host.alive:
             continue
@@ -114,20 +107,17 @@ def active_controller(hosts: Sequence[Machine]) -> Machine:
     return by_epoch[max(by_epoch)]
 
 
-def _by_metadata_log(hosts: Sequence[Machine]) -> list[list[Machine]]:
-    """The machines that share each metadata log. A stand-alone broker has its own."""
-    groups = []
-    members = []
-    for host in hosts:
-        if host._is_engine and not hasattr(host.node, "membership"):
-            groups.append([host])
-        elif host._is_engine or _is_tiny(host.node):
-            members.append(host)
-    if members:
-        groups.append(members)
-    if not groups:
+def _kafka_among(hosts: Sequence[Machine]) -> list[Machine]:
+    """Leave out the user's own servers. Raises ValueError if no machine is left."""
+    known = [host for host in hosts if host._is_engine or _is_tiny(host.node)]
+    if not known:
         raise ValueError("only the engine's brokers and tiny ones tell the simulator who leads")
-    return groups
+    return known
+
+
+def _by_metadata_log(hosts: Sequence[Machine]) -> list[list[Machine]]:
+    """The machines of a cluster share one metadata log."""
+    return [_kafka_among(hosts)]
 
 
 def _is_tiny(node: object) -> bool:

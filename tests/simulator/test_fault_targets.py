@@ -6,8 +6,6 @@ import pytest
 
 import minikafka as mk
 from minikafka import lab, tiny
-from minikafka.engine.broker.broker import Broker
-from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.simulator.replay.fault_phrases import parse_acts
 from minikafka.trace import to_json
 
@@ -134,19 +132,14 @@ def test_each_cluster_has_its_own_leaders_and_links():
     assert {*sim.network._held} == links("a", brokers)
 
 
-def test_stand_alone_brokers_lead_their_own_topics():
+def test_a_stand_alone_broker_leads_everything():
     sim = mk.Simulator()
     one = sim.broker()
     assert sim.active_controller() is one
     with pytest.raises(ValueError, match="no other server"):
         sim.isolate(one)
-    two = sim.server(lambda: Broker(BrokerConfig.of(node_id=2)), 2)
-    for host, topic in (one, "a"), (two, "b"), (one, "both"), (two, "both"):
-        sim.admin(host.address).create_topics([mk.NewTopic(topic)])
-    assert (sim.leader_of("a"), sim.leader_of("b")) == (one, two)
-    for call in sim.active_controller, lambda: sim.leader_of("both"):
-        with pytest.raises(ValueError, match="stand-alone"):
-            call()
+    sim.admin().create_topics([mk.NewTopic("orders")])
+    assert sim.leader_of("orders") is one
 
 
 def test_a_mistake_is_explained_and_changes_nothing():

@@ -59,7 +59,6 @@ from minikafka.lab.chaos.schedules import (
     CLERK_STEPS,
     CONSUMER_STEPS,
     FAULT_PERIOD_MS,
-    FAULTS,
     LEDGER,
     MACHINE_STEPS,
     MISHAP_STEPS,
@@ -69,11 +68,8 @@ from minikafka.lab.chaos.schedules import (
     SCRATCH,
     STEPS,
     Fault,
-    Schedule,
     Setup,
     invent,
-    invent_swarm,
-    shrink,
 )
 from minikafka.lab.chaos.secured import SecuredSimulator
 from minikafka.lab.chaos.transactional_workload import Clerks
@@ -81,14 +77,9 @@ from minikafka.lab.chaos.unclean import UncleanStops
 from minikafka.lab.chaos.workload import GROUP, WRITES_PER_MS, Workload
 from minikafka.record.records import decode
 from minikafka.ruleset import RuleError, Rules
-from minikafka.simulator.faults import restart
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.errors import KafkaError
-
-__all__ = ["FAULTS", "Chaos", "Fault", "Schedule", "Story", "invent", "invent_swarm", "shrink"]
-
-Story = Schedule  # its name in earlier releases
 
 LAST_MS = 11_000
 """How long a schedule runs after its last fault starts. By then a dead broker is fenced."""
@@ -241,15 +232,9 @@ class Chaos(Workload):
         elif fault.what in (*MACHINE_STEPS, *MISHAP_STEPS, *REPLAY_STEPS):
             self.machines.begin(fault)
         elif fault.what in OPERATOR_STEPS:
-            self.administrate(fault)
+            self.operator.perform(fault)
         elif fault.what in CONSUMER_STEPS:
             self.change_group(fault)
-
-    def administrate(self, fault: Fault) -> None:
-        self.operator.perform(fault)
-
-    def restart(self, host: SimulatedBroker) -> None:
-        restart(host)
 
     # --- liveness ---
     def heal_and_wait(self) -> None:
@@ -321,9 +306,6 @@ class Chaos(Workload):
             with suppress(KafkaError):
                 self.admin.elect_leaders(given_up, unclean=True)
         return self.unrecovered()
-
-    def is_recovered(self) -> bool:
-        return not self.unrecovered()
 
     def unrecovered(self) -> list[str]:
         """Describe the nodes and partitions that have not recovered, and the pending records."""

@@ -65,7 +65,6 @@ class Workload:
         self.topics = setup.get("topics", TOPIC).split(",")
         self.history = ClientHistory()
         self.sent: dict[bytes, list[DeliveryFuture]] = {}  # by key
-        self.committed = self.history.commits
         self.consumers: dict[str, Consumer] = {}  # the running ones
         self.subscriptions: dict[str, str] = {}
         self._counts: Counter[bytes] = Counter()  # the sends of each key

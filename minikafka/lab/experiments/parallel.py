@@ -32,7 +32,7 @@ from uuid import uuid4
 
 from minikafka.lab.experiments.worker_check import Differs, fingerprints, guarded
 from minikafka.support.extras import install_hint
-from minikafka.support.numeric import plain as plain
+from minikafka.support.numeric import plain
 
 MAX_PENDING = 256
 """How many runs an executor has at a time."""

@@ -9,23 +9,17 @@ from collections.abc import Iterable
 from typing import Any
 
 from minikafka.simulator.account import account_of
-from minikafka.simulator.account.history import History
 from minikafka.trace import Trace
 
 Row = list[int]
 """One step of a running total: a time in µs, and the total from then on."""
-Place = tuple[str, int, int]
-"""What identifies a record on all replicas: its partition's name, offset and leader epoch."""
 ACKS_0_NOTE = "With acks=0, a record counts as acknowledged once it is sent."
 
 
 class Tally:
-    """The running totals of a run's acknowledged, lost and duplicated records.
+    """The running totals of a run's acknowledged, lost and duplicated records."""
 
-    The argument `history` is ignored, because the account has its own.
-    """
-
-    def __init__(self, trace: Trace, history: History | None = None) -> None:
+    def __init__(self, trace: Trace) -> None:
         account = account_of(trace)
         self._history = account.history
         writes = account.writes
@@ -56,7 +50,6 @@ class Tally:
             (batch.written, write.count) for write in twice for batch in write.kept[1:]
         )
         """The running total of the extra copies of records that the leader has more than once."""
-        self.kept_duplicates = total(self.duplicates)
         self.repeats = sorted(
             (self._history.time_of(batch.written), write.partition.name, write.count)
             for write in writes.all
@@ -99,15 +92,3 @@ def total(rows: list[Row]) -> int:
 def partition_of(what: dict[str, Any]) -> str:
     """The name of the partition that an event is about, such as "orders-0"."""
     return f"{what['topic']}-{what['partition']}"
-
-
-def not_committed(trace: Trace) -> set[Place]:
-    """Where the logs have transaction markers, or records in open or aborted transactions."""
-    account = account_of(trace)
-    places = set()
-    for moment, batch in account.history.appended.items():
-        write = account.writes.by_batch.get(batch)
-        if batch.marker or (write and not write.is_binding):
-            name = partition_of(trace.events[moment].what)
-            places |= {(name, offset, batch.epoch) for offset in range(batch.base, batch.end)}
-    return places
