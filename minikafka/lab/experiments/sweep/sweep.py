@@ -17,15 +17,12 @@ from concurrent.futures import Executor
 from dataclasses import replace
 from functools import partial
 from itertools import product
-from typing import Any
+from typing import Any, NamedTuple
 
 from minikafka.lab.experiments.findings.exceptions import reporting_failures
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.search.search import Trial
 from minikafka.lab.experiments.sweep.columns import FAILURE, MEASURES, MORE, TITLES, Meter, Row
-from minikafka.lab.experiments.sweep.columns import UNFINISHED_NOTE as UNFINISHED_NOTE
-from minikafka.lab.experiments.sweep.rows import HARMS as HARMS
-from minikafka.lab.experiments.sweep.rows import IDEAS as IDEAS
 from minikafka.lab.experiments.sweep.rows import Rows as Rows
 from minikafka.ruleset import Rules
 from minikafka.simulator.hardware import Link
@@ -138,6 +135,29 @@ def sweep(
     measured from that point. For these two clients and the `minikafka.tiny` consumer, `fetches` is
     the only consumer column that is measured.
     """
+    combinations = _combinations_of(settings)
+    trial = replace(Trial.of(story, combinations[0], rules, 0, network), acts=parse_acts(acts))
+    runs = list(product(range(len(combinations)), seeds_of(seeds)))
+    measurements = []
+    measure = partial(_measure, trial, combinations)
+    with progress() as show, fan_out(measure, runs, workers, trial.functions) as results:
+        for measurement in results:
+            measurements.append(measurement)
+            show(bar(len(measurements), len(runs), "runs"))
+    labels = [{**combinations[number], "seed": seed} for number, seed in runs]
+    return _table_of(labels, measurements)
+
+
+class Measurement(NamedTuple):
+    """The result of one run."""
+
+    built_in: Row
+    own: Row  # the columns that the story has returned
+    notes: list[str]
+
+
+def _combinations_of(settings: Mapping[str, Iterable[Any]]) -> list[Row]:
+    """Every way to choose one value for each setting. Raises ValueError."""
     if not isinstance(settings, Mapping):
         raise ValueError(f"settings must look like {{'linger_ms': [0, 5]}}, not {settings!r}")
     choices = {}
@@ -148,28 +168,24 @@ def sweep(
         choices[name] = [*map(_choice, _choice(values))] if is_list else []
         if not choices[name]:
             raise ValueError(f"{name} needs a list of one or more values, not {values!r}")
-    combinations = [dict(zip(choices, each, strict=True)) for each in product(*choices.values())]
-    trial = replace(Trial.of(story, combinations[0], rules, 0, network), acts=parse_acts(acts))
-    runs = list(product(range(len(combinations)), seeds_of(seeds)))
-    measured = []
-    measure = partial(_measure, trial, combinations)
-    with progress() as show, fan_out(measure, runs, workers, trial.functions) as results:
-        for result in results:
-            measured.append(result)
-            show(bar(len(measured), len(runs), "runs"))
-    # Runs may have different columns. The user's own names replace ours in all of them.
-    own_names = dict.fromkeys(name for _, own, _ in measured for name in own)
-    taken = {FAILURE, *own_names, *choices}
-    has_failures = any(FAILURE in row for row, _, _ in measured)
+    return [dict(zip(choices, each, strict=True)) for each in product(*choices.values())]
+
+
+def _table_of(labels: Sequence[Row], measurements: Sequence[Measurement]) -> Rows:
+    """Give all runs the same columns. `labels` has each run's settings and seed.
+
+    If a setting or a story's own column has the name of a built-in one, it replaces that column.
+    """
+    built_in_names = dict.fromkeys(name for each in measurements for name in each.built_in)
+    own_names = dict.fromkeys(name for each in measurements for name in each.own)
+    taken = {FAILURE, *own_names, *labels[0]}
     rows = Rows()
-    rows.titles = {
-        name: TITLES[name] for row, _, _ in measured for name in row if name not in taken
-    }
-    for (number, seed), (row, own, _) in zip(runs, measured, strict=True):
-        ours = {name: row.get(name) for name in rows.titles}
-        lead = {FAILURE: row.get(FAILURE, "")} if has_failures else {}
-        rows.append({**lead, **combinations[number], "seed": seed, **ours, **own_names, **own})
-    rows.notes = tuple(sorted({note for _, _, notes in measured for note in notes}))
+    rows.titles = {name: TITLES[name] for name in built_in_names if name not in taken}
+    rows.notes = tuple(sorted({note for each in measurements for note in each.notes}))
+    for label, (built_in, own, _) in zip(labels, measurements, strict=True):
+        failure = {FAILURE: built_in.get(FAILURE, "")} if FAILURE in built_in_names else {}
+        measured = {name: built_in.get(name) for name in rows.titles}
+        rows.append({**failure, **label, **measured, **own_names, **own})
     return rows
 
 
@@ -180,10 +196,8 @@ def _choice(value: Any) -> Any:
 
 @collecting_rarely()
 @closing_programs()
-def _measure(
-    trial: Trial, combinations: Sequence[Row], run: tuple[int, int]
-) -> tuple[Row, Row, list[str]]:
-    """The columns of one run, the story's own columns, and the notes about them."""
+def _measure(trial: Trial, combinations: Sequence[Row], run: tuple[int, int]) -> Measurement:
+    """Play one run, which is given as the index of its combination and its seed."""
     settings, seed = combinations[run[0]], run[1]
     meters = []
     own: Row = {}
@@ -203,7 +217,7 @@ def _measure(
     except Exception as error:
         error.add_note(f"in the run with {settings} and seed {seed}")
         raise
-    return row, own, [*meters[0].notes]
+    return Measurement(row, own, [*meters[0].notes])
 
 
 def _own_columns(result: object, settings: Row) -> Row:

@@ -7,8 +7,8 @@ import pytest
 
 import minikafka as mk
 from minikafka.lab import count_work, search, sweep, verify
-from minikafka.lab.experiments.sweep.columns import WITH_START, WITHOUT_START
-from minikafka.lab.experiments.sweep.sweep import UNFINISHED_NOTE, Rows
+from minikafka.lab.experiments.sweep.columns import UNFINISHED_NOTE, WITH_START, WITHOUT_START
+from minikafka.lab.experiments.sweep.rows import Rows
 from minikafka.simulator.account.totals import ACKS_0_NOTE
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
