@@ -12,6 +12,7 @@ from itertools import count
 from typing import Any
 
 from minikafka.node import MS
+from minikafka.simulator import cuts
 from minikafka.simulator.clusters import NodeLayout
 from minikafka.simulator.leaders import Machine, NoLeader, active_controller
 from minikafka.simulator.listening.lock import is_beside
@@ -34,7 +35,7 @@ def add_broker(
             "sim.call_later(0, sim.add_broker)"
         )
     name = _growing_cluster(sim, cluster)
-    blueprint = sim._blueprints[name]
+    blueprint = sim._servers.blueprints[name]
     blueprint.member(NodeLayout(1, rack), **configs)  # a wrong config fails before time passes
     deadline = sim.now + MAX_REGISTRATION_MS * MS
     if not sim.run_until(lambda: _has_quorum(sim, name), MAX_REGISTRATION_MS):
@@ -43,8 +44,8 @@ def add_broker(
     # The id is chosen only now, because a scheduled function may have added a broker meanwhile.
     node = NodeLayout(_free_id(sim, name), rack)
     for place in _isolated(sim, name):
-        sim._cut(place, blueprint.prefix + node.name, both_ways=True)
-    host = sim._start_member(*blueprint.member(node, **configs))
+        cuts.block(sim, place, blueprint.prefix + node.name, both_ways=True)
+    host = sim._servers.start_member(*blueprint.member(node, **configs))
     host.cluster = name
     members = _members(sim, name)
 
@@ -64,8 +65,8 @@ def add_broker(
 
 def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
     """The name of the cluster that the user means. Raises ValueError if it cannot grow."""
-    hosts = sim._servers(cluster)
-    if hosts and hosts[0].cluster in sim._blueprints:
+    hosts = sim._servers.of(cluster)
+    if hosts and hosts[0].cluster in sim._servers.blueprints:
         return str(hosts[0].cluster)
     if not hosts and cluster is not None:
         problem = f"there is no cluster named {cluster!r}"
@@ -75,16 +76,16 @@ def _growing_cluster(sim: Simulator, cluster: str | None) -> str:
         problem = f"{hosts[0].name} is a stand-alone broker, which no other broker can join"
     else:
         problem = f"{hosts[0].name} is a tiny broker or a node of your own, and these cannot grow"
-    choices = [f"pass cluster={name!r}" for name in sim._blueprints if name]
-    if "" in sim._blueprints:
-        is_first = sim._servers(None)[0].cluster == ""
+    choices = [f"pass cluster={name!r}" for name in sim._servers.blueprints if name]
+    if "" in sim._servers.blueprints:
+        is_first = sim._servers.of(None)[0].cluster == ""
         choices.append("leave out `cluster`" if is_first else "pass cluster=''")
     fix = ", or ".join(choices) or "start a cluster with sim.cluster(brokers=3)"
     raise ValueError(f"cannot add a broker: {problem}; {fix}")
 
 
 def _members(sim: Simulator, cluster: str) -> list[Machine]:
-    """The cluster's machines, without the stand-alone brokers that are listed beside them."""
+    """The cluster's machines, without the user's own servers that are listed beside them."""
     return [host for host in sim.cluster_hosts(cluster) if hasattr(host.node, "membership")]
 
 
@@ -114,15 +115,13 @@ def _isolated(sim: Simulator, cluster: str) -> list[str]:
         others = [it.name for it in members if it.name != place and (is_member or it.address)]
         return bool(others) and all((place, other) in sim.network._held for other in others)
 
-    return sorted(filter(is_cut_off, sim._isolated))
+    return sorted(filter(is_cut_off, sim.network._isolated))
 
 
 def _free_id(sim: Simulator, cluster: str) -> int:
     """The first id after those of the cluster whose name no other node has."""
-    prefix = sim._blueprints[cluster].prefix
-    taken = {
-        address.rpartition(":")[0] for address in sim._servers_by_address
-    } | sim.processes.keys()
+    prefix = sim._servers.blueprints[cluster].prefix
+    taken = {address.rpartition(":")[0] for address in sim._hosts} | sim.processes.keys()
     first: int = max(host.node.static.node_id for host in _members(sim, cluster)) + 1
     return next(n for n in count(first) if prefix + NodeLayout(n).name not in taken)
 

@@ -99,6 +99,7 @@ class Network:
         self._open: dict[tuple[str, str], list[Direction]] = {}
         self._held: dict[tuple[str, str], list[Parcel]] = {}
         """The messages held on each cut direction, by (source, target)."""
+        self._isolated: set[str] = set()  # ever, so that a new broker is cut off too (growth.py)
         self._namesakes: Callable[[str], list[str]] = lambda name: []  # set by the simulator
         self._spared: set[str] = set()  # the clients that a warning has named
         self._named: set[str] = set()  # the targets whose latest fault was given a name

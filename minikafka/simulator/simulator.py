@@ -1,14 +1,16 @@
 """A seeded simulator of nodes, network and disks, in virtual time.
 
-      heap:  (time, number, action, message)     a machine's `deliver` with an incoming message,
-                                                 its `due`, when its node asked for a poll,
-                                                 or a call that the program has scheduled
-             pop the earliest ─► run a turn ─► push its messages with their arrival times
+This file is the interface: it documents each call, and checks its arguments. The work is done in:
 
-Nothing happens between two entries, so virtual time jumps from one to the next, and an hour of
-waiting costs nothing. Entries with equal times are ordered by number, and every random generator is
-derived from the seed and its owner's name. The same seed therefore gives the same trace, byte for
-byte.
+      clock.py          the heap of future events, and the loop that runs them; read this first
+      transport.py      how a message gets onto that heap
+      machine.py        one node, with its disk and its processor
+      servers.py        starting brokers and clusters
+      client_names.py   the names of clients
+      cuts.py           network partitions
+
+Events have one fixed order, and every random generator is derived from the seed and its owner's
+name. The same seed therefore gives the same trace, byte for byte.
 
 The public clients (`Producer`, `Consumer`, `Admin`) work as they do on sockets. A blocking call
 advances virtual time until it can return:
@@ -27,9 +29,8 @@ a constant (network.py).
 
 from __future__ import annotations
 
-import gc
 from collections.abc import Callable, Iterable, Sequence
-from heapq import heappop
+from functools import partial
 from importlib import import_module
 from math import inf
 from pathlib import Path as FilePath
@@ -41,7 +42,6 @@ from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.client.arguments import LONGEST_MS, function, milliseconds
 from minikafka.engine.client.config import AdminConfig
 from minikafka.engine.client.facade import as_keywords
-from minikafka.engine.config import ConfigError
 from minikafka.engine.config_help import lists_configs
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.engine.consumer.consumer import Consumer
@@ -57,26 +57,25 @@ from minikafka.node import (
     Node,
 )
 from minikafka.ruleset import Rules, RuleSet
-from minikafka.simulator import growth, leaders, targets
+from minikafka.simulator import cuts, growth, leaders, targets
 from minikafka.simulator.arrivals import Arrivals
+from minikafka.simulator.client_names import ClientNames
 from minikafka.simulator.clusters import (
     MAIN_CONFIGS,
-    Blueprint,
     NodeLayout,
-    broker_config,
     numbered,
 )
 from minikafka.simulator.disk import MemoryFiles
-from minikafka.simulator.event_limit import counted, events_left
 from minikafka.simulator.hardware import Hardware, Link
-from minikafka.simulator.interrupts import INTERRUPTED, Interrupt
+from minikafka.simulator.interrupts import INTERRUPTED
 from minikafka.simulator.listening.lock import exclusive, is_beside
-from minikafka.simulator.machine import ProcessHost, SimulatedBroker, SimulatedHost
+from minikafka.simulator.machine import SimulatedBroker, SimulatedHost
 from minikafka.simulator.network import Network
 from minikafka.simulator.programs.loop_guard import Deadlock as Deadlock
 from minikafka.simulator.programs.loop_guard import Idleness
 from minikafka.simulator.programs.process import Process
 from minikafka.simulator.replay.recording import Recording, recorded
+from minikafka.simulator.servers import ServerMachines
 from minikafka.simulator.snapshot import Snapshot
 from minikafka.simulator.targets import Target
 from minikafka.simulator.transport import Transport
@@ -84,23 +83,14 @@ from minikafka.support.annotations import MaybeNone
 from minikafka.support.dates import Calendar
 from minikafka.support.garbage import without_collections
 from minikafka.support.numeric import int_if_whole, plain
-from minikafka.trace import NO_CAUSE, Trace, warn_caller
+from minikafka.trace import Trace
 
 if TYPE_CHECKING:
-    from minikafka.engine import config_keywords  # for Tab
-    from minikafka.engine.broker.settings.cluster_file import Membership
     from minikafka.simulator.listening.listener import Listener
-
-
-_SCHEDULED_CALL = object()
-"""Takes the place of the message in a heap entry for a scheduled call."""
 
 
 MAX_START_MS = 300_000
 """How long `cluster` waits. A fault that was scheduled earlier can keep a cluster from starting."""
-
-LONG_WAIT_US = 3_600_000 * MS
-LONG_WAIT = "this call has waited for a virtual hour, and may never end; give it a timeout_ms"
 
 
 class Copy(NamedTuple):
@@ -176,42 +166,32 @@ class Simulator(Transport):
         super().__init__(links, Trace() if trace else None, bytes_on_wire)
         self.rules = RuleSet.of(rules)
         self.seed = seed
-        self._delivered = 0
-        """Messages that have arrived so far."""
-        self._fired = 0
-        """Timers that have fired so far, including calls scheduled with `call_later`."""
         self._hardware = _checked(hardware)
-        self._names: dict[str, int] = {}
-        self._blueprints: dict[str, Blueprint] = {}  # by the cluster's name
-        self._ours: set[SimulatedHost] = set()  # the machines from `broker` and `cluster`
-        self._missed_acts: list[object] = []  # see replay/stories.py
-        self._isolated: set[str] = set()  # ever; see growth.py
-        self._consumers: dict[str, SimulatedHost] = {}  # by name
+        self._servers = ServerMachines(self)
+        self._clients = ClientNames(self)
+        self._starts = links._starts
+        """How many nodes have started under each name. Each of them draws its own random ids."""
+        self._calendar = Calendar()
+        links._namesakes = self._clients.namesakes
+        links._name_of = partial(targets.name_of, self)
+        links._check_targets = partial(targets.check, self)
+
+        # The user's code.
         self.processes: dict[str, Process] = {}
-        self._running: object = None
-        """Set while the code of a process runs, which must not block."""
+        self._running: object = None  # set while the code of a process runs, which must not block
         self._blocked: str | None = None  # the client of the innermost blocking call
-        self._called_at = 0  # when the latest scheduled call began
         self._nested_us = 0  # how long blocking calls have kept others from returning
         self._all_arrivals: list[Arrivals] = []
-        self._arriving: Arrivals | None = None  # set while the code of one of its users runs
+
+        # What notices its mistakes (programs/loop_guard.py).
         self._warns_of_nesting = self._warns_of_loops = True
-        self._is_advancing = False  # whether `run_until` is in progress
         self._sends = 0  # the calls of `Producer.send`, which may cause no event yet
-        self._longest_timeout_ms = 0.0  # set by the user for any node (programs/loop_guard.py)
+        self._longest_timeout_ms = 0.0  # that the user has set for any node
         self._idleness = Idleness()
-        self._is_interrupted = False
-        """Whether Ctrl-C has left an event half done. Time cannot advance after that."""
-        self._visitors: dict[str, Any] = {}
-        """The clients that a theatre's acts have started, by name."""
-        self._outside_clients: dict[str, Any] = {}  # by name; see `listen`
-        links._namesakes = self._namesakes
-        links._name_of = self._name_of
-        links._check_targets = self._check_targets
-        self._awaited: dict[str, None] = {}  # targets of faults that may yet connect to `listen`
-        self._calendar = Calendar()
-        self._starts = self.network._starts
-        """How many nodes have started under each name. Each of them draws its own random ids."""
+
+        # Playing the run again (replay/).
+        self._missed_acts: list[object] = []  # those whose target did not exist yet
+        self._visitors: dict[str, Any] = {}  # the clients that acts have started, by name
         options: dict[str, Any] = {
             "bytes_on_wire": bytes_on_wire,
             "network": network,
@@ -272,8 +252,8 @@ class Simulator(Transport):
             raise TypeError("the simulator needs a MemoryFiles, so that a crash can lose data")
         if self._recording.current is not None:
             self._recording.stop("its program added a custom node")
-        self._require_free(listen)
-        host = self._start_node(node, lambda: SimulatedHost(self, lambda: node, listen, disk))
+        self._servers.require_free(listen)
+        host = self._clients.start(node, lambda: SimulatedHost(self, lambda: node, listen, disk))
         if listen is not None:
             self._hosts[listen] = host
         return host
@@ -292,17 +272,7 @@ class Simulator(Transport):
         if type(node_id) is not int or node_id < 1:
             raise ValueError(f"node_id must be an integer of at least 1, not {node_id!r}")
 
-        def named() -> Node:
-            if not isinstance(node := make(), Node):
-                raise TypeError(f"make must return a Node, not {node!r}")
-            node.name = f"broker-{node_id}"
-            return node
-
-        self._require_free(address := f"broker-{node_id}:9092")
-        self._hosts[address] = host = SimulatedBroker(
-            self, named, address, MemoryFiles(self.hardware)
-        )
-        return host
+        return self._servers.start_own(make, node_id)
 
     @recorded
     @lists_configs(BrokerConfig)
@@ -321,27 +291,11 @@ class Simulator(Transport):
         brokers that share their topics, use `cluster` and `add_broker`. For a second cluster, use
         `cluster(brokers=1, name="west")`.
         """
-        from minikafka.engine.broker.broker import Broker
-
         if TYPE_CHECKING:
-            config_keywords.broker(**configs)
+            BrokerConfig(**configs)  # for Tab (config_help.py)
         if isinstance(node_id, dict):
             raise TypeError("the first argument is node_id; pass a dict as sim.broker(**configs)")
-        address = f"broker-{plain(node_id)}:9092"
-        self._require_free(address)
-        self._require_no_cluster("")
-        config = broker_config(node_id, configs)
-        files = MemoryFiles(self.hardware)
-
-        def make() -> Broker:
-            broker = Broker(config, self.rules)
-            broker.secure(config.every_listener[0].name, address)
-            return broker
-
-        host = SimulatedBroker(self, make, address, files)
-        self._hosts[address] = host
-        self._ours.add(host)
-        return host
+        return self._servers.start_stand_alone(node_id, configs)
 
     @recorded
     @lists_configs(BrokerConfig, QuorumConfig, main=MAIN_CONFIGS)
@@ -372,7 +326,8 @@ class Simulator(Transport):
         one per broker in a smaller cluster.
         """
         if TYPE_CHECKING:
-            config_keywords.cluster(**configs)
+            BrokerConfig(**configs)  # for Tab (config_help.py)
+            QuorumConfig(**configs)
         return self._start_cluster(numbered(*plain((brokers, controllers, racks))), name, configs)
 
     @recorded
@@ -396,7 +351,8 @@ class Simulator(Transport):
         this method raises KafkaError and no broker is added.
         """
         if TYPE_CHECKING:
-            config_keywords.cluster(**configs)
+            BrokerConfig(**configs)  # for Tab (config_help.py)
+            QuorumConfig(**configs)
         host: SimulatedBroker = growth.add_broker(self, cluster, rack, configs)
         return host
 
@@ -422,15 +378,8 @@ class Simulator(Transport):
     def _start_cluster(
         self, nodes: Sequence[NodeLayout], name: str, configs: dict[str, Any]
     ) -> list[SimulatedBroker]:
-        if not isinstance(name, str) or not (name == "" or name.isalnum()):
-            raise ValueError(f"name must have only letters and digits, not {name!r}")
-        self._require_no_cluster(name)
-        hosts, prefix, brokers = [], name and f"{name}-", sum(node.is_broker for node in nodes)
-        blueprint = Blueprint(nodes, prefix, configs, self.random_for(f"{prefix}cluster"))
-        for node in nodes:
-            hosts.append(self._start_member(*blueprint.member(node)))
-            hosts[-1].cluster = name
-        self._blueprints[name] = blueprint
+        hosts = self._servers.start_cluster(nodes, name, configs)
+        brokers = sum(node.is_broker for node in nodes)
         machines: list[Any] = hosts  # a machine that restarts has a new node
         if not self.run_until(
             lambda: all(len(each.node.image.live_brokers()) == brokers for each in machines),
@@ -439,51 +388,13 @@ class Simulator(Transport):
             raise Deadlock(f"the cluster has not started after {MAX_START_MS:,} ms")
         return hosts
 
-    def _start_member(
-        self, name: str, config: BrokerConfig, membership: Membership
-    ) -> SimulatedBroker:
-        """Internal: start a cluster node on a new machine with an empty disk."""
-        from minikafka.engine.broker.member import Member
-        from minikafka.engine.broker.settings.listeners import Endpoint
-
-        for_clients = config.every_listener if membership.is_broker else ()
-        listeners = (*for_clients, *membership.listeners)
-        addresses = {f"{name}:{each.endpoint.port}": each for each in listeners}
-
-        def make() -> Member:
-            member = Member(config, membership, self.rules, self._trusts_killed_logs)
-            member.name = name
-            for address, listener in addresses.items():
-                host, port = listener.advertised
-                member.listen(listener.name, address, Endpoint(host or name, port))
-                member.secure(listener.name, address)
-            return member
-
-        for address in addresses:
-            self._require_free(address)
-        first = next(iter(addresses)) if for_clients else None
-        host = SimulatedBroker(self, make, first, MemoryFiles(self.hardware))
-        self._hosts |= dict.fromkeys(addresses, host)
-        self._ours.add(host)
-        return host
-
-    def _servers(self, cluster: str | None) -> list[SimulatedHost]:
-        hosts = list(dict.fromkeys(self._hosts.values()))
-        name = hosts[0].cluster if cluster is None and hosts else cluster
-        return [host for host in hosts if host.cluster == name]
-
     def address(self, cluster: str | None = None) -> str:
         """Return the `bootstrap.servers` value for the named cluster, by default the first one."""
-        if hosts := self._servers(cluster):
-            ours = [each for each in hosts if each in self._ours]  # not the user's own servers
-            return ",".join(each.address for each in ours or hosts if each.address)
-        if cluster is None:
-            raise ValueError("no broker yet: call sim.broker() first")
-        raise ValueError(f"there is no such cluster: call sim.cluster(name={cluster!r}) first")
+        return self._servers.bootstrap_servers(cluster)
 
     def cluster_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
         """Return a cluster's broker and controller machines, in the order they were added."""
-        return [host for host in self._servers(cluster) if isinstance(host, SimulatedBroker)]
+        return [host for host in self._servers.of(cluster) if isinstance(host, SimulatedBroker)]
 
     def broker_hosts(self, cluster: str | None = None) -> list[SimulatedBroker]:
         """Return a cluster's broker machines: `cluster_hosts` without the dedicated controllers."""
@@ -512,7 +423,7 @@ class Simulator(Transport):
         To kill the producer as SIGKILL would, call `producer.host.kill()`.
         """
         if TYPE_CHECKING:
-            config_keywords.producer(**configs)
+            Producer(world=self, **configs)  # for Tab (config_help.py)
         return Producer(world=self, **self._client_configs("producer", cluster, given, configs))
 
     @recorded
@@ -542,7 +453,7 @@ class Simulator(Transport):
         a, a#2, a#3 and so on.
         """
         if TYPE_CHECKING:
-            config_keywords.consumer(**configs)
+            Consumer(world=self, **configs)  # for Tab (config_help.py)
         return Consumer(world=self, **self._client_configs("consumer", cluster, given, configs))
 
     @recorded
@@ -560,27 +471,20 @@ class Simulator(Transport):
         defaults to the first one.
         """
         if TYPE_CHECKING:
-            config_keywords.admin(**configs)
+            Admin(world=self, **configs)  # for Tab (config_help.py)
         return Admin(world=self, **self._client_configs("admin", cluster, given, configs))
 
     def _client_configs(
         self, kind: str, cluster: str | None, given: Servers | None, keywords: dict[str, Any]
     ) -> dict[str, Any]:
         """The keywords for a client's class: ours, unless the user has set them."""
-        ours = {"client_id": self._name(kind), "bootstrap_servers": self.address(cluster)}
+        ours = {
+            "client_id": self._clients.next_name(kind),
+            "bootstrap_servers": self.address(cluster),
+        }
         configs = as_keywords(kind, given, keywords)
-        self._check_servers(configs.get("bootstrap_servers", ()))
+        self._servers.check_reachable(configs.get("bootstrap_servers", ()))
         return ours | configs
-
-    def _check_servers(self, servers: object) -> None:
-        """Internal: raise ConfigError if these `bootstrap.servers` reach no broker."""
-        addresses: Any = AdminConfig.TABLE["bootstrap.servers"].parse(servers)
-        if addresses and not any(address in self._hosts for address in addresses):
-            raise ConfigError(
-                f"bootstrap.servers = {','.join(addresses)}: this simulator has no such broker, "
-                "and reaches no real one. Leave it out, and the client connects to "
-                f"{self.address()}"
-            )
 
     @recorded
     def process(
@@ -594,47 +498,13 @@ class Simulator(Transport):
         `name` defaults to the function's name followed by a number.
         """
         kind = name_of(program)
-        name = self._name(kind) if name is None else name
+        name = self._clients.next_name(kind) if name is None else name
         if not isinstance(name, str) or not name or ":" in name:
             raise ValueError(f"name must be a string without a colon, such as 'a', not {name!r}")
         if name in self._starts:
             raise ValueError(f"the name {name!r} is already in use")
         self.processes[name] = Process(self, program, name, cluster)
         return self.processes[name]
-
-    def _host_in_process(
-        self, node: Node, process: str, on_turn: Callable[[], None]
-    ) -> ProcessHost:
-        """Internal: run a client for a `Process`."""
-        return self._start_node(node, lambda: ProcessHost(self, node, process, on_turn))
-
-    def _start_node[Host: SimulatedHost](self, node: Node, start: Callable[[], Host]) -> Host:
-        """Number a client whose name an open consumer or a real client has, to show each."""
-        is_consumer = isinstance(getattr(node, "config", None), ConsumerConfig)
-        name = node.name
-        number = 1
-        while node.name in self._outside_clients or (
-            is_consumer and (other := self._consumers.get(node.name)) and other.alive
-        ):
-            number += 1
-            node.name = f"{name}#{number}"
-        host = start()
-        if is_consumer:
-            self._consumers[node.name] = host
-            self.network._note_newcomer(node.name)
-        return host
-
-    def _namesakes(self, name: str) -> list[str]:
-        """The live clients that have got a number, because this name was taken."""
-        if name in self.processes:  # the user has chosen that name for one process
-            return []
-        real = self._outside_clients if self._recording.is_listening else {}
-        return [
-            other
-            for other in [*self._consumers, *real]
-            if other.rpartition("#")[0] == name
-            and (real[other].program.is_running if other in real else self._consumers[other].alive)
-        ]
 
     def listen(self, port: int = 0) -> Listener:
         """Let real Kafka clients, in any language, connect to the simulated brokers.
@@ -671,23 +541,6 @@ class Simulator(Transport):
         from minikafka.simulator.listening.listener import Listener  # it needs sockets
 
         return Listener(self, port)
-
-    def _require_free(self, address: str | None) -> None:
-        if address in self._hosts:
-            raise ValueError(f"{address} is already in use by {self._hosts[address]!r}")
-
-    def _require_no_cluster(self, name: str) -> None:
-        """Clients that pick from one list of addresses must all reach the same cluster."""
-        if hosts := self.cluster_hosts(name):
-            raise ValueError(
-                f"this would start a separate cluster beside {hosts[0].name}. For brokers that "
-                "share their topics, call sim.cluster(brokers=3) once, and then sim.add_broker(). "
-                'A second cluster needs its own name, as in sim.cluster(brokers=1, name="west")'
-            )
-
-    def _name(self, kind: str) -> str:
-        self._names[kind] = number = self._names.get(kind, 0) + 1
-        return f"{kind}-{number}"
 
     def random_for(self, name: str) -> Random:
         """Return a random number generator that depends only on the simulator's seed and `name`."""
@@ -748,23 +601,7 @@ class Simulator(Transport):
 
         The network partition also applies to brokers that `add_broker` starts while it lasts.
         """
-        name = self._name_of(target)
-        self._check_targets(name)
-        servers = {host.name: host for host in self._hosts.values()}
-        if name in servers:
-            others = [it.name for it in self._servers(servers[name].cluster) if it.name != name]
-        else:
-            others = [host.name for host in servers.values() if host.address]
-        if not others:
-            raise ValueError(
-                f"cannot isolate {name}, because there is no other server. To keep "
-                "clients from a broker, use sim.cut(client, broker) or broker.pause()"
-            )
-        for other in others:
-            self._cut(name, other, both_ways=True)
-        self._note_isolated(name)
-        for other in others:  # afterwards, because a warning can raise an exception
-            self.network._warn_of_spared(target, other, lambda ends: ends in self.network._held)
+        cuts.isolate(self, target)
 
     @exclusive
     def cut(self, source: Target, target: Target, *, both_ways: bool = True) -> None:
@@ -782,10 +619,7 @@ class Simulator(Transport):
         `client.id`. The exception is a second simulated consumer, or a second real process, with an
         id such as "a": it is named "a#2" and has its own links.
         """
-        names = self._name_of(source), self._name_of(target)
-        self._check_targets(*names)
-        self._cut(*names, both_ways=both_ways)
-        self.network._warn_of_spared(source, target, lambda ends: ends in self.network._held)
+        cuts.cut(self, source, target, both_ways=both_ways)
 
     @exclusive
     def heal(self, source: Target | None = None, target: Target | None = None) -> None:
@@ -794,36 +628,7 @@ class Simulator(Transport):
         Pass two nodes to heal the links between them, one node to heal all of its links, or no
         arguments to heal the whole network.
         """
-        names = [self._name_of(each) for each in (source, target) if each is not None]
-        self._check_targets(*names)
-        self._heal(tuple(map(self.network._place, names)))
-
-    def _name_of(self, target: Target) -> str:
-        return targets.name_of(self, target)
-
-    def _check_targets(self, *names: str) -> None:
-        targets.check(self, names)
-
-    @recorded
-    def _cut(self, source: str, target: str, *, both_ways: bool) -> None:
-        places = self.network._place(source), self.network._place(target)
-        for ends in (places, places[::-1])[: 1 + both_ways]:
-            self._record(ends[0], "cut", {"to": ends[1]})
-            self.network._cut(*ends)
-
-    @recorded
-    def _note_isolated(self, name: str) -> None:
-        self._isolated.add(self.network._place(name))
-
-    @recorded
-    def _heal(self, names: tuple[str, ...]) -> None:
-        every = [ends for ends in self.network._held if all(name in ends for name in names)]
-        for ends in [names, names[::-1]] if len(names) == 2 else every:
-            if ends in every:
-                self._record(ends[0], "healed", {"to": ends[1]})
-                at = self.now + self.network._latency_us(*ends)
-                for action, parcel, cause in self.network._heal(*ends):
-                    self._push(at, action, parcel, cause)
+        cuts.heal(self, [each for each in (source, target) if each is not None])
 
     # --- time ------------------------------------------------------------------------
     @recorded
@@ -845,18 +650,6 @@ class Simulator(Transport):
             raise ValueError(f"delay_ms must be at least 0 and no more than {LONGEST_MS:,}")
         self._push_call(self.now + int(delay_ms * MS), call)
 
-    def _push_call(self, time: int, call: Callable[[], object]) -> None:
-        """Internal: schedule `call` for the virtual `time` in µs. Programs use `call_later`."""
-        self._push(time, call, _SCHEDULED_CALL, NO_CAUSE)
-
-    def _has_plans(self) -> bool:
-        """Internal: whether a process, a scheduled call or a late message may still act."""
-        soon = self.now + 60_000 * MS
-        return any(process.alive for process in self.processes.values()) or any(
-            message is _SCHEDULED_CALL or (message is not None and at > soon)
-            for at, _, _, message, _ in self._heap
-        )
-
     @recorded
     def arrivals(
         self, per_ms: float, call: Callable[[], object], name: str | None = None
@@ -877,7 +670,7 @@ class Simulator(Transport):
         per_ms = plain(per_ms)
         if not isinstance(per_ms, int | float) or not 0 < per_ms < inf:
             raise ValueError(f"per_ms must be a positive number, not {per_ms!r}")
-        random = self.random_for(name or self._name("arrivals"))
+        random = self.random_for(name or self._clients.next_name("arrivals"))
         self._all_arrivals.append(Arrivals(self, per_ms, call, random))
         return self._all_arrivals[-1].stop
 
@@ -983,50 +776,3 @@ class Simulator(Transport):
         if self._listener is not None:
             return bool(self._listener._wait(done, timeout_us))
         return self._run_to(NEVER if timeout_us == NEVER else self.now + timeout_us, done)
-
-    def _run_to(self, deadline: int, done: Callable[[], bool] | None) -> bool:
-        """The loop that runs the events, as fast as it can."""
-        if events_left.get() is not None:
-            done = counted(done or (lambda: False))  # the loop calls it before each event
-        heap, trace = self._heap, self.trace
-        if arriving := self._arriving:
-            arriving.leave()
-        was_advancing, self._is_advancing = self._is_advancing, True
-        limit = self.now + LONG_WAIT_US if deadline == NEVER else deadline
-        interrupt = Interrupt(self)
-        collecting = gc.isenabled()
-        gc.disable()  # the trace slows down every collection, and nothing here is garbage
-        try:
-            while done is None or not done():
-                if interrupt.is_pending:
-                    interrupt.deliver()
-                if not heap or heap[0][0] > limit:
-                    if deadline != NEVER:
-                        self.now = max(self.now, deadline)  # a blocking call may have passed it
-                        if trace is not None:
-                            trace.now = self.now
-                        return False
-                    if not heap or heap[0][0] > NEVER:
-                        raise Deadlock(f"no more events are scheduled at {self.now / MS:g} ms")
-                    limit = NEVER
-                    warn_caller(LONG_WAIT)
-                self.now, _, action, message, cause = heappop(heap)
-                if trace is not None:
-                    trace.now = self.now
-                    trace.cause = NO_CAUSE
-                if message is None:
-                    action()
-                elif message is _SCHEDULED_CALL:
-                    self._fired += 1
-                    self._called_at = self.now
-                    action()
-                else:
-                    action(message, cause)
-            return True
-        finally:
-            if arriving:
-                arriving.enter()
-            self._is_advancing = was_advancing
-            if collecting:
-                gc.enable()
-            interrupt.release()

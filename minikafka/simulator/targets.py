@@ -7,7 +7,6 @@ A recording (replay/recording.py) stores only these names, because a fork has it
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any, Protocol
 
 from minikafka.engine.client.facade import Facade
@@ -44,7 +43,7 @@ def name_of(sim: Any, target: Target) -> str:
     return str(owner.name)
 
 
-def check(sim: Any, names: Sequence[str]) -> None:
+def check(sim: Any, *names: str) -> None:
     """Raise ValueError for a name that no node has, unless a real client may still take it."""
     servers = {host.name for host in sim._servers_by_address.values()}
     for name in names:
@@ -53,14 +52,14 @@ def check(sim: Any, names: Sequence[str]) -> None:
         problem = unknown("node", name, sim._starts)
         if not sim._recording.is_listening or not servers >= {*names} - {name}:
             raise ValueError(f"{problem}. Start a node or a client before its fault")
-        if name not in sim._awaited:
-            sim._awaited[name] = None
+        if name not in sim._clients.awaited:
+            sim._clients.awaited[name] = None
             warn_caller(f"{problem}. The fault waits for a real client with this client.id")
 
 
 def check_awaited(sim: Any) -> None:
     """Raise ValueError if a fault has named a real client that never connected."""
-    awaited, sim._awaited = sim._awaited, {}
+    awaited, sim._clients.awaited = sim._clients.awaited, {}
     for name in awaited:
         if name not in sim._starts:
             raise ValueError(f"a fault had no effect, because {unknown('node', name, sim._starts)}")
@@ -68,7 +67,7 @@ def check_awaited(sim: Any) -> None:
 
 def _name_of_real(sim: Any, client: Facade) -> str:
     """The node that stands for a client of this process, which has connected to `sim.listen()`."""
-    for name, node in sim._outside_clients.items():
+    for name, node in sim._clients.outside.items():
         if node.program.client_id == client.name and node.program.may_be_ours:
             return str(name)
     raise ValueError(

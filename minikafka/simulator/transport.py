@@ -1,4 +1,4 @@
-"""The simulator's heap of future events, and how a message gets onto it.
+"""How a message gets onto the heap of future events (clock.py).
 
 network.py knows the links, and when a message arrives. This file opens and closes the channels,
 and can lose, delay or repeat a message in flight.
@@ -6,7 +6,7 @@ and can lose, delay or repeat a message in flight.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from heapq import heapify, heappush
 from math import ceil
 from typing import TYPE_CHECKING, Any
@@ -23,6 +23,7 @@ from minikafka.node import (
     Response,
     Unmuted,
 )
+from minikafka.simulator.clock import Clock
 from minikafka.simulator.network import ENDED, BytesOnWire, Direction, Network, message_bytes
 from minikafka.simulator.replay.recording import recorded
 from minikafka.support.numeric import plain
@@ -58,28 +59,22 @@ class Path:
         return getattr(parcel, "channel", None) is channel
 
 
-class Transport:
-    """The part of `Simulator` that its machines use to send."""
+class Transport(Clock):
+    """A clock with a network. A simulator's machines send their messages through it."""
 
     def __init__(self, network: Network, trace: Trace | None, bytes_on_wire: bool) -> None:
-        self.now = 0
-        self.network, self.trace, self._bytes_on_wire = network, trace, bytes_on_wire
-        self._heap: list[tuple[int, int, Callable[..., object], Any, int]] = []
-        self._pushed = 0
+        super().__init__(trace)
+        self.network = network
+        self._bytes_on_wire = bytes_on_wire
         self._hosts: dict[str, SimulatedHost] = {}  # by address, servers only
 
     @property
     def _servers_by_address(self) -> Mapping[str, SimulatedHost]:
-        """Internal: the server machines, keyed by the addresses they listen on."""
+        """The server machines, keyed by the addresses they listen on."""
         return self._hosts
 
-    def _push(self, time: int, action: Callable[..., object], message: Any, cause: int) -> None:
-        """Internal: schedule `action` for the virtual `time` in µs. Programs use `call_later`."""
-        self._pushed += 1
-        heappush(self._heap, (time, self._pushed, action, message, cause))
-
     def _withdraw(self, after: int, last: int) -> None:
-        """Internal: remove messages whose sender died before it could send them.
+        """Remove messages whose sender died before it could send them.
 
         This removes the heap entries numbered from `after + 1` to `last`. `Closed` notifications
         are still delivered.
@@ -92,7 +87,7 @@ class Transport:
         heapify(self._heap)
 
     def _withdraw_requests(self, after: int) -> None:
-        """Internal: remove the requests numbered above `after`, and keep all other heap entries."""
+        """Remove the requests numbered above `after`, and keep all other heap entries."""
         self._heap[:] = [
             entry
             for entry in self._heap
@@ -101,13 +96,13 @@ class Transport:
         heapify(self._heap)
 
     def _record(self, node: str, kind: str, fields: dict[str, Any]) -> None:
-        """Internal: trace an external action on a machine, as the cause of the next events."""
+        """Trace an external action on a machine, as the cause of the next events."""
         if self.trace is not None:
             self.trace.cause = NO_CAUSE
             self.trace.cause = self.trace.add(node, kind, fields)
 
     def _send(self, source: SimulatedHost, message: Message | Unmuted, sent: int) -> None:
-        """Internal: send one message from `source` when its current turn ends."""
+        """Send one message from `source` when its current turn ends."""
         if type(message) is Unmuted:
             return
         channel = message.channel
@@ -142,7 +137,7 @@ class Transport:
             self._send_copy(message, path.server, at, sent)
 
     def _send_copy(self, message: Request, server: SimulatedHost, at: int, cause: int) -> None:
-        """Internal: deliver a request again, on a connection that drops the response."""
+        """Deliver a request again, on a connection that drops the response."""
         channel = Channel(message.channel.client, message.channel.server)
         channel.link = ENDED
         channel.principal = message.channel.principal  # the proxy has logged in, too
@@ -231,7 +226,7 @@ class Transport:
             )
 
     def _close(self, channel: Channel, by: SimulatedHost, reason: str) -> None:
-        """Internal: close one end of a channel. The other end notices after the link's latency."""
+        """Close one end of a channel. The other end notices after the link's latency."""
         by._channels.pop(channel, None)
         path = channel.link
         if not isinstance(path, Path):

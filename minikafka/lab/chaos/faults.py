@@ -258,7 +258,7 @@ class Machines:
         """
         name = next(name for name, host in self.hosts.items() if host is old)
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim._start_member(f"{old.name}c", member.static, member.membership)
+        new = self.sim._servers.start_member(f"{old.name}c", member.static, member.membership)
         self.invariants.watch(new, is_rival=True)
         self._has_rivals, end = True, self.sim.now + for_ms * 1000
         controllers = [each.name for each in self.hosts.values() if not each.address]
@@ -302,7 +302,7 @@ class Machines:
         name = next(name for name, host in self.hosts.items() if host is old)
         old.pause()
         member = self.invariants.members[old.node.static.node_id]
-        new = self.sim._start_member(f"{old.name}b", member.static, member.membership)
+        new = self.sim._servers.start_member(f"{old.name}b", member.static, member.membership)
         self.hosts[name] = new
         self.invariants.watch(new)
 

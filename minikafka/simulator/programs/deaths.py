@@ -91,10 +91,14 @@ def is_kafka_error(error: BaseException | None) -> bool:
     return is_kafka_error(error.__cause__)
 
 
+def is_pytest_failure(error: BaseException) -> bool:
+    """Whether `pytest.fail` or `pytest.raises` has raised this. pytest may not be installed."""
+    return type(error).__name__ == "Failed" and not isinstance(error, Exception)
+
+
 def is_failed_check(error: BaseException) -> bool:
     """Whether an `assert` is false or could not be evaluated, or pytest has failed the test."""
-    is_from_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
-    if is_from_pytest or isinstance(error, AssertionError):
+    if is_pytest_failure(error) or isinstance(error, AssertionError):
         return True
     line = line_of_error(error) if isinstance(error, Exception) else None
     return bool(line and line.text.startswith("assert "))

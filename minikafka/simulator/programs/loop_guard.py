@@ -217,7 +217,8 @@ class LoopGuard:
         sim, idle = self._sim, self._idle
         idle.polls += 1
         idle.waited_us += waited_us
-        idle.quiet_us = idle.quiet_us + waited_us if is_endless and not sim._has_plans() else 0
+        is_quiet = is_endless and not any(each.alive for each in sim.processes.values())
+        idle.quiet_us = idle.quiet_us + waited_us if is_quiet and not sim._has_plans() else 0
         if idle.polls < (FEW_CALLS if idle.waited_us >= PATIENCE_US else 5 * MANY_CALLS):
             return
         if idle.quiet_us >= max(PATIENCE_US, 2 * sim._longest_timeout_ms * MS):

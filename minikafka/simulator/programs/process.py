@@ -333,8 +333,8 @@ class _Run:
         if not node.name.startswith(f"{self.name}-"):  # instances may share a client.id
             node.name = f"{self.name}-{node.name}"
         config = getattr(node, "config", None)
-        self._sim._check_servers(getattr(config, "bootstrap_servers", ()))
-        host = self._sim._host_in_process(node, self.name, self.check_soon)
+        self._sim._servers.check_reachable(getattr(config, "bootstrap_servers", ()))
+        host = self._sim._clients.start_in_process(node, self.name, self.check_soon)
         self._hosts = [each for each in self._hosts if each.alive] + [host]
         if self.state != "running":  # the program has killed or paused its own process
             (host.pause if self.state == "paused" else host.kill)()
@@ -380,7 +380,8 @@ class _Run:
         world, task, node = start(self, self._sim, main, servers)
         self._finalizers.append(weakref.finalize(node, world.close))  # with the simulator
         self._main_task = task
-        world.loop.deaths, world.loop.signal_handlers = self._process._deaths, self.signal_handlers
+        world.loop.program.deaths = self._process._deaths
+        world.loop.program.signal_handlers = self.signal_handlers
         self._asyncio_hosts.append(self.host(node))
         return _result(world, task, self.wait(None, partial(_has_ended, task), None))
 
@@ -601,15 +602,15 @@ class _Run:
 
 
 def _has_ended(task: Any) -> bool:
-    return bool(task.done() or task.get_loop().fatal)
+    return bool(task.done() or task.get_loop().program.fatal)
 
 
 async def _result(world: Any, task: Any, wait: _Wait) -> Any:
     """The end of an asyncio program. This frame does not lead to the simulator after a kill."""
     try:
         await wait
-        if world.loop.fatal:
-            raise world.loop.fatal
+        if world.loop.program.fatal:
+            raise world.loop.program.fatal
         return task.result()
     finally:
         world.close()

@@ -21,6 +21,7 @@ from minikafka.engine.producer.producer import Producer
 from minikafka.node import MS
 from minikafka.ruleset import Rules
 from minikafka.simulator.account.totals import Tally, partition_of
+from minikafka.simulator.cuts import note_isolated
 from minikafka.simulator.faults import disturb, expire_timer, harm, keep_timeouts, set_timeouts
 from minikafka.simulator.hardware import Link
 from minikafka.simulator.machine import SimulatedBroker
@@ -150,7 +151,7 @@ def begin(sim: Simulator, act: Act) -> None:
         case "isolate":
             for name in others:
                 sim.cut(names[0], name)
-            sim._note_isolated(names[0])
+            note_isolated(sim, names[0])
         case "cut" | "cut-one-way":
             disturb(sim, act.what, *names)
         case "slow":
@@ -236,7 +237,7 @@ def _begin_on_program(sim: Simulator, act: Act) -> None:
         case "isolate":
             for host in sim.broker_hosts():
                 sim.cut(process.name, host.name)
-            sim._note_isolated(process.name)
+            note_isolated(sim, process.name)
         case "mend":
             process.kill_at_step(None)
             sim.heal(process.name)

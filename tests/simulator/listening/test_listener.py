@@ -427,7 +427,7 @@ def test_both_ends_may_close_a_connection_at_once(sim):
     with sim.listen() as kafka:
         with Wire(kafka.bootstrap_servers) as wire:
             assert wire.works()
-            sim._outside_clients["till"].host._busy_until = sim.now + 600 * 10**6
+            sim._clients.outside["till"].host._busy_until = sim.now + 600 * 10**6
             sim.broker_hosts()[0].kill()
             sim.run(5)  # the node has the news, but has not had a turn yet
         assert sim.run_until(lambda: not kafka._ports.connections, PATIENCE_MS)

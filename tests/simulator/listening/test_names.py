@@ -79,5 +79,5 @@ def test_no_error_of_psutil_ends_the_listener(monkeypatch, broken):
                 patch.setattr(f"psutil.{name}", Mock(side_effect=RuntimeError))
             with Wire(kafka.bootstrap_servers, "shop") as second:
                 assert second.works()
-            assert sim._outside_clients["shop"].program.is_running
+            assert sim._clients.outside["shop"].program.is_running
     assert kafka.clients == ["shop"]

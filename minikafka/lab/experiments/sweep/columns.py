@@ -23,9 +23,8 @@ before that, unless they are the majority, as in a burst. It never leaves out ti
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from copy import copy
-from functools import partial
 from math import ceil, inf
 from statistics import mean
 from typing import Any
@@ -35,12 +34,13 @@ from minikafka.lab.experiments.findings import exceptions
 from minikafka.lab.experiments.findings.late_work import AUDIT
 from minikafka.lab.experiments.findings.verdicts import failed_stops, harms_of_work
 from minikafka.lab.experiments.sweep.consumer_columns import Readers
-from minikafka.node import MS, NEVER, Node
+from minikafka.node import MS, NEVER
 from minikafka.simulator.account import Account, account_of
 from minikafka.simulator.account.fates import fate_of
 from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.sends import Attempt, Send, Write
 from minikafka.simulator.account.totals import ACKS_0_NOTE, Tally, total
+from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.simulator import Simulator
 from minikafka.wire.messages.fetch import FetchRequest
@@ -150,17 +150,15 @@ class Meter:
         self._records: list[Send] = []
         self._starts: set[Send] = set()  # the records that all percentiles leave out
         self._auditors: set[str] = set()
-        for name in ("host", "_host_in_process"):
-            setattr(sim, name, partial(self._host, getattr(sim, name)))
+        sim._clients.on_start = self._watch
 
-    def _host(self, start: Callable[..., Any], node: Node, *arguments: Any, **named: Any) -> Any:
-        host = start(node, *arguments, **named)
+    def _watch(self, host: SimulatedHost) -> None:
+        node = host.node
         if isinstance(node, ConsumerNode):
             if all(getattr(node.config, name) == value for name, value in AUDIT.items()):
                 self._auditors.add(node.name)
             else:
                 self._readers.add(host)
-        return host
 
     def read(self, acts: Sequence[Act] = ()) -> Row:
         """Raises ValueError if the run cannot be measured."""

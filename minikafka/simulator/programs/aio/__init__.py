@@ -2,10 +2,16 @@
 
       main(bootstrap_servers) ── bytes ──► Pipe ── requests ──► the simulator's network
                │                            │
-           loop.py: tasks and timers     node.py: one turn runs the loop until all tasks wait
-           environment.py: during that turn, the clocks, random numbers and threads are replaced
-           patches.py does that, and watchdog.py ends a turn that blocks
-           executors.py runs the jobs of `to_thread` and `run_in_executor`
+           its event loop ◄───────────── its node, whose turn runs the loop until all tasks wait
+
+      loop.py          callbacks and timers; begin here
+      state.py         the program's clock, its errors, and whether it must end
+      tasks.py         the points in a task at which a kill can happen
+      sockets.py       the pipes
+      node.py          the node, which turns bytes into messages
+      executors.py     the jobs of `to_thread` and `run_in_executor`
+      environment.py   replaces clocks, random numbers and threads during a turn (patches.py)
+      watchdog.py      ends a turn that blocks
 
 The libraries for simulated loops own their clock and their network, so they cannot take turns with
 other nodes. This loop is built on asyncio's abstract class instead.

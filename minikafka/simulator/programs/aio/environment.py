@@ -34,8 +34,9 @@ from typing import Any
 from minikafka.engine.consumer.lookups import CLOCK_ADVICE
 from minikafka.simulator.programs import real_sleep
 from minikafka.simulator.programs.aio import PATCHING, databases
-from minikafka.simulator.programs.aio.loop import FAKE, Loop
+from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch, Patches
+from minikafka.simulator.programs.aio.state import FAKE, ProgramState
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger, watching
 from minikafka.simulator.programs.process import muted
 from minikafka.support.extras import needs
@@ -64,8 +65,8 @@ NATIVE_LOOPS = "uvloop", "winloop"
 """No audit hook sees their sockets, which are in C. scripts/asyncio_run.py replaces them."""
 NATIVE_LOOP = "use a real loop of uvloop or winloop", "use asyncio's loop"
 
-_current: dict[int, Loop] = {}
-"""The running loop, by thread. Other threads keep the real functions."""
+_current: dict[int, ProgramState] = {}
+"""The running program, by thread. Other threads keep the real functions."""
 
 
 def _in_turn(real: Any, simulated: Callable[..., Any]) -> Any:
@@ -79,53 +80,53 @@ def _in_turn(real: Any, simulated: Callable[..., Any]) -> Any:
     return either
 
 
-def _sleep(loop: Loop, seconds: float) -> None:
-    if loop.sleep is not None:
-        loop.sleep(seconds)
+def _sleep(program: ProgramState, seconds: float) -> None:
+    if program.sleep is not None:
+        program.sleep(seconds)
     else:
-        loop.set_clocks(loop.now + round(max(0, seconds) * 1e6))
+        program.set_clocks(program.now + round(max(0, seconds) * 1e6))
 
 
-def _get_handler(loop: Loop, signalnum: int) -> Any:
-    return loop.signal_handlers.get(signalnum, signal.SIG_DFL)
+def _get_handler(program: ProgramState, signalnum: int) -> Any:
+    return program.signal_handlers.get(signalnum, signal.SIG_DFL)
 
 
-def _set_handler(loop: Loop, signalnum: int, handler: Any) -> Any:
-    before = _get_handler(loop, signalnum)
-    loop.signal_handlers[signalnum] = handler
+def _set_handler(program: ProgramState, signalnum: int, handler: Any) -> Any:
+    before = _get_handler(program, signalnum)
+    program.signal_handlers[signalnum] = handler
     return before
 
 
-def _raise_signal(loop: Loop, number: int) -> None:
-    if callable(handler := _get_handler(loop, number)):
+def _raise_signal(program: ProgramState, number: int) -> None:
+    if callable(handler := _get_handler(program, number)):
         handler(number, None)
     elif handler == signal.SIG_DFL:
         sys.exit(128 + number)
 
 
-def _kill(loop: Loop, pid: int, number: int) -> None:
+def _kill(program: ProgramState, pid: int, number: int) -> None:
     if pid != os.getpid():
-        loop.refuse("signal another process", "call `kill` on a process from sim.process")
+        program.refuse("signal another process", "call `kill` on a process from sim.process")
     if number:
-        _raise_signal(loop, number)
+        _raise_signal(program, number)
 
 
 SIMULATED: dict[Any, Callable[..., Any]] = {
-    time.monotonic: Loop.time,
-    time.perf_counter: Loop.time,
-    time.monotonic_ns: lambda loop: loop.now * 1_000,
-    time.perf_counter_ns: lambda loop: loop.now * 1_000,
+    time.monotonic: ProgramState.time,
+    time.perf_counter: ProgramState.time,
+    time.monotonic_ns: lambda program: program.now * 1_000,
+    time.perf_counter_ns: lambda program: program.now * 1_000,
     **dict.fromkeys([time.sleep, real_sleep.REAL_SLEEP, real_sleep.sleep], _sleep),
-    os.urandom: lambda loop, count: loop.random.randbytes(count),
+    os.urandom: lambda program, count: program.random.randbytes(count),
     signal.signal: _set_handler,
     signal.getsignal: _get_handler,
     signal.raise_signal: _raise_signal,
-    signal.set_wakeup_fd: lambda loop, fd, **_: -1,
+    signal.set_wakeup_fd: lambda program, fd, **_: -1,
     os.kill: _kill,
 }
 if sys.platform not in ("win32", "emscripten"):  # a real alarm would end the user's process
-    SIMULATED[signal.alarm] = lambda loop, seconds: 0
-    SIMULATED[signal.setitimer] = lambda loop, *_: (0.0, 0.0)
+    SIMULATED[signal.alarm] = lambda program, seconds: 0
+    SIMULATED[signal.setitimer] = lambda program, *_: (0.0, 0.0)
 FUNCTIONS = {real: _in_turn(real, simulated) for real, simulated in SIMULATED.items()}
 
 
@@ -156,9 +157,9 @@ WITH_SETS = [
 _SEND_BEGAN: ContextVar[int] = ContextVar("send_began", default=0)
 
 
-async def _send(real: Any, loop: Loop, *given: Any, **named: Any) -> Any:
+async def _send(real: Any, program: ProgramState, *given: Any, **named: Any) -> Any:
     """A record may wait for metadata or memory before `_append` sees it."""
-    _SEND_BEGAN.set(loop.now)
+    _SEND_BEGAN.set(program.now)
     try:
         return await real(*given, **named)
     finally:
@@ -171,18 +172,20 @@ def content_of(timestamp: int, *parts: object) -> tuple[object, ...]:
     return timestamp, *map(bytes, buffers)
 
 
-def _append(loop: Loop, real: Any, builder: Any, *, timestamp: Any, **fields: Any) -> Any:
+def _append(
+    program: ProgramState, real: Any, builder: Any, *, timestamp: Any, **fields: Any
+) -> Any:
     """aiokafka reads the clock for a record's timestamp in C. A sweep needs the exact time."""
-    timestamp = loop.now // 1_000 if timestamp is None else timestamp
+    timestamp = program.now // 1_000 if timestamp is None else timestamp
     appended = real(builder, timestamp=timestamp, **fields)
     if appended is not None:  # otherwise the batch is full
         content = content_of(timestamp, fields["key"], fields["value"])
-        loop.sends.setdefault(content, deque()).append(_SEND_BEGAN.get() or loop.now)
+        program.sends.setdefault(content, deque()).append(_SEND_BEGAN.get() or program.now)
     return appended
 
 
 def _check_times(
-    real: Any, _: Loop, consumer: Any, timestamps: Any, *rest: Any, **named: Any
+    real: Any, _: ProgramState, consumer: Any, timestamps: Any, *rest: Any, **named: Any
 ) -> Any:
     """Both clients refuse a negative time, but their error would blame the user's code."""
     for time_ms in map(int, timestamps.values()):
@@ -196,7 +199,9 @@ async def _run_in_place(work: Any, *arguments: Any, **_: Any) -> Any:
     return await asyncio.get_running_loop().run_in_executor(None, work, *arguments)
 
 
-def _in_order(_: Loop, awaitables: Any, real: Any = asyncio.as_completed, **named: Any) -> Any:
+def _in_order(
+    _: ProgramState, awaitables: Any, real: Any = asyncio.as_completed, **named: Any
+) -> Any:
     """`as_completed` would start coroutines in the order of their addresses."""
     return real([*map(asyncio.ensure_future, dict.fromkeys(awaitables))], **named)
 
@@ -210,20 +215,26 @@ def _as_declared(real: Any, broker: Any) -> list[Any]:
 
 def _library_changes() -> Iterator[Patch]:
     modules = sys.modules
-    start = _in_turn(threading.Thread.start, lambda loop, _: loop.refuse(*THREAD))
+    start = _in_turn(threading.Thread.start, lambda program, _: program.refuse(*THREAD))
     yield threading.Thread, "start", start
     yield asyncio, "as_completed", _in_turn(asyncio.as_completed, _in_order)
     if set_policy := vars(asyncio).get("set_event_loop_policy"):  # it would outlive the program
-        yield asyncio, "set_event_loop_policy", _in_turn(set_policy, lambda loop, policy: None)
+        yield asyncio, "set_event_loop_policy", _in_turn(set_policy, lambda program, policy: None)
     for name in NATIVE_LOOPS:
         if isinstance(kind := getattr(modules.get(name), "Loop", None), type):
-            yield kind, "__new__", _in_turn(kind.__new__, lambda loop, _: loop.refuse(*NATIVE_LOOP))
+            yield (
+                kind,
+                "__new__",
+                _in_turn(kind.__new__, lambda program, _: program.refuse(*NATIVE_LOOP)),
+            )
     for name in WITH_SETS:
         if module := modules.get(f"aiokafka.{name}"):
             yield from ((module, *each) for each in SETS.items())
     if module := modules.get("aiokafka.producer.message_accumulator"):
         real = module.BatchBuilder.append
-        append = _in_turn(real, lambda loop, *given, **named: _append(loop, real, *given, **named))
+        append = _in_turn(
+            real, lambda program, *given, **named: _append(program, real, *given, **named)
+        )
         yield module.BatchBuilder, "append", append
         kind = modules["aiokafka"].AIOKafkaProducer
         yield kind, "send", _in_turn(kind.send, partial(_send, kind.send))
@@ -251,7 +262,9 @@ def _replacement(value: object) -> Any:
         it.__name__.endswith(("Producer", "Consumer", "Impl")) and it.__module__.endswith("cimpl")
         for it in value.__mro__
     )
-    return _in_turn(value, lambda loop, *_, **__: loop.refuse(*CONFLUENT)) if is_client else None
+    return (
+        _in_turn(value, lambda program, *_, **__: program.refuse(*CONFLUENT)) if is_client else None
+    )
 
 
 def _database_changes(allowed: set[str], spaces: list[dict[str, Any]]) -> Iterator[Patch]:
@@ -261,8 +274,10 @@ def _database_changes(allowed: set[str], spaces: list[dict[str, Any]]) -> Iterat
             continue
         why = f"connect to a real database with {driver}", databases.ADVICE.format(driver)
 
-        def refuse(loop: Loop, *_: object, _why: tuple[str, str] = why, **__: object) -> None:
-            loop.refuse(*_why)
+        def refuse(
+            program: ProgramState, *_: object, _why: tuple[str, str] = why, **__: object
+        ) -> None:
+            program.refuse(*_why)
 
         real = getattr_static(owner, name)
         if isinstance(real, classmethod):
@@ -339,30 +354,30 @@ class World:
 
     def __init__(self, loop: Loop, main: Any) -> None:
         self.loop, self._main = loop, main
-        self._random_state = random.Random(loop.random.random()).getstate()
+        self._random_state = random.Random(loop.program.random.random()).getstate()
         self._patches, self._module_count = Patches(), 0
         prepare()
         if getattr(main, "is_script", False):
-            loop.drivers = databases.real_among(main.command.stand_ins)
+            loop.program.drivers = databases.real_among(main.command.stand_ins)
 
     @contextmanager
     def entered(self) -> Iterator[None]:
-        loop, thread = self.loop, get_ident()
+        program, thread = self.loop.program, get_ident()
         with PATCHING, ExitStack() as undo:
             if self._module_count != len(sys.modules):  # the program may import a library later
-                self._patches = Patches(_changes_for(self._main, loop.drivers))
+                self._patches = Patches(_changes_for(self._main, program.drivers))
                 self._module_count = len(sys.modules)
-            undo.enter_context(watching(loop))
+            undo.enter_context(watching(program))
             undo.enter_context(self._patches)
             undo.callback(self._swap_random)
             self._swap_random()
-            undo.enter_context(_as_running(loop))
-            loop.wall_clock = undo.enter_context(time_machine.travel(loop.time(), tick=False))
+            undo.enter_context(_as_running(self.loop))
+            program.wall_clock = undo.enter_context(time_machine.travel(program.time(), tick=False))
             outer = _current.get(thread)  # the garbage collector can close a loop at any time
             undo.callback(
                 lambda: _current.update({thread: outer}) if outer else _current.pop(thread)
             )
-            _current[thread] = loop
+            _current[thread] = program
             yield
 
     def close(self) -> None:

@@ -38,15 +38,15 @@ class Workers:
                 self._run(job, future)
 
     def _run(self, job: Callable[[], Any], future: asyncio.Future[Any]) -> None:
-        loop = self._loop
-        began = loop.now
+        program = self._loop.program
+        began = program.now
         try:
             end, value = future.set_result, job()
         except Exception as error:
             end, value = future.set_exception, error
-            loop.note_death("job", error, future)
-        slept_s = (loop.now - began) / 1e6
-        loop.set_clocks(began)
+            program.note_death("job", error, future)
+        slept_s = (program.now - began) / 1e6
+        program.set_clocks(began)
         if slept_s:
             self._free_count -= 1
 
@@ -57,4 +57,4 @@ class Workers:
                 self._free_count += 1
                 self._start_jobs()
 
-        loop.call_later(slept_s, finish)
+        self._loop.call_later(slept_s, finish)

@@ -19,7 +19,9 @@ from minikafka.record.errors import CorruptBatch
 from minikafka.record.records import Record, records_in
 from minikafka.simulator.listening.lock import listeners, refuse_beside_listener
 from minikafka.simulator.programs.aio.environment import World, content_of
-from minikafka.simulator.programs.aio.loop import Loop, Pipe
+from minikafka.simulator.programs.aio.loop import Loop
+from minikafka.simulator.programs.aio.sockets import Pipe
+from minikafka.simulator.programs.aio.state import ProgramState
 from minikafka.wire.connection import ServerConnection, encode_response, has_response
 from minikafka.wire.errors import MalformedFrame
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse
@@ -52,35 +54,34 @@ class AsyncioNode(Node):
                 self._loop.call_soon(pipe.deliver, b"".join(parts))  # type: ignore[arg-type]
 
     def poll(self, now: int) -> int:
-        loop, run = self._loop, self._run
-        if now < loop.now:  # the program is in `time.sleep`
-            return loop.now
-        if len(loop.addresses) != len(self._servers):
-            loop.addresses = [*self._servers]
-        loop.now = now
+        loop, program, run = self._loop, self._loop.program, self._run
+        if now < program.now:  # the program is in `time.sleep`
+            return program.now
+        if len(loop.sockets.addresses) != len(self._servers):
+            loop.sockets.addresses = [*self._servers]
+        program.now = now
         if (wake := loop.next_at()) <= now:
             if listeners:  # of another simulator. The program can continue once they have closed
                 self.calls.append(refuse_beside_listener)
                 return now + 1
             with run.stepping(), self._world.entered():
-                loop.on_step, loop.may_run = run.survives_step, lambda: run.state == "running"
-                loop.refusals = run.refusals
+                program.run = run
                 try:
-                    wake = loop.run_ready(loop.may_run)
+                    wake = loop.run_ready()
                 finally:
-                    loop.on_step, loop.may_run, run.has_threads = None, bool, loop.has_threads
-                    loop.refusals = dict
-        if loop.is_struck:
+                    program.run = None
+                    run.has_threads = program.has_threads
+        if program.is_struck:
             self.calls.append(run.kill)
             return NEVER
-        if loop.now == now and run.state != "killed":
+        if program.now == now and run.state != "killed":
             due = loop.next_at()
             self._send()  # it may close a connection, which the loop then has to report
             wake = wake if loop.next_at() == due else now + 1
         return wake
 
     def _send(self) -> None:
-        outgoing, self._loop.outgoing = self._loop.outgoing, []
+        outgoing, self._loop.sockets.outgoing = self._loop.sockets.outgoing, []
         for pipe, data in outgoing:
             frames = self._frames_of(pipe)
             if data is None:
@@ -99,7 +100,7 @@ class AsyncioNode(Node):
     def last_requests(self, *, is_killed: bool) -> list[Request]:
         """The process ends. Returns the requests that still have to leave its sockets."""
         requests = []
-        for pipe, data in self._loop.outgoing:
+        for pipe, data in self._loop.sockets.outgoing:
             frames = self._frames_of(pipe)
             frames.feed(data or b"")
             with suppress(MalformedFrame):
@@ -107,7 +108,7 @@ class AsyncioNode(Node):
                     if not (is_killed and has_response(request)):
                         self._note_request(request)
                         requests.append(request)
-        self._loop.outgoing.clear()
+        self._loop.sockets.outgoing.clear()
         return requests
 
     def _frames_of(self, pipe: Pipe) -> ServerConnection:
@@ -141,17 +142,17 @@ class AsyncioNode(Node):
     def _sent_at(self, record: Record) -> int | None:
         """A timestamp has only whole milliseconds, and a program may choose any."""
         content = content_of(record.timestamp, record.key, record.value)
-        times = self._loop.sends.pop(content, None)
+        times = self._loop.program.sends.pop(content, None)
         if times is None:  # the batch is not from aiokafka
             return None
         if len(times) > 1:
-            self._loop.sends[content] = times
+            self._loop.program.sends[content] = times
         return times.popleft()
 
     def _note_response(self, response: Response) -> None:
         if isinstance(response.body, FetchResponse):
             entries = (each for topic in response.body.responses for each in topic.partitions)
-            self._loop.fetch_count += any(each.records for each in entries)
+            self._loop.program.fetch_count += any(each.records for each in entries)
         request = self._produced.pop((response.channel, response.correlation_id), None)
         results = partitions_of(response.body) if isinstance(response.body, ProduceResponse) else {}
         for (topic, index), entry in partitions_of(request.body).items() if request else ():
@@ -167,7 +168,7 @@ def start(run: Any, sim: Any, main: Callable[[str], Awaitable[Any]], servers: st
     """Give `main` a loop and a node. Returns its world, its task and its node."""
     random = sim.random_for(f"{run.name}/asyncio/{sim._starts[run.name]}")
     # Its first turn comes from the heap.
-    loop = Loop(sim.now + 1, random)
+    loop = Loop(ProgramState(sim.now + 1, random))
     world = World(loop, main)
     task = loop.create_task(_run_and_clean_up(main, servers, loop))
     return world, task, AsyncioNode(run, world, sim._servers_by_address)

@@ -25,7 +25,7 @@ from threading import main_thread
 from time import process_time, sleep
 from traceback import walk_stack
 
-from minikafka.simulator.programs.aio.loop import Loop
+from minikafka.simulator.programs.aio.state import ProgramState
 from minikafka.support.origins import is_users, package_of
 
 TICK_S = 0.25
@@ -40,7 +40,7 @@ SIGNAL = getattr(signal, "SIGURG", 0)
 
 @dataclass
 class Turn:
-    loop: Loop | None  # None afterwards, so that the watchdog never frees a program
+    program: ProgramState | None  # None afterwards, so that the watchdog never frees a program
     thread: int
     blocked_at: str = ""  # the watchdog sets it, and the signal's handler clears it
 
@@ -51,8 +51,8 @@ _running: dict[int, LockType] = defaultdict(allocate_lock)
 
 
 @contextmanager
-def watching(loop: Loop) -> Iterator[None]:
-    _turns.append(Turn(loop, get_ident()))
+def watching(program: ProgramState) -> Iterator[None]:
+    _turns.append(Turn(program, get_ident()))
     try:
         if _running[os.getpid()].acquire(blocking=False):
             with suppress(RuntimeError):  # Pyodide has no threads
@@ -62,7 +62,7 @@ def watching(loop: Loop) -> Iterator[None]:
                 signal.signal(SIGNAL, _end_program)
         yield
     finally:
-        _turns.pop().loop = None
+        _turns.pop().program = None
 
 
 def is_in_debugger() -> bool:
@@ -90,7 +90,7 @@ def _watch(turn: Turn) -> None:
     tick_count = idle_count = 0
     while True:
         is_busy = _is_busy_for_a_tick()
-        if turn.loop is None:
+        if turn.program is None:
             return
         tick_count += 1
         idle_count = 0 if is_busy else idle_count + 1
@@ -148,7 +148,7 @@ def _maybe_interrupt(turn: Turn, place: str) -> bool:
     for _ in range(40_000):
         signal.pthread_kill(turn.thread, SIGNAL)
         sleep(0.0001)
-        if not turn.blocked_at or turn.loop is None:
+        if not turn.blocked_at or turn.program is None:
             return True
     return False
 
@@ -157,11 +157,11 @@ def _end_program(*_: object) -> None:
     """The signal's handler. It runs inside the call that waits."""
     for turn in _turns:
         place, turn.blocked_at = turn.blocked_at, ""
-        if place and (loop := turn.loop):
-            if not loop.fatal:
-                loop.refuse(f"{WAIT}, as it does {place}", ADVICE)
-            if loop.sleep:
-                loop.sleep(0)  # a failed script never wakes, whatever it catches
+        if place and (program := turn.program):
+            if not program.fatal:
+                program.refuse(f"{WAIT}, as it does {place}", ADVICE)
+            if program.sleep:
+                program.sleep(0)  # a failed script never wakes, whatever it catches
             raise SystemExit
 
 

@@ -12,35 +12,20 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from minikafka.simulator.programs.aio.environment import NATIVE_LOOPS
-from minikafka.simulator.programs.aio.loop import Loop, watch_retrieval
+from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch
+from minikafka.simulator.programs.aio.state import watch_retrieval
 from minikafka.simulator.programs.scripts.threads import Strand, current_strand, in_script
-
-SHARED = (
-    *("now", "random", "numbers", "fatal", "is_struck", "on_step", "may_run", "signal_handlers"),
-    *("_coroutines", "_pipes", "connect", "deaths"),
-)
-
-
-def _of_the_process(name: str) -> Any:
-    def assign(self: ThreadLoop, value: object) -> None:
-        if self._is_made:  # `Loop.__init__` must not reset the process's values
-            setattr(self._threads.loop, name, value)
-
-    return property(lambda self: getattr(self._threads.loop, name), assign)
 
 
 class ThreadLoop(Loop):
-    """It has its own callbacks and timers. All that `SHARED` names is the process's."""
-
-    _is_made = False
+    """A further loop of the script. While it has nothing to run, its thread waits."""
 
     def __init__(self) -> None:
         me = current_strand()
         assert me is not None, "only a script's thread can create this loop"
-        self._threads = threads = me.threads
-        super().__init__(threads.loop.now, threads.loop.random)
-        self._is_made = True
+        super().__init__(me.threads.program, me.threads.loop.sockets)
+        self._threads = me.threads
         self._is_running = self._must_stop = False
         self._awaited: Any = None  # by `run_until_complete`
 
@@ -57,13 +42,13 @@ class ThreadLoop(Loop):
         self._is_running = True
         try:
             while True:
-                wake = self.run_ready(self.may_run)
+                wake = self.run_ready()
                 if self._must_stop:
                     return
                 is_busy = bool(self._ready)
                 self._threads.wait(
                     lambda: self._ready and not is_busy,  # noqa: B023
-                    (wake - self.now) / 1e6,
+                    (wake - self.program.now) / 1e6,
                     is_step=False,  # its tasks have the steps
                 )
         finally:
@@ -89,8 +74,8 @@ class ThreadLoop(Loop):
         raise error
 
     def run_in_executor(self, executor: Any, func: Any, *arguments: Any) -> Any:  # type: ignore[override]
-        self._executor = self._executor or ThreadPoolExecutor(8)
-        job = (executor or self._executor).submit(func, *arguments)
+        self._default_executor = self._default_executor or ThreadPoolExecutor(8)
+        job = (executor or self._default_executor).submit(func, *arguments)
         future = asyncio.wrap_future(job, loop=self)
 
         def pass_on(job: Any) -> None:
@@ -108,12 +93,8 @@ class ThreadLoop(Loop):
 
     def close(self) -> None:  # type: ignore[override]
         self._is_closed = True
-        if self._executor is not None:
-            self._executor.shutdown(wait=False)
-
-
-for _name in SHARED:
-    setattr(ThreadLoop, _name, _of_the_process(_name))
+        if self._default_executor is not None:
+            self._default_executor.shutdown(wait=False)
 
 
 def _get_loop(me: Strand, *_: object, **__: object) -> Any:

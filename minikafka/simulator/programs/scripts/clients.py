@@ -51,7 +51,7 @@ class Socket(asyncio.Protocol):
 
     def __init__(self, family: int = socket.AF_INET, *_: object) -> None:
         self._threads, self.family = _threads(), family
-        self._number = next(self._threads.loop.numbers)
+        self._number = next(self._threads.program.numbers)
         self._peer: Any = None
         self._status = 0  # the result of `connect_ex`
         self._received, self._has_ended = bytearray(), False
@@ -60,7 +60,7 @@ class Socket(asyncio.Protocol):
         """A connection succeeds at once, but a dead broker's refusal takes a round trip."""
         if self._peer is None:
             self._address = address
-            self._peer = self._threads.loop.connect(self, *address[:2])
+            self._peer = self._threads.loop.sockets.connect(self, *address[:2])
             if self._peer.refused_after_s is not None:
                 self._status = EINPROGRESS
                 self._threads.loop.call_later(self._peer.refused_after_s, self._on_refusal)

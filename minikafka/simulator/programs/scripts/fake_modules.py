@@ -21,6 +21,7 @@ from functools import lru_cache, partial
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
+from minikafka.simulator.programs.deaths import is_pytest_failure
 from minikafka.simulator.programs.scripts.threads import current_strand
 from minikafka.simulator.programs.sqlite_locks import has_transaction
 from minikafka.support.origins import SCRIPT_MARK, is_users, variables_of
@@ -96,9 +97,9 @@ class StandIns:
         try:
             return function(*arguments, **named)
         except BaseException as error:
-            is_from_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
+            is_from_pytest = is_pytest_failure(error)
             if (me := current_strand()) and (is_from_pytest or isinstance(error, AssertionError)):
-                me.threads.loop.note_death("fake module", error)
+                me.threads.program.note_death("fake module", error)
             if is_from_pytest:
                 raise AssertionError(str(error)) from None
             raise

@@ -14,8 +14,10 @@ from types import FrameType
 from typing import Any
 
 from minikafka.simulator.programs.aio.loop import Loop
-from minikafka.simulator.programs.scripts.environment import Command, Surroundings
+from minikafka.simulator.programs.scripts.command import Command
+from minikafka.simulator.programs.scripts.environment import Surroundings
 from minikafka.simulator.programs.scripts.files import Files
+from minikafka.simulator.programs.scripts.modules import Modules
 from minikafka.simulator.programs.scripts.threads import Threads, is_teardown
 from minikafka.simulator.programs.sqlite_locks import opener
 
@@ -39,11 +41,13 @@ class Main:
         loop = asyncio.get_running_loop()
         if not isinstance(loop, Loop):
             raise TypeError(f"mk.script needs the simulator; run `python {self.command.file.name}`")
-        around = Surroundings(self.command, self.libraries)
-        threads, exited = Threads(loop, around.entered, around.is_own), loop.create_future()
-        loop.aliases = dict.fromkeys(self.addresses, servers.split(","))
-        loop.sleep, loop.interrupt = threads.sleep, threads.interrupt
-        threads.files = Files(around.is_own_call)
+        modules = Modules(self.command, self.libraries)
+        around = Surroundings(self.command, modules)
+        threads, exited = Threads(loop, around.entered, modules.is_own), loop.create_future()
+        loop.sockets.aliases = dict.fromkeys(self.addresses, servers.split(","))
+        loop.program.sleep = threads.sleep
+        loop.program.interrupt = threads.interrupt
+        threads.files = Files(modules.is_own_call)
         if databases := opener.get():
             databases.close_files = threads.files.close
 
@@ -56,10 +60,10 @@ class Main:
             except SystemExit as raised:
                 error = threads.with_cause(raised)
             except BaseException as raised:  # a CancelledError is no Exception
-                if is_teardown(raised, loop):
+                if is_teardown(raised, loop.program):
                     raise
                 error = raised
-                loop.note_death("main thread", error)  # another thread may keep the process alive
+                threads.program.note_death("main thread", error)  # other threads may continue
             _shut_down(threads, around)
             exited.set_result(error)
 
@@ -76,7 +80,7 @@ class Main:
             around.clients.mark_closed()
             threads.end()
             around.clients.close_tasks()
-            around.forget_finalizers()
+            modules.forget_finalizers()
             logging.disable(level)
 
 

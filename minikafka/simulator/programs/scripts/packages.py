@@ -1,32 +1,78 @@
-"""Finds a script's modules, and decides which installed packages begin afresh at each start.
+"""Decides whether an installed package is the user's own, or a library. It keeps no state.
 
 A real restart imports everything again. Here that would take seconds, and C extensions refuse it.
+So only the user's own code begins afresh (modules.py). A file outside `site-packages` is always the
+user's. A package in there is the user's if it is pure Python, and one of these is true:
+
+      it contains the script                  mk.script("-m", "billing")
+      pip has built it from a local folder    pip install .
+      it imports a Kafka client               a service from a company's own index
+
+The last two matter for a script that only starts an installed service. As a library, that service
+would keep its variables through a kill, and the fake modules of the first run in all later runs.
 """
 
 from __future__ import annotations
 
-import re
+import ast
 import sys
-from collections.abc import Collection
-from contextlib import suppress
-from functools import cache
+from functools import cache, lru_cache
 from importlib.machinery import ModuleSpec, PathFinder
+from importlib.metadata import distributions
 from pathlib import Path
 
 from minikafka.simulator.programs.aio.patches import Patches
 from minikafka.support.origins import CLIENTS, is_installed
 
-DJANGO = "django", "rest_framework"
-PROMETHEUS = "prometheus", "starlette_prometheus", "starlette_exporter"
-"""How the names of these libraries and of their plug-ins begin."""
+
+@cache
+def is_own(place: Path, script: Path) -> bool:
+    """The rule above, for the folder or the only file of an installed package."""
+    files = [*place.rglob("*")] if place.is_dir() else [place]
+    if any(file.suffix in (".so", ".pyd") for file in files):
+        return False
+    has_script = script.resolve().is_relative_to(place.resolve())
+    return has_script or _is_from_local_folder(place) or any(map(_imports_client, files))
 
 
-def fresh_libraries(stand_ins: Collection[str]) -> tuple[str, ...]:
-    """The libraries that are known to keep state, unless the test shares them with the script."""
-    settings = getattr(sys.modules.get("django.conf"), "settings", None)
-    shares_django = "django" in stand_ins or getattr(settings, "configured", False)
-    shares_prometheus = "prometheus_client" in stand_ins
-    return (() if shares_django else DJANGO) + (() if shares_prometheus else PROMETHEUS)
+def _is_from_local_folder(place: Path) -> bool:
+    """pip notes a package's origin (PEP 610). conda builds all of its packages from folders."""
+    return any(
+        hasattr(each.origin, "dir_info")
+        and "conda" not in (each.read_text("INSTALLER") or "")
+        and any(file.parts[0] == place.name for file in each.files or ())
+        for each in distributions(path=[str(place.parent)])
+    )
+
+
+def _imports_client(file: Path) -> bool:
+    source = file.read_bytes() if file.suffix == ".py" else b""
+    names_client = any(name.encode() in source for name in CLIENTS)  # parsing all would be slow
+    return names_client and not imported_by(source).isdisjoint(CLIENTS)
+
+
+@lru_cache(maxsize=1_000)
+def imported_by(source: bytes) -> frozenset[str]:
+    """The packages that a file imports, apart from Python's own."""
+    try:
+        tree = ast.parse(source)
+    except SyntaxError:  # a package may contain a template; otherwise the import reports this
+        return frozenset()
+    names = []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            names += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+            names.append(node.module)
+    return frozenset(name.partition(".")[0] for name in names) - sys.stdlib_module_names
+
+
+# --- finding a package without importing it ---
+def installed_place(name: str, folder: Path) -> Path | None:
+    """The folder or the only file of an installed package. None for a client of Kafka."""
+    spec = None if name in CLIENTS else find_package(name, folder)
+    place = spec and next(iter(spec.submodule_search_locations or ()), spec.origin)
+    return Path(place) if place and is_installed(place) else None
 
 
 def find_package(name: str, folder: Path) -> ModuleSpec | None:
@@ -50,41 +96,3 @@ def find_main(name: str, folder: Path) -> tuple[Path, str]:
     if not spec or not spec.origin or not spec.origin.endswith(".py"):
         raise ModuleNotFoundError(f"there is no module {name!r} in {folder}, or on sys.path")
     return Path(spec.origin), name
-
-
-def imported_by(source: bytes) -> set[str]:
-    """The packages that a file imports, apart from Python's own."""
-    names = re.findall(rb"(?m)^[ \t]*from +(\w+)[\w.]* +import\b", source)
-    for listed in re.findall(rb"(?m)^[ \t]*import +([\w., ]+)", source):
-        names += re.findall(rb"(?:^|,) *(\w+)", listed)
-    return {name.decode() for name in names} - sys.stdlib_module_names
-
-
-def installed_place(name: str, folder: Path) -> Path | None:
-    """The folder or the only file of an installed package. None for a client of Kafka."""
-    spec = None if name in CLIENTS else find_package(name, folder)
-    place = spec and next(iter(spec.submodule_search_locations or ()), spec.origin)
-    return Path(place) if place and is_installed(place) else None
-
-
-@cache
-def is_service(place: Path, script: Path) -> bool:
-    """Whether an installed package is the user's own.
-
-    It is if it has the script, or uses Kafka, or if pip has built it from a folder on this machine.
-    """
-    files = [*place.rglob("*")] if place.is_dir() else [place]
-    if any(file.suffix in (".so", ".pyd") for file in files):
-        return False
-    if script.resolve().is_relative_to(place.resolve()):
-        return True
-    for origin in place.parent.glob("*.dist-info/direct_url.json"):
-        with suppress(OSError):
-            lists_it = (
-                f"\n{place.name}/".encode() in b"\n" + (origin.parent / "RECORD").read_bytes()
-            )
-            is_from_conda = b"conda" in (origin.parent / "INSTALLER").read_bytes()
-            if lists_it and not is_from_conda and b"dir_info" in origin.read_bytes():
-                return True
-    sources = (file.read_bytes() for file in files if file.suffix == ".py")
-    return any(imported_by(source) & {*CLIENTS} for source in sources)

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import linecache
 import os
 from collections.abc import Mapping
-from importlib.util import decode_source
-from pathlib import Path
 from typing import Any
 
 from minikafka.engine.program import AsyncioProgram, Program
@@ -106,42 +103,22 @@ def script(
     """
     with needs("mk.script", "lab"):
         from minikafka.simulator.programs.scripts import clients
-        from minikafka.simulator.programs.scripts.environment import Command
-        from minikafka.simulator.programs.scripts.fake_modules import compile_with_steps
+        from minikafka.simulator.programs.scripts.command import Command
         from minikafka.simulator.programs.scripts.main import Main
-        from minikafka.simulator.programs.scripts.packages import find_main
 
     env, modules = {**(env or {})}, {**(modules or {})}
     for text in (*arguments, address, *env, *env.values(), *modules):
         if not isinstance(text, str):
             raise TypeError(f"arguments, the address, env and module names are text, not {text!r}")
-    addresses = [each.strip() for each in address.split(",")]
-    addresses = [each if ":" in each else f"{each}:9092" for each in addresses]
-    addresses += [each.replace(*names) for each in addresses for names in (LOCAL, LOCAL[::-1])]
-    if path != "-m":
-        file, module = Path(path).resolve(), ""
-        folder, name = file.parent, file.stem
-    elif arguments:
-        folder, name = Path.cwd(), arguments[0].rpartition(".")[2]
-        file, module = find_main(arguments[0], folder)
-        arguments = arguments[1:]
-    else:
-        raise ValueError('-m needs the name of a module, as in mk.script("-m", "billing")')
-    source = _read(file)
-    compile_with_steps(source, str(file))  # a syntax error shows at once
-    linecache.checkcache(str(file))
+    command = Command.of(path, arguments, env, modules)
     clients.load()
-    main = Main(Command(file, source, module, folder, arguments, env, modules), addresses)
-    vars(main)["__name__"] = name
+    main = Main(command, _spellings_of(address))
+    vars(main)["__name__"] = command.name  # a process is named after its function
     return AsyncioProgram(main)
 
 
-def _read(file: Path) -> bytes:
-    if file.is_dir():
-        raise IsADirectoryError(f'{file} is a folder; try mk.script("-m", "{file.name}")')
-    source = file.read_bytes()
-    try:
-        decode_source(source)  # it knows Python's encodings, and a byte-order mark
-    except (UnicodeDecodeError, SyntaxError) as error:
-        raise SyntaxError(f"Python cannot read {file}: {error}. Save it as UTF-8") from None
-    return source
+def _spellings_of(address: str) -> list[str]:
+    """The addresses at which a script finds Kafka. localhost and 127.0.0.1 are the same host."""
+    addresses = [each.strip() for each in address.split(",")]
+    addresses = [each if ":" in each else f"{each}:9092" for each in addresses]
+    return addresses + [each.replace(*pair) for each in addresses for pair in (LOCAL, LOCAL[::-1])]

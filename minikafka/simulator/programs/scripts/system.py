@@ -33,11 +33,11 @@ _is_in_handler = ContextVar("is_in_handler", default=False)
 
 def _connect(me: Strand, address: Any, *_: object, **__: object) -> socket.socket:
     """Many scripts wait until Kafka's port is open. It is, unless all brokers are dead."""
-    loop = me.threads.loop
-    brokers = loop.aliases.get(f"{address[0]}:{address[1]}")
+    sockets = me.threads.loop.sockets
+    brokers = sockets.aliases.get(f"{address[0]}:{address[1]}")
     if brokers is None:
-        loop.refuse(*REFUSED["socket.connect"])
-    refusals = loop.refusals()
+        me.threads.program.refuse(*REFUSED["socket.connect"])
+    refusals = sockets.refusals()
     if all(broker in refusals for broker in brokers):
         me.threads.sleep(refusals[brokers[0]])
         raise ConnectionRefusedError(ECONNREFUSED, "Connection refused")
@@ -77,7 +77,7 @@ def _pause(me: Strand) -> None:
 
 
 def _refusal(attempt: str, advice: str) -> Callable[..., Any]:
-    return lambda me, *_, **__: me.threads.loop.refuse(attempt, advice)
+    return lambda me, *_, **__: me.threads.program.refuse(attempt, advice)
 
 
 def replacements() -> Iterator[Patch]:

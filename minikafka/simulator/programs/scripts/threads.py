@@ -30,6 +30,7 @@ from minikafka.engine.program import never
 from minikafka.node import NEVER
 from minikafka.simulator.programs.aio.loop import Loop
 from minikafka.simulator.programs.aio.patches import Patch
+from minikafka.simulator.programs.aio.state import ProgramState
 from minikafka.simulator.programs.aio.watchdog import is_in_debugger
 from minikafka.simulator.programs.deaths import is_kafka_error
 from minikafka.simulator.programs.sqlite_locks import opener
@@ -76,7 +77,8 @@ class Threads:
         surroundings: Callable[[], AbstractContextManager[None]],
         is_own: Callable[[FrameType], bool],
     ) -> None:
-        self.loop, self._surroundings, self._is_own = loop, surroundings, is_own
+        self.loop, self.program = loop, loop.program
+        self._surroundings, self._is_own = surroundings, is_own
         self.strands: dict[threading.Thread, Strand] = {}
         self.gi_frame: FrameType | None = None
         """The script's own frame at the latest step. A kill reads its line, as of a generator."""
@@ -97,7 +99,7 @@ class Threads:
         strand.is_main = len(self.strands) == 1
         strand.gr_context = copy_context() if strand.is_main else Context()
         strand.gr_context.run(opener.set, opener.get())
-        self._waiting[strand] = Wait(never, self.loop.now)
+        self._waiting[strand] = Wait(never, self.program.now)
         self.wake()
 
     def is_alive(self, thread: threading.Thread) -> bool:
@@ -117,18 +119,18 @@ class Threads:
 
     def _run(self) -> None:
         """Let the threads run in turn, until all of them wait."""
-        loop = self.loop
+        loop, program = self.loop, self.program
         if next(self._ready(), None) is None:
             self._plan_next_end()
             return
         with self._surroundings(), _without_loop():
             for _ in range(SWITCHES_AT_ONCE):
                 strand = next(self._ready(), None)
-                if strand is None or loop.is_struck or loop.fatal:
+                if strand is None or program.is_struck or program.fatal:
                     self._rest_s = 0
                     self._plan_next_end()
                     return
-                if not loop.may_run():  # a fake module has paused or killed the process
+                if not program.may_continue():  # a fake module has paused or killed the process
                     self._plan(loop.call_soon(self._run))
                     return
                 del self._waiting[strand]
@@ -139,7 +141,7 @@ class Threads:
 
     def _ready(self) -> Iterator[Strand]:
         for strand, wait in self._waiting.items():
-            if wait.end <= self.loop.now or wait.done() or (self._handlers and strand.is_main):
+            if wait.end <= self.program.now or wait.done() or (self._handlers and strand.is_main):
                 yield strand
 
     def _plan_next_end(self) -> None:
@@ -161,7 +163,7 @@ class Threads:
         me.lock_count = 0
         end = NEVER
         if timeout_s is not None:
-            end = self.loop.now + ceil(min(max(timeout_s, 0) * 1e6, NEVER))
+            end = self.program.now + ceil(min(max(timeout_s, 0) * 1e6, NEVER))
         if is_step:
             self._count_step()
         self._suspend(me, Wait(done, end))
@@ -202,15 +204,15 @@ class Threads:
 
     def note_error(self, error: BaseException) -> None:
         """The script has caught an error."""
-        self.loop.forget_death(error)
+        self.program.forget_death(error)
         if is_kafka_error(error):
-            self._caught = self.loop.now, self.loop.fetch_count, error
+            self._caught = self.program.now, self.program.fetch_count, error
 
     def with_cause(self, ending: SystemExit) -> SystemExit:
         """Many scripts leave their `except KafkaError` before they call `sys.exit(1)`."""
         caught_at, fetch_count, error = self._caught
-        has_gone_on = self.loop.fetch_count > fetch_count + 1  # one may have been on its way
-        if not (ending.__context__ or has_gone_on or self.loop.now > caught_at + GIVING_UP_US):
+        has_gone_on = self.program.fetch_count > fetch_count + 1  # one may have been on its way
+        if not (ending.__context__ or has_gone_on or self.program.now > caught_at + GIVING_UP_US):
             ending.__context__ = error
         return ending
 
@@ -219,7 +221,7 @@ class Threads:
 
     def exit_at_once(self, status: object) -> None:
         """`os._exit`: no thread runs again, not even its `finally` blocks."""
-        self.loop.fatal = self.loop.fatal or self.with_cause(SystemExit(status))
+        self.program.fail(self.with_cause(SystemExit(status)))
         _abandoned.extend(self.strands.values())
         self.strands.clear()
         self.wait(never, is_step=False)
@@ -229,7 +231,7 @@ class Threads:
         while frame is not None and not self._is_own(frame):
             frame = frame.f_back
         self.gi_frame = frame or self.gi_frame
-        return self.loop.survives_step(self)
+        return self.program.survives_step(self)
 
     def end(self) -> None:
         """End all threads, to free their memory. Their `finally` blocks begin, but cannot wait."""
@@ -383,9 +385,9 @@ def in_script(real: Any, simulated: Callable[..., Any]) -> Any:
     return either
 
 
-def is_teardown(error: BaseException, loop: Loop) -> bool:
+def is_teardown(error: BaseException, program: ProgramState) -> bool:
     """Whether the simulator has raised this to end a thread."""
-    is_ending = loop.is_closed() or loop.fatal is not None
+    is_ending = program.has_ended or program.fatal is not None
     return isinstance(error, GreenletExit) or (is_ending and not isinstance(error, Exception))
 
 
@@ -399,9 +401,9 @@ def _start(me: Strand, thread: threading.Thread) -> None:
         except SystemExit:
             pass
         except BaseException as error:  # it ends this thread, and not the process
-            if isinstance(error, KeyboardInterrupt) or is_teardown(error, me.threads.loop):
+            if isinstance(error, KeyboardInterrupt) or is_teardown(error, me.threads.program):
                 raise
-            me.threads.loop.note_death("thread", error)
+            me.threads.program.note_death("thread", error)
             details = type(error), error, error.__traceback__, thread
             threading.excepthook(threading.ExceptHookArgs(details))
 
@@ -422,7 +424,7 @@ def _fail(me: Strand, future: Any, exception: Any, real: Any = Future.set_except
     A loop over several results ends at the first error, so that one stands for all of its kind.
     """
     if not hasattr(future, "is_unwanted"):
-        death = future.death = me.threads.loop.note_death("job", exception)
+        death = future.death = me.threads.program.note_death("job", exception)
         origin = future.origin = type(exception).__name__, death.line
         checked = me.threads.checked_errors
         death.is_unhandled = lambda: origin not in checked

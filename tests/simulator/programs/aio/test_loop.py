@@ -26,7 +26,8 @@ from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from faststream.kafka import KafkaBroker
 
 import minikafka as mk
-from minikafka.simulator.programs.aio.loop import Loop, NotSimulated
+from minikafka.simulator.programs.aio.loop import Loop
+from minikafka.simulator.programs.aio.state import NotSimulated
 from minikafka.simulator.programs.process import closing_programs
 
 pytestmark = pytest.mark.filterwarnings("ignore:Unclosed AIOKafka:ResourceWarning")

@@ -13,7 +13,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.simulator.programs.aio import watchdog
-from minikafka.simulator.programs.aio.loop import NotSimulated
+from minikafka.simulator.programs.aio.state import NotSimulated
 
 from . import test_script
 from .test_script import notes_of

@@ -22,7 +22,7 @@ from types import SimpleNamespace
 import pytest
 
 import minikafka as mk
-from minikafka.simulator.programs.aio.loop import NotSimulated
+from minikafka.simulator.programs.aio.state import NotSimulated
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.programs.scripts import clients
 

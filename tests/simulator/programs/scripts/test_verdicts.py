@@ -242,7 +242,8 @@ def test_the_users_installed_package_begins_afresh(shop, install, how):
     count = "from acme import starts\nassert not starts\nstarts.append(1)"
     import_module("acme").starts.append("the test")
     if how == "pip install .":
-        files = {"RECORD": "acme/__init__.py,,", "INSTALLER": "pip", "direct_url.json": "dir_info"}
+        origin = '{"url": "file:///acme", "dir_info": {}}'
+        files = {"RECORD": "acme/__init__.py,,", "INSTALLER": "pip", "direct_url.json": origin}
         for name, text in files.items():
             install(f"acme-1.dist-info/{name}", text)
         settings = shop(count + RIGHT)
