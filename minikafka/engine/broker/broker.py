@@ -195,12 +195,6 @@ class Broker(Node):
         self.follower = MetadataFollower(self)
         self.producer_ids = ProducerIds(self._reserve_producer_ids)
 
-    def advertise(self, address: str) -> None:
-        """Advertise the driver's "host:port" to clients, unless advertised.listeners is set."""
-        if "advertised.listeners" not in self.config.given:
-            host, _, port = address.rpartition(":")
-            self.advertised = Endpoint(host.strip("[]"), int(port))
-
     def secure(self, name: str, address: str) -> None:
         """Authenticate at this address, if its listener requires that. Raises ConfigError."""
         config = self.static.of_listener(name)

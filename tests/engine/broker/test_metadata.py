@@ -198,15 +198,8 @@ def test_an_internal_topic_that_exists_only_becomes_compacted(broker: Conversati
 
 def test_the_rack_and_the_advertised_address_are_told(start: Callable[..., Conversation]) -> None:
     broker = start(broker_rack="r1", advertised_listeners="PLAINTEXT://kafka.example:19092")
-    broker.broker.advertise("127.0.0.1:5000")
     (node,) = broker.ask(MetadataRequest(topics=[]), 9).brokers
     assert (node.host, node.port, node.rack) == ("kafka.example", 19092, "r1")
-
-
-def test_without_an_advertised_address_the_drivers_is_told(broker: Conversation) -> None:
-    broker.broker.advertise("127.0.0.1:5000")
-    (node,) = broker.ask(MetadataRequest(topics=[]), 9).brokers
-    assert (node.host, node.port) == ("127.0.0.1", 5000)
 
 
 def test_what_is_named_several_times_is_answered_once(broker: Conversation) -> None:

@@ -16,6 +16,7 @@ from minikafka.bench.servers import Minikafka
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
+from minikafka.engine.broker.settings.listeners import Endpoint
 from minikafka.engine.client import trouble
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.disk.files import RealFiles
@@ -35,7 +36,8 @@ def serve(data: Path, listen: str) -> Driver:
     broker = Broker(BrokerConfig.of({"node.id": 1, "auto.create.topics.enable": False}))
     driver = Sockets().host(broker, listen=listen, files=files)
     with driver.entered():
-        broker.advertise(driver.address or "")
+        host, _, port = driver.address.rpartition(":")
+        broker.advertised = Endpoint(host, int(port))
     return driver
 
 
