@@ -95,7 +95,7 @@ CALLS = {
     "from minikafka.viz import Theatre": "lab",
     "import minikafka.viz.render.plots": "lab",
     "lab.LiveChart(print)": "lab",
-    "from minikafka.viz import theme; theme.plotly_template()": "lab",
+    "from minikafka.viz.render import theme; theme.plotly_template()": "lab",
     "lab.Progress()": "lab",
     "lab.predict('01.a', 'Which?')": "lab",
     "lab.reveal('01.a', 1)": "lab",
