@@ -22,7 +22,7 @@ from minikafka.lab.course.build_kafka.kafka import (
     our_code,
     texts_with,
 )
-from minikafka.lab.course.build_kafka.lessons import own_functions
+from minikafka.lab.course.build_kafka.lessons import leaves_it_to_a_rule, own_functions
 from minikafka.lab.course.build_kafka.stories.failover import shop
 from minikafka.lab.experiments.search.search import Finding, search
 
@@ -137,7 +137,10 @@ def is_written(kafka: Kafka, name: str) -> bool:
     """Whether a function of an exported Kafka is the learner's."""
     text = kafka.texts[find(name)[0]]
     node = definitions(text).get(name)
-    return node is not None and text.split("\n")[node.lineno - 2].strip() != NOT_WRITTEN
+    if node is None or leaves_it_to_a_rule(name, node):
+        return False
+    line_above: str = text.split("\n")[node.lineno - 2]
+    return line_above.strip() != NOT_WRITTEN
 
 
 def search_faults(kafka: Kafka) -> Finding:

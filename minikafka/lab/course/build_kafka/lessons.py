@@ -108,7 +108,7 @@ def check_function(name: str, function: Any) -> Verdict:
         code, with_own_lists, remade = code_for(name, function)
     except ValueError as error:
         return not_yet(f"{error}".removesuffix(".") + "." * (not str(error).endswith("?")))
-    if IDS[name] in DECISIONS and _calls_a_rule(code):
+    if leaves_it_to_a_rule(name, ast.parse(code)):
         return not_yet("this decision is yours to write. Do not ask minikafka's `rules` for it.")
     verdict = judge(Kafka(texts_with({name: with_own_lists})), name)
     if not verdict.is_accepted:
@@ -139,8 +139,10 @@ def check_function(name: str, function: Any) -> Verdict:
     return replace(verdict, why=why)
 
 
-def _calls_a_rule(code: str) -> bool:
-    return bool(re.search(r"\.rules\b|\.choose_leader\b", ast.unparse(ast.parse(code))))
+def leaves_it_to_a_rule(name: str, function: ast.AST) -> bool:
+    """Whether the task is to write a decision, but the function asks a rule, as ours does."""
+    calls_a_rule = re.search(r"\.rules\b|\.choose_leader\b", ast.unparse(function))
+    return IDS[name] in DECISIONS and bool(calls_a_rule)
 
 
 def _failed_stage(name: str, verdict: Verdict) -> list[LessonStory]:

@@ -12,7 +12,9 @@ import pytest
 
 from minikafka import tiny
 from minikafka.lab import export_kafka, my_kafka
+from minikafka.lab.build_kafka import is_written, read_export
 from minikafka.lab.course import progress
+from minikafka.lab.course.build_kafka.export import NOT_WRITTEN
 from minikafka.lab.course.build_kafka.kafka import our_code
 from minikafka.viz import Batching
 
@@ -158,6 +160,16 @@ def test_an_instructor_grades_a_folder(tmp_path, folder):
     command = [sys.executable, "-m", "pytest", "-q", "-k", "test_function", folder]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
     assert "1 failed, 1 passed, 29 skipped" in output and "Is each one flushed?" in output
+
+
+def test_our_decision_is_not_the_learners_even_without_its_mark(tmp_path):
+    """An export of 0.1.0 has no mark there, because the decisions were no tasks yet."""
+    progress.keep("Log.read", our_code("Log.read"))
+    export_kafka(tmp_path / "mine")
+    file = tmp_path / "mine/partitions.py"
+    file.write_text(file.read_text("utf-8").replace(NOT_WRITTEN, ""), "utf-8")
+    kafka = read_export(tmp_path / "mine")
+    assert is_written(kafka, "Replica.copy") and not is_written(kafka, "Replica.advance")
 
 
 def test_an_export_imports_only_what_the_manual_names(tmp_path):

@@ -132,7 +132,8 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
     (lane,) = view.story["lanes"]
     assert lane["members"][2]["states"][-1] == (*times, "gone")
     assert [at for at, _, words in lane["events"] if "removes C" in words] == times
-    assert f"removed it after {(times[0] - view.run.acts[0][0]) / 1_000:.1f} s" in view.text()
+    ((killed_ms, *_),) = view._made.run.acts
+    assert f"removed it after {(times[0] - killed_ms) / 1_000:.1f} s" in view.text()
     assert lane["generations"][-1][0] > times[0] + 500, "the next generation begins much later"
 
 
