@@ -9,14 +9,13 @@ recorded, because a fork of the run has its own objects.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import Any
 
 from minikafka.simulator import targets
 from minikafka.simulator.replay.recording import recorded
 from minikafka.simulator.targets import Target
 
-if TYPE_CHECKING:
-    from minikafka.simulator.simulator import Simulator
+type Simulator = Any  # its file imports this one
 
 
 def cut(sim: Simulator, source: Target, target: Target, *, both_ways: bool) -> None:

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
     from minikafka.engine.broker.broker import Broker
     from minikafka.simulator.arrivals import Arrivals
     from minikafka.simulator.dry_run import Answer
-    from minikafka.simulator.simulator import Simulator
+
+type Simulator = Any  # its file imports this one
 
 STARVED_US = 3_000_000
 """How long a scheduled function may hold up another client's blocking call without a warning."""
@@ -291,7 +292,7 @@ class SimulatedHost:
             self._guard.on_send()
         if sim.trace is not None and not self._calling:
             sim.trace.cause = NO_CAUSE  # but a callback keeps the event that triggered it
-        return sim.now
+        return int(sim.now)
 
     def _report(self, error: BaseException) -> None:
         """A check that fails in a callback fails the test, as soon as this turn is complete."""
@@ -310,7 +311,7 @@ class SimulatedHost:
         """Advance time until `done()` is true. Returns False on a timeout."""
         sim = self._sim
         if is_beside(sim):
-            return exclusively(sim.run_until, done, timeout_ms)
+            return bool(exclusively(sim.run_until, done, timeout_ms))
         outer, called_at, sim._blocked = sim._blocked, sim._called_at, self.name
         began = sim.now
         try:
@@ -326,7 +327,7 @@ class SimulatedHost:
                 f"s, because a scheduled function is blocking in {self.name}. To run loops side by "
                 "side, write each as `async def program(app)` and call sim.process(program)"
             )
-        return is_done
+        return bool(is_done)
 
     @property
     def _arriving(self) -> Arrivals | None:
@@ -334,7 +335,7 @@ class SimulatedHost:
 
     def _monotonic_us(self) -> int:
         sim = self._sim
-        return sim.now if sim._listener is None else exclusively(lambda: sim.now)
+        return int(sim.now if sim._listener is None else exclusively(lambda: sim.now))
 
     def _is_calling(self) -> bool:
         return self._calling and not is_beside(self._sim)

@@ -51,7 +51,7 @@ class Shop:
         self.tick()
         sim.trace.listeners.append(self.on_event)
         for broker in self.brokers:
-            broker.turn = partial(self.look_after, broker.turn)
+            broker._take_turn = partial(self.look_after, broker._take_turn)
         sim.run(1_000)
         self.acks = choose([0, 1, "all"])
         self.waits = choose([False, False, True])
