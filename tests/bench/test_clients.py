@@ -157,7 +157,8 @@ def test_it_says_which_library_is_missing(
     with pytest.raises(SystemExit, match="1"):
         main(["bench", "clients"])
     assert capsys.readouterr().err.endswith(
-        'kafka-python, lz4: run pip install ".[test]" in the clone of minikafka\n'
+        'kafka-python, lz4: run pip install ".[test]" in the clone of minikafka, '
+        "or add [test] to the path of its wheel\n"
     )
 
 

@@ -222,7 +222,6 @@ export class View {
   }
 }
 
-
 // Shift+Enter scrolls to the next cell, which pushes a picture off the screen. If that has happened, scroll back.
 function showAfterRun(el) {
   if (el.closest(".widget-output")) return; // a slider has drawn it

@@ -82,7 +82,7 @@ def test_a_reader_kills_two_leaders_and_restarts_one(show):
     says(page, "No answer arrives")
     click(page, "restart node 1")
     says(page, "Node 1 has restarted")
-    assert [act[-2:] for act in view.acts] == ["k3", "k1", "m1"]
+    assert [act[-2:] for act in view._made.acts] == ["k3", "k1", "m1"]
 
 
 def finish_motion(page):
@@ -358,7 +358,7 @@ def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show,
     view = Election(kafka=kafka)
     page = show(view)
     page.emulate_media(reduced_motion="reduce")
-    first_acts, opening = view.acts, page.inner_text(".mk-now")
+    first_acts, opening = view._made.acts, page.inner_text(".mk-now")
     for name, outcome in cycle(
         [("kill the leader", "has won"), ("restart", "is back, and follows")]
     ):
@@ -366,12 +366,12 @@ def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show,
         says(page, re.compile(f"{outcome}|The story ends here"))
         if "The story ends here" in page.inner_text(".mk-now"):
             break
-    assert len(view.acts) >= 8
+    assert len(view._made.acts) >= 8
     page.get_by_role("button", name="start again").last.click()
     says(page, opening)
     click(page, "kill the leader")
     says(page, "has won term 2")
-    assert view.acts == first_acts
+    assert view._made.acts == first_acts
 
 
 def timeouts_in(steps):

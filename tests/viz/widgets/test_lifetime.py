@@ -15,7 +15,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from IPython.core.interactiveshell import InteractiveShell
 
-from minikafka.compat.chapters.librdkafka import has_librdkafka
+from minikafka.lab import has_package
 from minikafka.trace import Trace
 from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre
 from minikafka.viz.instruments.microscope.timeline import Arrivals
@@ -125,7 +125,7 @@ def test_without_confluent_kafka_a_cell_says_so_and_continues(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
-    assert not has_librdkafka()
+    assert not has_package("confluent_kafka")
     assert "This cell needs confluent-kafka" in capsys.readouterr().out
 
 
