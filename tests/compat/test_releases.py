@@ -1,4 +1,7 @@
-"""Each released version has its stored data, so that the other tests of this folder protect it."""
+"""Each released version has its stored data, so that the other tests of this folder protect it.
+
+The file `data-VERSION.tar.xz` is made by the code of that release, and never changes.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,6 @@ import pytest
 
 import minikafka as mk
 
-from .releases import RELEASES
-
 HERE = Path(__file__).parent
 STEPS = 'Follow "Make a release" in CONTRIBUTING.md.'
 
@@ -20,14 +21,6 @@ def released() -> list[str]:
     changelog = (HERE.parents[1] / "CHANGELOG.md").read_text(encoding="utf-8")
     versions = re.findall(r"^## (\d+\.\d+\.\d+)\b", changelog, re.MULTILINE)
     return [version for version in reversed(versions) if version != mk.__version__]
-
-
-def test_the_table_has_the_released_versions_of_the_changelog() -> None:
-    assert mk.__version__ not in RELEASES, "raise the version in minikafka/version.py"
-    assert [*RELEASES] == released(), (
-        f"RELEASES in tests/compat/releases.py needs the commit of each of {released()}, "
-        f"in this order. {STEPS}"
-    )
 
 
 @pytest.mark.parametrize("version", released())

@@ -21,9 +21,10 @@ import pytest
 import minikafka as mk
 
 from .git_history import unpack
-from .releases import LATEST_RELEASE
 
 ROOT = Path(__file__).parents[2]
+LATEST_RELEASE = "5479c0c25bc1eb8e31f19b2ac9c0a6527c08d4e3"
+"""The commit of 0.7.0. The repository has no tags."""
 
 
 def run(*command: str | Path, cwd: Path) -> str:

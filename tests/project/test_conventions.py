@@ -39,7 +39,6 @@ MAY_USE_WORLD = (
     "testing/",  # starts a broker process
     "lab/course/helpers/real_cluster.py",  # starts servers for the chapters
     "lab/course/helpers/real_process.py",  # and clients
-    "compat/chapters/http_server.py",
     "simulator/programs/aio/",  # replaces them for a user's program
     "simulator/programs/scripts/",  # likewise
     "simulator/programs/real_sleep.py",  # likewise

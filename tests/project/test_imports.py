@@ -9,14 +9,14 @@ import pytest
 PACKAGE = Path(__file__).parents[2] / "minikafka"
 
 LAYERS = """
-    rules record wire tiny compat/stored_function_events.py
+    rules record wire tiny
     engine/disk engine engine/log engine/raft engine/metadata engine/security
     engine/replica engine/controller engine/coordinator engine/group engine/transaction
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
     engine/program.py streams connect connect/connectors engine/broker/settings
     engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
     __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/museum.py lab/course lab
-    compat/chapters bench cli/web cli __main__.py
+    bench cli/web cli __main__.py
 """.split()  # noqa: SIM905
 """A folder or file imports only those that come before it. Those that are not listed, such as
 node.py and support/, share a layer with wire/."""

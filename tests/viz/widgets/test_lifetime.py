@@ -125,7 +125,7 @@ def test_without_confluent_kafka_a_cell_says_so_and_continues(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
-    assert not has_package("confluent_kafka")
+    assert not has_package("confluent-kafka")
     assert "This cell needs confluent-kafka" in capsys.readouterr().out
 
 
