@@ -211,7 +211,7 @@ class App:
         return client
 
     # --- for the clients and the runners ---
-    def call[T](self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
+    def _call[T](self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
         """Wrap a call that must be awaited, to detect a missing `await`. For internal use."""
         self._raise_mistake()
         return _Call(self, start)
@@ -221,7 +221,7 @@ class App:
         if mistake is not None:
             raise RuntimeError(mistake)
 
-    async def run[T](self, program: Program[T]) -> T:
+    async def _run[T](self, program: Program[T]) -> T:
         """Run the program, and then close its clients.
 
         If the program raises an exception, its consumers close without committing or calling
@@ -250,7 +250,7 @@ class App:
                 stack.push_async_callback(self._end_children)
             raise
 
-    def abandon(self) -> None:
+    def _abandon(self) -> None:
         """Drop all references to the runner, because the program will never continue."""
         for client in self._clients:
             client._abandon()
@@ -308,7 +308,7 @@ class Child:
 
     async def _run(self, program: Program[Any]) -> None:
         try:
-            self.result = await self._app.run(program)
+            self.result = await self._app._run(program)
         except RuleError:
             raise
         except Exception as error:
@@ -320,7 +320,7 @@ class Child:
 
     def _abandon(self) -> None:
         self._cancel = None
-        self._app.abandon()
+        self._app._abandon()
 
 
 class AsyncioProgram:

@@ -115,10 +115,5 @@ def _kafka_among(hosts: Sequence[Machine]) -> list[Machine]:
     return known
 
 
-def _by_metadata_log(hosts: Sequence[Machine]) -> list[list[Machine]]:
-    """The machines of a cluster share one metadata log."""
-    return [_kafka_among(hosts)]
-
-
 def _is_tiny(node: object) -> bool:
     return hasattr(node, "part_classes") and hasattr(node, "metadata")

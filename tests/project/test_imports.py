@@ -38,7 +38,7 @@ BY_NAME = {
     "simulator/simulator.py": "the overview that a notebook shows",
     "simulator/programs/aio/environment.py": "other packages",
     "simulator/programs/scripts/clients.py": "other packages",
-    "simulator/programs/scripts/environment.py": "the package around a fake module",
+    "simulator/programs/scripts/modules.py": "the package around a fake module",
     "record/compression.py": "other packages",
 }
 """The files that import modules by name, and what they load. The layers and circles leave these

@@ -61,7 +61,7 @@ CONFIGS = {
 RECORDS = re.compile(r"_?emit.*|_log.*|log_event|record|add|_die|_write|_give_up")
 """The names of the methods that record an event."""
 INTERNAL = (
-    r".*\._.*|Broker\.(?!statistics).*|App\.(call|run|abandon)"
+    r".*\._.*|Broker\.(?!statistics).*"
     r"|tiny\.Broker\..*|tiny\.(Producer|Consumer)\.(?!(send|flush|poll|commit|close)$).*"
     r"|.*\.(open|model_id|get_state)"
 )

@@ -35,7 +35,7 @@ def waits[**P, T](method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]])
     @wraps(method)
     def call(self: Any, /, *arguments: P.args, **keywords: P.kwargs) -> Any:
         if self._app is not None:
-            return self._app.call(partial(method, self, *arguments, **keywords))
+            return self._app._call(partial(method, self, *arguments, **keywords))
         try:  # `finish`, without the cost of calling it
             method(self, *arguments, **keywords).send(None)
         except StopIteration as end:

@@ -72,7 +72,7 @@ async def run_async[T](
     app = App(_Runner(), bootstrap_servers, name or default, random)
     token = PROGRAM_THREAD.set(threading.get_ident())
     try:
-        return await app.run(program)
+        return await app._run(program)
     finally:
         with suppress(ValueError):  # the task was dropped, and is closed in another context
             PROGRAM_THREAD.reset(token)

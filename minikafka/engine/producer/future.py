@@ -69,7 +69,7 @@ class DeliveryFuture:
         """
         app = self._batch.owner._app
         if app is not None:
-            return app.call(partial(self._result, timeout_ms))  # type: ignore[no-any-return]
+            return app._call(partial(self._result, timeout_ms))  # type: ignore[no-any-return]
         return self._known() if self.done() else finish(self._result(timeout_ms))
 
     async def _result(self, timeout_ms: float | None) -> RecordMetadata:

@@ -8,4 +8,7 @@ invariants.py, history.py, unclean.py   its judges
 fuzz.py        malformed frames
 """
 
-from minikafka.lab.chaos.chaos import Chaos as Chaos
+import lazy_loader
+
+# A user's search needs only the judges.
+__getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)

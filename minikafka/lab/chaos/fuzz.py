@@ -21,7 +21,6 @@ from itertools import islice
 from random import Random
 from typing import Any, NamedTuple
 
-from minikafka.engine.broker.api_table import served_versions
 from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.runtime.loop import Loop
@@ -78,10 +77,6 @@ LIKELY: dict[str, tuple[Any, ...]] = {
 LARGE = (1 << 7, 1 << 15, 1 << 31, 1 << 63)
 
 
-KEYS = (*API_KEYS, *8 * tuple(served_versions(as_broker=True, as_controller=False)))
-"""Supported APIs are chosen more often than the others."""
-
-
 class Case(NamedTuple):
     """A size-prefixed frame and the name of its mutation."""
 
@@ -97,7 +92,7 @@ def cases(seed: int) -> Iterator[Case]:
     random = Random(f"fuzz/{seed}")
     number = 0
     while True:
-        request = REQUESTS[random.choice(KEYS)]
+        request = REQUESTS[random.choice(tuple(API_KEYS))]
         version = random.randint(*request.VERSIONS)
         body = valid_message(random, request, version)
         channel = Channel("fuzz", "broker")

@@ -475,7 +475,7 @@ class _Run:
     def _step(self, strand: _Strand, answer: bool | BaseException | None) -> None:
         sim = self._sim
         if strand.coroutine is None:
-            strand.coroutine = self._app.run(self._process.program)
+            strand.coroutine = self._app._run(self._process.program)
             self.has_run = True
         if not strand.has_started:
             strand.has_started, answer = True, None
@@ -575,7 +575,7 @@ class _Run:
             strand.coroutine = strand.wait.run = None
         self._strands = []
         self._main_task = None
-        self._app.abandon()
+        self._app._abandon()
         while self._finalizers:
             self._finalizers.pop().detach()
         for host in self._hosts:

@@ -19,7 +19,8 @@ from minikafka.engine.group.records import GroupRecord
 from minikafka.engine.log.producers import Producers
 from minikafka.engine.metadata.image import PartitionImage
 from minikafka.engine.replica.partition import Partition
-from minikafka.lab.chaos.chaos import Chaos, Fault, invent, shrink
+from minikafka.lab.chaos.chaos import Chaos
+from minikafka.lab.chaos.schedules import Fault, invent, shrink
 from minikafka.record.batch import BatchHeader
 from minikafka.wire.errors import ErrorCode
 

@@ -203,7 +203,7 @@ def test_a_replica_that_lost_its_latest_records_does_not_lead(loss, age_ms):
     else:
         second.files.fail_flush()
         second.node.timers.at(sim.now, second.node.replicas.find("t", 0).log.flush)
-        second.turn()
+        second._take_turn()
         assert not second.alive
     sim.run(50)
     leader.kill()
@@ -271,7 +271,7 @@ def test_a_replaced_broker_neither_acknowledges_nor_leads_nor_returns():
     producer.send("t", b"first").result()
     old.pause()
     sim.run(12_000)
-    new = sim._start_member("new-2", old.node.static, old.node.membership)
+    new = sim._servers.start_member("new-2", old.node.static, old.node.membership)
     sim.run(2_000)
     old.resume()
     sim.run(2_000)

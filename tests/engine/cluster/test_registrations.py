@@ -76,7 +76,7 @@ def test_one_of_two_processes_that_register_together_serves(latency_us):
     sim = mk.Simulator(1)
     _, old, _, _ = sim.cluster(3, 1)
     admin = mk.Admin("broker-1:9092", world=sim)
-    new = sim._start_member("broker-2b", old.node.static, old.node.membership)
+    new = sim._servers.start_member("broker-2b", old.node.static, old.node.membership)
     sim.run(1_000)
     sim.cut("broker-2b", "controller-4")
     admin.unregister_broker(2)

@@ -24,7 +24,7 @@ from typing import Any
 from minikafka.node import MS, Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account.clients import short_names
-from minikafka.simulator.leaders import _by_metadata_log, newest_metadata
+from minikafka.simulator.leaders import newest_metadata
 from minikafka.trace import Call, Event, trace_of
 from minikafka.viz.views.cluster.live_readers import Readers
 from minikafka.viz.views.cluster.snapshot import (
@@ -171,8 +171,6 @@ class Live:
     def snapshot(self) -> Snapshot:
         """The present state. If the simulator listens, the caller must hold its lock."""
         hosts = self._sim.cluster_hosts()
-        if hosts and all(host._is_engine for host in hosts):  # a stand-alone broker is a cluster
-            hosts = next(each for each in _by_metadata_log(hosts) if hosts[0] in each)
         self._servers = {host.name: host for host in hosts}
         self._read_on()
 

@@ -1,0 +1,3 @@
+"""The public names, for type checkers and for `lazy_loader`."""
+
+from .chaos import Chaos as Chaos
