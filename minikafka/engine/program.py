@@ -147,7 +147,7 @@ class App:
         async def sleep() -> None:
             await self._runner.wait(None, never, max(0, milliseconds(ms, "ms")))
 
-        return self.call(partial(sleep))
+        return self._call(partial(sleep))
 
     def blocking[T](self, work: Callable[..., T], /, *arguments: Any) -> Awaitable[T]:
         """Call a blocking function, such as a database query, and return its result.
@@ -155,7 +155,7 @@ class App:
         On real sockets, `work(*arguments)` runs in a thread. In the simulator, it takes no virtual
         time.
         """
-        return self.call(partial(self._runner.blocking, partial(work, *arguments)))
+        return self._call(partial(self._runner.blocking, partial(work, *arguments)))
 
     async def until(self, condition: Callable[[], object], timeout_ms: float = inf) -> bool:
         """Wait until `condition()` is true. Return True if it is, or False on a timeout.
@@ -212,7 +212,7 @@ class App:
 
     # --- for the clients and the runners ---
     def _call[T](self, start: partial[Coroutine[Any, Any, T]]) -> Awaitable[T]:
-        """Wrap a call that must be awaited, to detect a missing `await`. For internal use."""
+        """Wrap a call that must be awaited, to detect a missing `await`."""
         self._raise_mistake()
         return _Call(self, start)
 

@@ -8,7 +8,7 @@ starts a new node on the remaining files.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cached_property, partial
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -510,9 +510,10 @@ class SimulatedBroker(SimulatedHost):
 
     if not TYPE_CHECKING:  # type checkers must still report a name that does not exist
 
-        @cached_property  # unlike a property, it lets the user set an attribute of this name
-        def stop(self):
-            raise AttributeError(f"{self.name} has no method `stop`; `close` shuts it down cleanly")
+        def __getattr__(self, name):
+            if name == "stop":
+                raise AttributeError(f"{self.name} has no `stop`; `close` shuts it down cleanly")
+            return self.__getattribute__(name)  # which raises Python's own error
 
     @property
     def node_id(self) -> int:

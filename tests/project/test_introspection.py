@@ -138,7 +138,7 @@ UNRESOLVED = {
     *("Simulator.listen", "RealFiles.in_background", "lab.Rows.figure"),
     *("lab.ask", "lab.predict", "lab.reveal", "lab.Finding.theatre"),
     # These name a class whose module imports theirs.
-    *(f"SimulatedBroker{name}" for name in ("", ".__init__", ".ask")),
+    *(f"SimulatedBroker{name}" for name in ("", ".ask")),
 }
 
 

@@ -92,7 +92,7 @@ def cases(seed: int) -> Iterator[Case]:
     random = Random(f"fuzz/{seed}")
     number = 0
     while True:
-        request = REQUESTS[random.choice(tuple(API_KEYS))]
+        request = REQUESTS[random.choice(API_KEYS)]
         version = random.randint(*request.VERSIONS)
         body = valid_message(random, request, version)
         channel = Channel("fuzz", "broker")

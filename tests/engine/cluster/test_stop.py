@@ -172,7 +172,7 @@ def test_a_broker_that_a_program_closes_hands_over_first():
 def test_the_error_for_stop_names_close():
     _, (host, *_) = cluster()
     with pytest.raises(AttributeError, match="`close` shuts it down cleanly"):
-        host._stop()
+        host.stop()
     assert "stop" not in dir(host)
 
 
