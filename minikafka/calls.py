@@ -1,4 +1,4 @@
-"""Makes the tiny clients record their calls in the trace (support/call_entries.py)."""
+"""Makes the tiny clients record their calls in the trace (call_entries.py)."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from functools import wraps
 from inspect import getattr_static, signature
 from typing import Any
 
+from minikafka.call_entries import record_poll, send_fields
 from minikafka.node import MS, NEVER
-from minikafka.support.call_entries import record_poll, send_fields
 from minikafka.wire.errors import KafkaError
 
 

@@ -12,7 +12,7 @@ the request was delivered. The arrows of a space-time diagram, and the reasons f
 follow from this one field.
 
 A program's own calls, such as `send` and `poll`, are in a second list, `calls`
-(support/call_entries.py). A third one, `reports`, has what a node knows beyond its events, such as
+(call_entries.py). A third one, `reports`, has what a node knows beyond its events, such as
 why a batch has to wait. Neither are events, because acts and tokens name a message by its event id,
 which a new event would change.
 

@@ -9,7 +9,7 @@ import pytest
 PACKAGE = Path(__file__).parents[2] / "minikafka"
 
 LAYERS = """
-    rules record wire tiny
+    rules record support wire . wire/connection.py tiny
     engine/disk engine engine/log engine/raft engine/metadata engine/security
     engine/replica engine/controller engine/coordinator engine/group engine/transaction
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
@@ -18,8 +18,7 @@ LAYERS = """
     __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/museum.py lab/course lab
     bench cli/web cli __main__.py
 """.split()  # noqa: SIM905
-"""A folder or file imports only those that come before it. Those that are not listed, such as
-node.py and support/, share a layer with wire/."""
+"""The map in ARCHITECTURE.md. The dot stands for the other files at the top, such as node.py."""
 
 LARGEST_CIRCLE = 3
 
@@ -74,7 +73,7 @@ def imports():
 def layer_of(name):
     path = FILES[name].relative_to(PACKAGE)
     places = (each.as_posix() for each in (path, *path.parents))
-    return LAYERS.index(next((each for each in places if each in LAYERS), "wire"))
+    return LAYERS.index(next(each for each in places if each in LAYERS))
 
 
 @pytest.mark.slow

@@ -52,6 +52,7 @@ from collections.abc import Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, NoReturn
 
+from minikafka.call_entries import record_poll
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import LEAST_PAUSE_US, PartitionInfo
@@ -74,7 +75,6 @@ from minikafka.engine.consumer.statistics import ConsumerStatistics, Counters, P
 from minikafka.node import MS
 from minikafka.record.errors import RecordError
 from minikafka.ruleset import Rules
-from minikafka.support.call_entries import record_poll
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.fetch import FetchRequest, FetchResponse, PartitionData
 from minikafka.wire.types import ZERO_UUID, Buffer

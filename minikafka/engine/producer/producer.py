@@ -23,6 +23,7 @@ from sys import gettrace
 from typing import TYPE_CHECKING, Any, cast
 from weakref import ref
 
+from minikafka.call_entries import send_fields
 from minikafka.engine.client.arguments import (
     INT32_MAX,
     INT64_MAX,
@@ -50,7 +51,6 @@ from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import size_upper_bound
 from minikafka.record.records import Header
 from minikafka.ruleset import RuleError, Rules
-from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
 
 if TYPE_CHECKING:

@@ -25,6 +25,7 @@ from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+from minikafka.call_entries import send_fields
 from minikafka.engine.client.connections import Connection
 from minikafka.engine.client.metadata import NO_LEADER, TopicInfo
 from minikafka.engine.client.node import ClientNode
@@ -45,7 +46,6 @@ from minikafka.record.batch import HEADER_BYTES
 from minikafka.record.builder import RECORD_OVERHEAD_BYTES, size_upper_bound
 from minikafka.record.compression import Compression, compress
 from minikafka.ruleset import Rules
-from minikafka.support.call_entries import send_fields
 from minikafka.wire.errors import ErrorCode, KafkaError
 from minikafka.wire.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.wire.messages.produce import (

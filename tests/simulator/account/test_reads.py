@@ -6,10 +6,10 @@ import pytest
 
 import minikafka as mk
 from minikafka import tiny
+from minikafka.call_entries import record_poll
 from minikafka.node import Channel
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.reads import is_consumer_fetch, repeats_in
-from minikafka.support.call_entries import record_poll
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic, ReplicaState
 from minikafka.wire.messages.heartbeat import HeartbeatRequest
 from minikafka.wire.messages.join_group import JoinGroupRequest
