@@ -21,7 +21,7 @@ Call `help` on the part that you need, such as `help(mk.Simulator)`:
 
 The rest of this page is the reference for the names in `minikafka` itself.
 
-PYTEST_DONT_REWRITE: this marker stops pytest from warning if minikafka was imported before pytest.
+(The marker PYTEST_DONT_REWRITE stops pytest from warning if minikafka was imported first.)
 """
 
 import lazy_loader
@@ -40,6 +40,6 @@ def __getattr__(name: str) -> object:
     hint = f"; it is called {ours[0]} here" if ours else ""
     if name in ("bootstrap_servers", "topic", "group", "stop", "kill", "restart"):
         hint = "; to use the pytest fixture, give the test an argument named minikafka"
-    if name in ("lab", "viz", "tiny", "streams", "connect"):
+    if name in ("lab", "viz", "tiny", "streams", "connect", "testing", "rules"):
         hint = f"; import it first: from minikafka import {name}"
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}{hint}")

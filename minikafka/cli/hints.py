@@ -17,12 +17,14 @@ KAFKA_TOOLS = {
     "console-producer": "produce",
     "consumer-groups": "groups",
     "delete-records": "topics trim",
+    "format": "storage format",
     "get-offsets": "offsets",
     "leader-election": "elect",
     "metadata-quorum": "quorum",
     "reassign-partitions": "reassign",
     "server-start": "broker",
     **{action: f"topics {action}" for action in ("create", "delete", "describe", "list")},
+    "alter": "configs alter",
 }
 """Kafka's scripts without `kafka-` and `.sh`, and actions, that have other names in minikafka."""
 
@@ -60,6 +62,8 @@ def unknown_command(name: str, ctx: click.Context) -> str:
     tool = name.removeprefix("kafka-").removesuffix(".sh")
     ours = KAFKA_TOOLS.get(tool, tool)
     error = click.NoSuchCommand(name, possibilities=names)
+    if name == "help" or (name == "version" and ctx.parent is None):
+        return f"{error.message} Did you mean '--{name}'?"
     if ours.partition(" ")[0] in names:
         return f"{error.message} Did you mean {ours!r}?"
     if error.possibilities:
@@ -69,6 +73,11 @@ def unknown_command(name: str, ctx: click.Context) -> str:
 
 def unknown_option(error: click.NoSuchOption, ctx: click.Context) -> str:
     """Suggest an option. The usage line shows what to pass as an argument instead."""
+    if isinstance(ctx.command, click.Group):
+        action = error.option_name.removeprefix("--")  # as in kafka-topics.sh --list
+        if action in ctx.command.list_commands(ctx):
+            return f"{error.message} Did you mean '{ctx.command_path} {action}'?"
+        return f"{error.format_message()} Options follow the command. {usage(ctx)}"
     ours = KAFKA_OPTIONS.get(error.option_name, "")
     if any(ours.partition(" ")[0] in param.opts for param in ctx.command.params):
         return f"{error.message} Did you mean {ours!r}?"

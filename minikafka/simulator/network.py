@@ -91,7 +91,7 @@ class Network:
         self._seed = seed
         self._defaults = links_of(default)
         self._recording: Recording | None = None
-        self._starts: Counter[str] = Counter()  # by node name; `Simulator.starts`
+        self._starts: Counter[str] = Counter()  # by node name
         self._places: dict[str, str] = {}
         """The process of each client that has one. Naming such a client means its process."""
         self._links: dict[tuple[str, str], Link] = {}

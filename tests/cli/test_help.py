@@ -60,6 +60,10 @@ def test_every_option_is_explained() -> None:
 
 
 SUGGESTIONS = [
+    ("topics --list", "Did you mean 'minikafka topics list'?"),
+    ("topics help", "Did you mean '--help'?"),
+    ("format", "Did you mean 'storage format'?"),
+    ("--bootstrap-server x topics list", "Options follow the command."),
     ("topic list", "No such command 'topic'. Did you mean 'topics'?"),
     ("config", "'configs'?"),
     ("consumer t", "'consume'?"),
@@ -70,9 +74,7 @@ SUGGESTIONS = [
     ("create topic t", "'topics create'?"),
     ("describe topic t", "'topics describe'?"),
     ("topics lst", "'list'?"),
-    ("help", "`minikafka` has lab, broker"),
-    ("topics help", "`minikafka topics` has create"),
-    ("topics --list", "Usage: minikafka topics [OPTIONS] COMMAND"),
+    ("xyzzy", "`minikafka` has lab, broker"),
     ("topics t describe", "create, delete, describe, grow, list, trim"),
     ("topics -b localhost:9092 list", "Usage: minikafka topics [OPTIONS] COMMAND"),
     ("topics list --bootstrap-servers localhost:9092", "Did you mean '--bootstrap-server'?"),
@@ -90,7 +92,7 @@ SUGGESTIONS = [
     ("consume t --timeout 5", "Usage: minikafka consume"),
     ("kafka-consumer-groups", "'groups'?"),
     ("group list", "'groups'?"),
-    ("groups --list", "Usage: minikafka groups [OPTIONS] COMMAND"),
+    ("groups --list", "'minikafka groups list'?"),
     ("groups describe --group g", "Usage: minikafka groups describe [OPTIONS] [GROUP...]"),
     ("groups reset g --to-earliest", "Did you mean '--to beginning'?"),
     ("groups reset g --to-latest", "Did you mean '--to end'?"),

@@ -180,17 +180,15 @@ def test_the_reference_shows_the_members_for_users_as_the_source_has_them(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     class Shop:
-        _INTERNAL = frozenset({"tidy"})
-
         def __init__(self, *, name: str = "", **configs: Any) -> None: ...
         def sell(self, *, name: str = "", **configs: Any) -> None: ...
         def buy(self) -> None: ...
-        def tidy(self) -> None: ...
+        def _tidy(self) -> None: ...
 
     for_tab = inspect.signature(lambda *, name="", linger_ms=5, **configs: None)
     for value in (Shop, Shop.sell):
         monkeypatch.setattr(value, "__signature__", for_tab, raising=False)
-    for method in (Shop.sell, Shop.buy, Shop.tidy):
+    for method in (Shop.sell, Shop.buy, Shop._tidy):
         method.__module__ = "minikafka"
     names = {"minikafka": {"Shop": Shop}, "minikafka.tiny": {}}
     monkeypatch.setattr(reference, "public_names", lambda: names)

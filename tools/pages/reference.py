@@ -151,7 +151,7 @@ def _public_members(name: str, owner: type) -> Iterator[tuple[str, Any]]:
     """The public methods and properties that the package defines for a class."""
     members = {each: value for base in owner.__mro__[::-1] for each, value in vars(base).items()}
     for each in dict.fromkeys([*vars(owner), *members]):  # in the order of the source
-        if each in getattr(owner, "_INTERNAL", ()) or re.fullmatch(INTERNAL, f"{name}.{each}"):
+        if re.fullmatch(INTERNAL, f"{name}.{each}"):
             continue
         value = getattr(members[each], "__func__", members[each])
         function = value.fget if isinstance(value, property) else value

@@ -171,7 +171,10 @@ class Classroom:
 
 def read_passwords(file: Path) -> dict[str, str]:
     """The teacher may have edited the file. Free names could overlap, like `ann-` and `ann-b-`."""
-    passwords = read_properties(file.read_bytes())
+    try:
+        passwords = read_properties(file.read_bytes())
+    except ConfigError as error:
+        raise ConfigError(f"{file}: {error}") from None
     for number, (user, password) in enumerate(passwords.items(), 1):
         if user not in (NODE, TEACHER) and not PARTICIPANT.fullmatch(user):
             raise ConfigError(f"{file}: user {number} needs a name such as {STUDENT}7")

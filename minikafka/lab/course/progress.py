@@ -34,7 +34,7 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from minikafka.support.text import read_text
+from minikafka.support.text import decode, read_text
 
 FORMAT = 2
 """A file without the key "format" has format 1."""
@@ -130,7 +130,7 @@ class _Record:
         if self._path is None:
             return self._remembered
         try:
-            text = read_text(self._path)
+            text = _text_of(self._path)
         except FileNotFoundError:
             return Done()
         except OSError as error:
@@ -176,6 +176,21 @@ class _Record:
 
 
 _record = cache(_Record)
+
+
+def _text_of(path: Path) -> str:
+    """The file's text, even if a crash has cut it inside a character or left NULs at its end.
+
+    Raises ValueError if the file is whole, but has been saved in another encoding.
+    """
+    try:
+        return read_text(path)
+    except ValueError as error:
+        data = path.read_bytes()
+        with suppress(ValueError):
+            # Only the end may be undecodable. With the dots, the text is never valid JSON.
+            return decode(data.rstrip(b"\0").rstrip(bytes(range(0x80, 0x100)))) + "…"
+        raise error
 
 
 def _replace(path: Path, data: bytes) -> None:

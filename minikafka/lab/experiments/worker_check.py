@@ -11,6 +11,9 @@ in general, so any difference raises `Differs`, and the caller stays in this pro
 The user's *own* modules are compared completely. Libraries keep caches, so only their constants and
 the origins of their classes and functions are compared. This process also looks for mocks and the
 user's own objects in them.
+
+Sending the user's modules by value with cloudpickle would not replace this check. A worker would
+still miss a patched library, and would load its own copy of a module that a story imports itself.
 """
 
 from __future__ import annotations

@@ -80,7 +80,7 @@ def test_a_replicated_write_takes_five_rounds_and_reads_no_file(tmp_path):
         drivers = cluster_drivers(3, {}, str(tmp_path))
         for driver in drivers:
             stack.enter_context(closing(driver.node.files))
-            stack.callback(driver._release)
+            stack.callback(driver._close_all)
             driver.node.faults = Rules()
             driver.start()
         run_until(drivers, lambda: all(each.node.is_ready(3) for each in drivers))

@@ -100,6 +100,15 @@ def test_a_damaged_file_is_told_and_kept_aside(file: Path, damage: str) -> None:
     assert aside.read_bytes() == damage.encode()
 
 
+@pytest.mark.parametrize("end", [', "note": "김'.encode()[:-1], b"}\n" + bytes(99), bytes(99)])
+def test_a_file_that_a_crash_has_cut_or_padded_is_repaired(file, end):
+    file.parent.mkdir()
+    file.write_bytes(data := b'{"exercises": ["00.1"]' + end)
+    with pytest.warns(UserWarning, match="is damaged"):
+        assert progress.done().exercises == ["00.1"]
+    assert file.with_name("progress.json.damaged1").read_bytes() == data
+
+
 def test_where_nothing_can_be_written_it_is_told_once_and_remembered(file: Path) -> None:
     file.parent.write_text("a file where a folder should be")
     with pytest.warns(UserWarning, match="progress cannot be saved") as told:

@@ -90,7 +90,7 @@ def test_in_a_read_only_folder_it_is_migrated_in_memory(progress_file, original,
 
 
 def test_an_unfit_function_stays_stored_after_a_new_answer_and_a_repair(progress_file, original):
-    assert "Your Partition.write stays stored, but does not fit" in my_kafka().warning
+    assert "Your code for Partition.write stays stored, but does not fit" in my_kafka().warning
     progress.keep("Partition.write", code := our_code("Partition.write"))
     assert progress.done().unfit == FORMAT_1["functions"]
     progress_file.write_bytes(progress_file.read_bytes().rstrip()[:-1])

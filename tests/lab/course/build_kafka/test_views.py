@@ -113,7 +113,7 @@ def test_a_wrong_event_in_a_file_of_format_1_reaches_no_picture(
     stored = {name: with_wrong_event(name, right, wrong)}
     progress_file.write_text(json.dumps({"functions": stored}))
     kafka = my_kafka()
-    assert not kafka.own and f"Your {name} stays stored" in kafka.warning
+    assert not kafka.own and f"Your code for {name} stays stored" in kafka.warning
     assert progress.done().unfit == stored
 
 
@@ -157,7 +157,7 @@ def test_a_run_is_credited_only_with_the_functions_that_it_has_called(capsys):
 def test_a_run_warns_of_a_stored_function_that_it_cannot_use(capsys):
     progress.keep("Log.append", "def append(): pass")
     whose_functions(my_kafka(), "B5")
-    assert "Your Log.append stays stored, but does not fit" in capsys.readouterr().out
+    assert "Your code for Log.append stays stored" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
