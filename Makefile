@@ -2,7 +2,8 @@
 # make test        linters, types, the fast tests, one real client, four notebooks (also: make check)
 # make test-all    that, and the slow tests: real clients, browsers and Apache Kafka where they are
 #                  present, and every notebook; of a large matrix, only a sample.
-#                  `make test-deterministic` and `make test-real-time` run one of its slow lanes
+#                  `make test-slow` runs its two slow lanes side by side, and
+#                  `make test-deterministic` and `make test-real-time` run one of them
 # make soak        an hour of the rest, and of the long runs: new fault seeds, kill rounds, many
 #                  partitions; ARGS=--full runs all of it (tools/soak.py)
 # make setup       the virtual environment in .venv (Python 3.14 or newer, no root), with the
@@ -38,8 +39,8 @@ SEED ?= 7
 # uv compiles no bytecode, so Python must be allowed to store it at the first import.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: setup ready lock lab check test test-deterministic test-real-time test-all soak newest \
-	test-lowest notebooks site figures fidelity size configs format bench sim apache-kafka test-wine
+.PHONY: setup ready lock lab check test test-deterministic test-real-time test-slow test-all soak \
+	newest test-lowest notebooks site figures fidelity size configs format bench sim apache-kafka test-wine
 
 setup:
 	@tools/setup.sh $(VENV) $(or $(VERSIONS),locked)
@@ -87,8 +88,8 @@ PYTEST := $(BIN)/pytest --nbval --dist loadfile --no-loadscope-reorder
 # conftest.py says which test is in which lane.
 QUICK := $(PYTEST) -n auto --maxprocesses 8 -m 'not slow and not soak'
 DETERMINISTIC := $(PYTEST) -n logical -m 'slow and not real_time and not soak'
-# Only two, because more workers than cores can make a server miss its timeouts.
-REAL_TIME := $(PYTEST) -n 2 -m 'real_time and not soak'
+# These tests mostly wait. With more workers than this on two cores, a server can miss its timeouts.
+REAL_TIME := $(PYTEST) -n 3 -m 'real_time and not soak'
 
 test: ready
 	$(QUICK) -q $(ARGS)
@@ -100,6 +101,15 @@ test-deterministic: ready
 
 test-real-time: ready
 	$(REAL_TIME) -q $(ARGS)
+
+# The deterministic lane has a lower priority, so it computes while the other one waits.
+test-slow: ready
+	@mkdir -p build; trap 'kill $$!; exit 130' INT TERM; \
+	nice $(DETERMINISTIC) -q $(ARGS) >build/deterministic.log 2>&1 & \
+	$(REAL_TIME) -q $(ARGS); real_time=$$?; \
+	wait $$!; deterministic=$$?; \
+	cat build/deterministic.log; \
+	[[ $$real_time$$deterministic == 00 ]]
 
 # Each lane runs even if another has failed. pytest exits with 5 if ARGS selects none of a lane's
 # tests, which is an error only if that holds for all three.

@@ -4,11 +4,13 @@
     deterministic  the slow tests that only compute, in this process or in its children
     real-time      the slow tests with sockets, servers, browsers or other real timeouts
 
-The lanes run one after the other, because computing on all cores would starve the tests that have
-timeouts. A test is slow if it takes longer than CONTRIBUTING.md allows, or needs a program that
-pip does not install. Give such a test `@pytest.mark.slow`, or else `@pytest.mark.real_time`, which
-implies it, unless one of the lists below covers it. The deterministic lane fails a test that opens
-a socket, but it cannot see those of a child process.
+In CI, the deterministic lane runs beside the real-time one, at a lower priority so that it does not
+starve the tests that have timeouts.
+
+A test is slow if it takes longer than CONTRIBUTING.md allows, or needs a program that pip does not
+install. Give such a test `@pytest.mark.slow`, or else `@pytest.mark.real_time`, which implies it,
+unless one of the lists below covers it. The deterministic lane fails a test that opens a socket,
+but it cannot see those of a child process.
 """
 
 import os

@@ -5,6 +5,8 @@ Of a large matrix, `make test-all` runs a sample, and `make soak` the rest. `pyt
     @pytest.mark.sample(where=lambda seed: seed < 10)
     @pytest.mark.parametrize("seed", range(200))
 
+`sample(every=3)` takes the first case and every third one after it.
+
 Some tests need programs that may not be installed (kcat, Chromium, Java), and skip with a clear
 reason without them. On machines that should have them all, `MINIKAFKA_NO_SKIP=1` turns every skip
 into a failure, so a missing program cannot be mistaken for a pass.
@@ -91,16 +93,22 @@ def a_browser() -> Iterator[object]:
 browser = pytest.fixture(a_browser, scope="module", name="browser")
 
 
+cases_collected: Counter[str] = Counter()
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the cases outside a sample for `make soak`. A sample names the parameters it needs."""
     if item.get_closest_marker("soak"):
         return
     given = item.callspec.params if hasattr(item, "callspec") else {}
+    test = item.nodeid.partition("[")[0]
     for mark in item.iter_markers("sample"):
-        where = mark.kwargs["where"]
+        where = mark.kwargs.get("where", lambda: True)
         names = given.keys() & inspect.signature(where).parameters.keys()
-        if not where(**{name: given[name] for name in names}):
+        is_passed_over = cases_collected[test] % mark.kwargs.get("every", 1)
+        if is_passed_over or not where(**{name: given[name] for name in names}):
             item.add_marker("soak")
+    cases_collected[test] += 1
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -147,6 +147,7 @@ def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(
     assert drawing(chart) != before and drawing(first) == chosen
 
 
+@pytest.mark.soak
 def test_the_last_choice_in_a_menu_is_applied(open_page):
     page = open_page(GROUPS)
     first = page.locator(".cell").first
@@ -167,6 +168,7 @@ def test_the_last_choice_in_a_menu_is_applied(open_page):
     chart.get_by_text("The eager protocol").wait_for()
 
 
+@pytest.mark.soak
 def test_the_last_act_behind_more_is_applied(open_page):
     page = open_page(GROUPS)
     cell = page.locator(".cell").first
@@ -179,6 +181,7 @@ def test_the_last_act_behind_more_is_applied(open_page):
     assert not cell.get_by_role("button", name="D", exact=True).count()
 
 
+@pytest.mark.soak
 def test_run_first_runs_the_cells_above(open_page):
     page = open_page(GAME)
     cell = page.locator(".exercise")
@@ -207,6 +210,7 @@ def test_a_cell_that_needs_sockets_says_so_and_has_no_dead_button(open_page):
     assert cell.get_by_role("button").all_inner_texts() == ["replay", "step"]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("name", [GROUPS, SERVICE])
 def test_a_page_has_two_widths_on_one_axis_and_the_menu_shows_it(open_page, name):
     page = open_page(name)

@@ -363,6 +363,7 @@ def test_a_reader_reads_a_rule_and_writes_one(
     page.close()
 
 
+@pytest.mark.soak
 def test_a_learners_function_outlives_the_kernel(
     browser: Any, lab: str, lab_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

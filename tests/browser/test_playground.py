@@ -110,6 +110,7 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
     playground.close()
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("height", [650, 1100])
 def test_run_all_ends_on_the_whole_picture_in_a_slow_browser(browser, lab, height):
     """In a slow browser, JupyterLab centres the last cell after the picture has appeared."""

@@ -119,6 +119,7 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     assert notebook.complaints == []
 
 
+@pytest.mark.soak
 def test_a_chart_survives_a_reload_and_the_end_of_its_kernel(opened: Open) -> None:
     notebook = opened(CHART)
     (chart,) = run_all(notebook)
@@ -136,6 +137,7 @@ def test_a_chart_survives_a_reload_and_the_end_of_its_kernel(opened: Open) -> No
     assert "model not found" not in chart.inner_text() and "live" not in chart.evaluate(ADVICE)
 
 
+@pytest.mark.soak
 def test_an_outdated_still_picture_does_not_return(opened: Open) -> None:
     notebook = opened(
         "box = two(2)\nbox", "if box.tooltip: box.children = [one(3)]\nbox.tooltip = 'a'"

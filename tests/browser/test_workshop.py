@@ -59,6 +59,7 @@ def look(page):
     return " ".join(found["seen"].split())
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("name", "width", "height"),
     [(DECKS[0], 1280, 720), (DECKS[0], 1920, 1080), (DECKS[1], 1024, 768)],
@@ -79,6 +80,7 @@ def test_each_slide_fills_the_projector_with_large_text(browser, server, name, w
     visit.leave()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("name", "width", "height"),
     [(DECKS[0], 1280, 720), (DECKS[0], 1366, 650), (DECKS[1], 1366, 768)],
@@ -133,6 +135,7 @@ def touch(browser, server, name, width, height):
     return Visit(browser, server, name, viewport=screen, is_mobile=True, has_touch=True)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(("width", "height"), [(820, 1100), (1180, 820), (844, 390)])
 def test_a_tablet_shows_the_whole_slide_also_after_it_is_turned(browser, server, width, height):
     visit = touch(browser, server, f"{DECKS[0]}#4", width, height)
@@ -146,6 +149,7 @@ def test_a_tablet_shows_the_whole_slide_also_after_it_is_turned(browser, server,
     visit.leave()
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(("name", "width"), [(DECKS[0], 390), (DECKS[1], 360)])
 def test_a_phone_shows_each_slide_as_one_readable_column(browser, server, name, width):
     visit = touch(browser, server, name, width, 800)

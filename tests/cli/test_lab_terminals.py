@@ -198,6 +198,7 @@ def test_a_cluster_and_its_programs(new_terminal, home):
     first.stop()
 
 
+@pytest.mark.soak
 def test_the_tests_of_the_order_service(new_terminal):
     command = mentioned_in("15_a_service_that_survives", "pytest")
     assert "4 passed" in new_terminal("order_service").run(f"SEEDS=1 {command}")
@@ -213,6 +214,7 @@ export_kafka("my_kafka")
 """
 
 
+@pytest.mark.soak
 def test_the_readers_own_kafka(new_terminal, home):
     tests, cluster, produce, consume = (
         each.replace(":9092", f":{TINY_PORT}").replace(":9093", f":{TINY_PORT + 1}")

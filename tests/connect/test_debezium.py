@@ -112,8 +112,8 @@ def test_each_setting_is_compared():
     assert {each.name for each in PostgresConfig.TABLE} - compared == {"database.password"}
 
 
+@pytest.mark.soak
 @pytest.mark.real_time
-@pytest.mark.sample(where=lambda settings: settings is SETTINGS[0])
 @pytest.mark.parametrize("settings", SETTINGS, ids=lambda each: "=".join(min(each.items())))
 def test_the_records_are_debeziums(settings, both):
     tables = f"{TABLES}; CREATE PUBLICATION everything FOR ALL TABLES"

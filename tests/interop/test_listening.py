@@ -115,7 +115,7 @@ def staged(sim: mk.Simulator, client: str) -> Iterator[Stage]:
         yield Stage(sim, client, stack)
 
 
-@pytest.mark.sample(where=lambda client: client != "kafkajs")  # it waits for its session of 30 s
+@pytest.mark.sample(where=lambda client: client in ("confluent_kafka", "java"))
 @pytest.mark.parametrize("client", NAMES)
 def test_a_client_produces_and_consumes_in_a_group_through_a_failover(client: str) -> None:
     sim = mk.Simulator(seed=7)
@@ -160,7 +160,7 @@ def restart_all(sim: mk.Simulator, after_ms: int) -> None:
         broker.restart()
 
 
-@pytest.mark.sample(where=lambda client, brokers: (client, brokers) == ("kcat", 3))
+@pytest.mark.soak
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("client", NAMES)
 def test_two_copies_of_a_producer_keep_their_nodes(client: str, brokers: int) -> None:

@@ -30,6 +30,7 @@ def readers(snapshot):
     return [row.reader.name for row in snapshot.rows if row.reader and row.reader.is_active]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("client", ["confluent_kafka", "kafka_python", "java"])
 def test_a_producer_and_two_members(client):
     sim, snapshot = cluster()
@@ -51,6 +52,7 @@ def test_a_producer_and_two_members(client):
         assert [(row.reader.name, row.reader.group) for row in snapshot().rows] == owners
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     "protocol",
     [{}, {"partition.assignment.strategy": "cooperative-sticky"}, {"group.protocol": "consumer"}],

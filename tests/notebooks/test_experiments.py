@@ -57,6 +57,7 @@ def summary(values):
     return f"{median(values):.1f} ({min(values):.1f} to {max(values):.1f})"
 
 
+@pytest.mark.soak
 def test_batching_buys_fewer_requests_and_costs_waiting():
     (requests, small_ms), (_, large_ms) = batching()
     assert 0.2 < requests["5"] / requests["0"] < 0.3 and small_ms["5"] <= small_ms["0"]
@@ -69,17 +70,20 @@ def test_lingering_saves_few_requests_at_a_low_rate():
     assert requests["5"] > 0.9 * requests["0"] and requests["50"] > 0.6 * requests["0"]
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(("batch_size", "factor"), [("16_384", 5), ("1_000_000", 2)])
 def test_acks_all_doubles_one_order_and_costs_a_burst_more(batch_size, factor):
     one, every = curves("burst", "16_384", batch_size)
     assert round(every[1] / one[1]) == 2 and round(every[10_000] / one[10_000]) == factor
 
 
+@pytest.mark.soak
 def test_acks_all_waits_for_the_other_region():
     one, every = curves("burst", "one region", "two regions")
     assert one[1] < 2 and 70 < every[1] < 80
 
 
+@pytest.mark.soak
 def test_compression_pays_while_the_link_is_slower_than_the_codec():
     none, gzip, zstd = curves("upload")
     assert 5 < gzip[10] / none[10] < 7 and 5 < zstd[10] / none[10] < 7
@@ -89,6 +93,7 @@ def test_compression_pays_while_the_link_is_slower_than_the_codec():
     assert (speeds["gzip"], speeds["zstd"]) == (100, 250)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     "change",
     [(), ("sleep(20)", "sleep(200)"), ("max_poll_records=10", 'group_protocol="consumer"')],
@@ -110,6 +115,7 @@ def test_a_failover_takes_about_one_session():
         assert f"\n| {session_s} | {summary(values)} |" in TEXT, "copy this into the table"
 
 
+@pytest.mark.soak
 def test_a_hung_leader_costs_the_request_timeout():
     (waits_s,) = curves("failover", ".kill()", ".pause()")
     assert [*waits_s.values()] == pytest.approx([30] * 3, abs=1)
@@ -128,6 +134,7 @@ def rebalances(slow_ms):
     return {key: median(values) for key, values in waits_s.items()}
 
 
+@pytest.mark.soak
 def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
     waits_s = rebalances(slow_ms=10_000)
     assert [key for key in waits_s if waits_s[key] < 0.5] == [
@@ -138,6 +145,7 @@ def test_a_slow_member_stops_all_partitions_only_in_an_eager_rebalance():
     assert waits_s["KIP-848", "moves"] < 5
 
 
+@pytest.mark.soak
 def test_with_quick_members_eager_pauses_least():
     waits_s = rebalances(slow_ms=0)
     assert waits_s["eager", "moves"] < 0.1 < 1 < waits_s["KIP-848", "moves"]

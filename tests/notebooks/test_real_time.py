@@ -202,7 +202,7 @@ def test_apache_kafka_has_the_same_log(case, tmp_path, monkeypatch, capsys):
         monkeypatch.setitem(vars(mk), "Simulator", lambda: ApacheSimulator(stack, next(folders)))
         sims = play(case)
         reading = {"topic": topic_of(case), "isolation_level": "read_committed"}
-        *lost, log = [log_of(sim._servers_by_address.address, **reading) for sim in sims]
+        *lost, log = [log_of(sim.servers.address, **reading) for sim in sims]
         if case == "12":
             assert_the_soup_comes_next(sims[0])
     copies = {"stored": 1, "written twice": 2, "lost": 0, "aborted": 0}

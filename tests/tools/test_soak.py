@@ -139,6 +139,7 @@ def played(name):
     return seeds
 
 
+@pytest.mark.soak
 def test_a_search_plays_the_new_seeds_that_it_prints_and_full_plays_the_listed_ones(project):
     project({"tests/soak/test_search.py": SEARCHES})
     done = run_soak("--minutes=0.15")
@@ -160,6 +161,7 @@ def test_the_command_of_a_failure_repeats_its_seed(project):
     assert len(passed) == 4 and played("each") == [failed]
 
 
+@pytest.mark.soak
 def test_the_next_soak_repeats_the_seeds_of_a_failure_until_they_pass(project):
     fails_once = """
         import os, pytest
@@ -215,6 +217,7 @@ def test_a_lane_that_fails_without_a_result_is_no_success(project):
     assert done.returncode == 1 and "The lane 'searches' ended early" in done.stdout
 
 
+@pytest.mark.soak
 def test_without_time_each_test_runs_once_and_the_next_soak_takes_what_was_left_out(project):
     cases = """
         import pytest

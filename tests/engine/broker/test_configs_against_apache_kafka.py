@@ -131,6 +131,7 @@ def told() -> Told:
     return Told(verdicts, [Key(*row.split("\t")) for row in answers[len(asked) :]])
 
 
+@pytest.mark.soak
 def test_a_broker_starts_with_what_apache_kafka_starts_with(told: Told) -> None:
     wrong = []
     for configs, verdict in told.verdicts.items():

@@ -130,6 +130,7 @@ def test_a_right_remedy_passes(number: int, n: int, seed: int) -> None:
     assert red_words_in(incident) == set()
 
 
+@pytest.mark.sample(every=3)
 @each_seed
 @pytest.mark.parametrize(("number", "n"), [(k, n) for k in WRONG for n in range(len(WRONG[k]))])
 def test_a_wrong_remedy_fails_with_its_consequence(number: int, n: int, seed: int) -> None:
@@ -218,6 +219,7 @@ def test_a_verdict_needs_both_the_cause_and_the_remedy(monkeypatch: pytest.Monke
     assert accepted == ["16.1"]
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("number", "name"),
     [

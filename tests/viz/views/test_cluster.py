@@ -473,6 +473,7 @@ def test_other_brokers(kind):
     assert {"shop", "orders-0 leader", "2", "audit", "lag 1"} <= set(labels_of(view))
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.soak) for n in range(6, 80))]
@@ -559,6 +560,7 @@ def test_an_act_needs_the_built_in_story_and_a_known_name():
         Cluster(shop([1])[0]).act("send")
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_any_order_of_clicks_ends_at_rest_and_never_makes_the_picture_jump(seed):

@@ -352,6 +352,7 @@ def test_without_a_kernel_a_click_shows_the_first_crash_and_replay_tells_it(show
     says(page, "This is a recording")
 
 
+@pytest.mark.sample(where=lambda kafka: kafka is not None)
 @pytest.mark.slow
 @either_kafka
 def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show, kafka):

@@ -26,6 +26,7 @@ UNKNOWN = "its disk may have lost records"
 either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "tiny"])
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @either_kafka
 def test_the_survivors_of_a_failover_are_those_on_the_new_leaders_disk(kafka):

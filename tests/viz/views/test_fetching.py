@@ -35,6 +35,7 @@ def bar_labels(view):
 
 
 # --- the built-in story ---
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @on_both
 def test_fetching_counts_the_fetches_of_the_trace(kafka):

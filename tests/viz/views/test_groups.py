@@ -150,6 +150,7 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
     page.locator(".mk-widget:not(.mk-first)").get_by_text("B is killed").first.wait_for()
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [300, 370, 520, 840])
 def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, width):
@@ -191,6 +192,7 @@ def test_more_has_the_same_clock_pause_rebalances_and_words(kafka):
             assert (word in labels) == bool(re.search(f"{view.scene[-1]} (is )?{word}", details))
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_own", [False, True])
 def test_more_opens_at_the_step_that_the_reader_has_seen(show, is_own):
@@ -218,6 +220,7 @@ def test_more_counts_the_records_that_the_view_marks_as_read_twice(kafka):
     assert counts["kill C"] == 1
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_kernel_ended", [False, True])
 def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, has_kernel_ended):

@@ -50,6 +50,7 @@ def test_a_click_keeps_its_first_sentence_until_the_outcome(show, view, button, 
     assert len(set(said)) == 2 and first in said[0] and outcome in said[-1]
 
 
+@pytest.mark.sample(every=3)
 @each_view
 def test_no_control_moves(show, view):
     page, draw = show(view()), random.Random(7)
@@ -116,6 +117,7 @@ def test_a_kill_right_after_a_step_has_not_happened_behind_more(show):
     assert not page.locator(".mk-picture").get_by_text("killed").count()
 
 
+@pytest.mark.sample(every=4)
 @each_view
 def test_less_is_where_more_was(show, view):
     page = show(view(), is_live=False)

@@ -83,6 +83,7 @@ def test_a_reader_appends_and_asks_for_offsets(show):
     says(page, "For offset 8")
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(("kafka", "width"), [(None, 300), (None, 840), (tiny, 520)])
 def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, kafka, width):

@@ -138,6 +138,7 @@ def test_a_reader_has_half_a_second_for_each_word(view):
     assert shown and all(round(ms) >= 500 * len(words.split()) for words, ms in shown.items())
 
 
+@pytest.mark.sample(every=2)
 @each_view
 @pytest.mark.parametrize("is_own", [False, True])
 def test_it_fits_a_laptop_and_more_opens_the_instrument(show, view, is_own):

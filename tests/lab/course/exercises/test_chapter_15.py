@@ -326,6 +326,7 @@ async def sends_again(db, servers, topic="orders"):
             await consumer.commit({TopicPartition(record.topic, 0): record.offset + 1})
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("topic", ["orders", "dead-letters"])
 def test_a_commit_is_named_after_its_record_although_the_service_sends_orders_again(topic):
     steps = run(partial(sends_again, topic=topic), outage=True).steps

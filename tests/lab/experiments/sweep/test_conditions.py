@@ -115,6 +115,7 @@ def test_a_figure_has_every_note_of_the_table(against):
     assert all(line.strip() in shown for line in [*lines[:2], *lines[-2:]])
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [360, 900])
 @pytest.mark.parametrize("values", [(1, "all"), [f"cooperative-sticky-{n}" for n in range(6)]])

@@ -163,6 +163,7 @@ def test_a_sweep_agrees_with_the_programs_own_clock(timestamp_ms):
     assert row["p99_ms"] == pytest.approx(row["slowest_ms"], abs=0.01)
 
 
+@pytest.mark.soak
 def test_the_theatre_plays_a_kill_at_a_step():
     act = Act.parse("3.329 s: kill program billing at step 2")
     assert Act.parse(str(act)) == Act.parse(act.spelled) == act and str(act) == "3329k2@billing"
@@ -214,7 +215,7 @@ def short(sim, program):
     sim.run(300)
 
 
-@pytest.mark.sample(where=lambda program: program is not read_with_our_client)
+@pytest.mark.soak
 @pytest.mark.parametrize("program", [read_with_our_client, mk.asyncio_program(read_with_aiokafka)])
 def test_a_search_keeps_no_killed_program(program, monkeypatch):
     monkeypatch.setattr("minikafka.lab.experiments.search.search.doubt", lambda trial: "")

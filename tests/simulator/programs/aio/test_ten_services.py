@@ -171,6 +171,7 @@ def test_twenty_seeds_find_the_harm(service, brokers):
     assert "The program billing was killed" in found.harm.details
 
 
+@pytest.mark.soak
 def test_metadata_that_is_stale_twice_only_delays_the_work():
     """The preferred leader returns just after aiokafka has refreshed its metadata."""
     settings = {"service": commits_each_batch, "brokers": 3, "flush_after": 1_000}
