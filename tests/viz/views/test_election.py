@@ -323,7 +323,7 @@ def test_a_split_vote_and_a_leader_that_is_cut_off(distant):
         "10 s: spread the election timers",
     ]
     split = Election(acts=acts, seed=7, at_ms=7_100)
-    assert split.token.endswith(".7100.3000a.4000k1.10000t")
+    assert split._made.token.endswith(".7100.3000a.4000k1.10000t")
     assert {"1 of 3 votes", "no: I have voted"} <= {*steps_of(split)[-1]["labels"]}
     assert "Nobody won term 2. Node 2 won term 3" in Election(split.sim).text()
     alone = Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000)
