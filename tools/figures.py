@@ -27,15 +27,17 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.instruments.log_strip.widget import log_strip_svg
 from minikafka.viz.instruments.space_time.messages import Journeys, journeys
-from minikafka.viz.instruments.theatre.scene import Row, Scene
+from minikafka.viz.instruments.space_time.widget import space_time_svg
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.shapes import Picture, Shape
-from minikafka.viz.render.static import MARGIN, log_strip_svg, space_time_svg, svg
+from minikafka.viz.render.static import MARGIN, svg
 from minikafka.viz.render.theme import DARK, LIGHT
 from minikafka.viz.replay import scene_of
+from minikafka.viz.scene.log_columns import LogColumns
+from minikafka.viz.scene.log_events import tell
+from minikafka.viz.scene.scene import Row, Scene
 
 MINUTE_MS = 60_000
 WIDTH = 860

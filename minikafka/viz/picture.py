@@ -29,8 +29,8 @@ from typing import Any
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace
-from minikafka.viz.instruments.log_strip.log_columns import Lane, LogColumns
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.scene.log_columns import Lane, LogColumns
+from minikafka.viz.scene.log_events import tell
 from minikafka.viz.shared.reassignments import NEW, REMOVED, SETTLED
 from minikafka.viz.shared.trace_index import DOWN, PAUSED, UP
 from minikafka.viz.shared.transactions import states_at

@@ -40,9 +40,9 @@ from minikafka.simulator.replay.stories import check_acts, play
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.extras import needs
 from minikafka.support.numeric import plain_argument
-from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.replay import scene_of
+from minikafka.viz.scene.scene import Price
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.scene import Price
+from minikafka.viz.scene.scene import Price
 from minikafka.viz.twins import Twin, Twins, twins
 from tests.networks import DISTANT
 

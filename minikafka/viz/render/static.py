@@ -9,14 +9,12 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from textwrap import wrap
 from typing import Any
 
 from minikafka.support.escaping import escaped
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.space_time.messages import Journeys
 from minikafka.viz.render.javascript import still
 from minikafka.viz.render.shapes import Picture, Shape, number
 from minikafka.viz.render.theme import DARK_OF, LIGHT, SANS, when_dark
@@ -35,50 +33,6 @@ def still_svg(
 ) -> str:
     """A widget's still picture (javascript.py) as SVG. `width` includes the margins."""
     return svg(still(widget, width=width - 2 * MARGIN, **arguments), tokens)
-
-
-def log_strip_svg(
-    story: LogColumns,
-    moment: int | None = None,
-    *,
-    width: int = 720,
-    numbered: Sequence[str] = (),
-    tokens: dict[str, str] = LIGHT,
-) -> str:
-    """The log strip at a moment (the last one by default). Output is reproducible.
-
-    `numbered` names the anchors that carry the numbers of a look-for list, in order.
-    """
-    what = {
-        "story": story.to_json(),
-        "moment": story.last if moment is None else moment,
-        "numbered": numbered,
-    }
-    return still_svg("log_strip", width=width, tokens=tokens, **what)
-
-
-def space_time_svg(
-    story: Journeys,
-    *,
-    width: int = 720,
-    selected: int = -1,
-    hidden_kinds: Collection[str] | None = None,
-    hidden_nodes: Collection[str] = (),
-    only_linked: bool = False,
-    tokens: dict[str, str] = LIGHT,
-) -> str:
-    """The space-time diagram at the end of its story, with the causes of the selected message.
-
-    By default, client setup and a cluster's periodic messages are hidden.
-    """
-    kinds = story.hidden if hidden_kinds is None else hidden_kinds
-    what = {
-        "story": story.to_json(),
-        "selected": selected,
-        "hidden": {"kinds": list(kinds), "nodes": list(hidden_nodes)},
-        "onlyLinked": only_linked,
-    }
-    return still_svg("space_time", width=width, tokens=tokens, **what)
 
 
 def svg(picture: Picture, tokens: dict[str, str] = LIGHT) -> str:

@@ -1,27 +1,15 @@
-// A view: one picture, one sentence, and at most four controls. "more" shows an instrument instead.
+// A view: one picture, a play bar, one sentence, and at most four controls.
 //
 // A view's module has two pure functions, and a subclass of View. `state` holds the view's traits.
 //
-//     filmOf(state)                           its steps, each with a sentence; see view.motion.js
+//     filmOf(state)                           its steps, each with a sentence; see view.director.js
 //     pictureOf(state, width, moment, film)   one frame. Every frame of a film has the same height
 //
 // view.shapes.js and view.controls.js have the parts that the views share.
 
-import {
-  actOn,
-  chrome,
-  element,
-  enlarged,
-  flat,
-  hasModifier,
-  patch,
-  Picture,
-  pointIn,
-  sizeTo,
-  SVG,
-  wrapped,
-} from "../widgets/drawing.js";
-import { momentOf, Motion } from "./view.motion.js";
+import { chrome, element, enlarged, flat, patch, Picture, pointIn, sizeTo, SVG, wrapped } from "../widgets/drawing.js";
+import { momentOf } from "./view.director.js";
+import { Motion } from "./view.motion.js";
 import { coverWhenReplaced } from "./view.replacing.js";
 import { canStartKernel, renderer } from "../widgets/frame.js";
 
@@ -35,7 +23,7 @@ const NOTHING = {
   filmOf: ({ missing }) => ({ steps: [{ sentence: missing }] }),
   pictureOf: (_, width) => new Picture(width),
 };
-const drawingOf = (view, state) => (state.missing ? NOTHING : view);
+export const drawingOf = (view, state) => (state.missing ? NOTHING : view);
 const smallPrint = ({ settings, note }) => [settings, note].filter(Boolean).join(" · ");
 
 export const lastSentence = (view, state) => momentOf(drawingOf(view, state).filmOf(state)).sentence;
@@ -59,8 +47,6 @@ export function stillOf(view, state) {
 
 // A subclass has `buildControls()`, and may have `showControls()`, `onPointer(x, y, event)` and `onMotionEnd()`. These
 // serve only the built-in story. A change of one of the `traits` paints it again. `view` holds the two functions.
-// With `handOver(moment)`, "more" opens at the moment in the picture. It sets the instrument's traits, or returns the
-// `time` for the instrument's `render`.
 export class View {
   constructor(model, el, traits, view) {
     this.model = model;
@@ -93,18 +79,18 @@ export class View {
       "mk-first",
       [],
       figure,
+      this.motion.bar.node,
       this.now,
       this.note,
       element("div", { class: "mk-controls" }, ...this.controls),
     );
-    this.root.querySelector(".mk-more").before(this.motion.buttons);
+    this.root.querySelector(".mk-more")?.remove();
   }
 
   // Follow the keys, the model and the picture's width.
   listen() {
-    this.root.addEventListener("keydown", event => this.onKey(event));
+    this.root.addEventListener("keydown", event => this.motion.bar.onKey(event));
     this.listeners = Object.fromEntries([...this.traits, "title"].map(name => [name, () => this.paint()]));
-    this.listeners.more = this.listeners.behind = () => this.explainMore();
     this.listeners.greeted = () => {
       this.isLive = true;
     };
@@ -139,12 +125,6 @@ export class View {
     this.isLive = false;
   }
 
-  onKey(event) {
-    if (hasModifier(event)) return;
-    if (event.key === ".") actOn(event, () => this.motion.step());
-    if (event.key === " " && !event.target.matches("button")) actOn(event, () => this.motion.toggle());
-  }
-
   say(words) {
     if (this.now.textContent === words) return;
     this.now.replaceChildren(element("span", {}, words));
@@ -176,14 +156,6 @@ export class View {
   ask(act, trait = "request") {
     this.needKernel();
     this.save({ [trait]: { id: Math.random(), act } });
-  }
-
-  // "more" has been pressed, but there is no instrument yet.
-  explainMore() {
-    const { files, error } = this.model.get("behind");
-    if (!this.model.get("more")) this.say(this.motion.said);
-    else if (error) this.say(error);
-    else if (!files && this.needKernel()) this.say("Preparing the details …");
   }
 
   // Show the current state: its controls at once, and its picture in motion.
@@ -230,39 +202,11 @@ function showAfterRun(el) {
   if (indexOf(active) === indexOf(el.closest(".jp-Cell")) + 1) el.scrollIntoView({ block: "nearest" });
 }
 
-// A view's default export. `Subclass` extends View, and `instruments` holds the default export of each
-// instrument under the name of its files.
-export function firstOrMore(Subclass, instruments) {
-  function render({ model, el }) {
-    let shown, remove, view;
-    const first = renderer(() => {
-      const { film, position } = view?.motion ?? {}; // "less" returns to the picture that the reader has left
-      view = new Subclass(model, el);
-      Object.assign(view.motion, { film, position });
-      return view;
-    });
-    function swap() {
-      const wanted = (model.get("more") && instruments[model.get("behind").files]) || first;
-      if (wanted === shown) return;
-      const isOpening = shown === first && view.motion.film && !model.get("missing");
-      shown = wanted;
-      const hadFocus = el.contains(document.activeElement);
-      remove?.();
-      const time = isOpening ? view.handOver?.(momentOf(view.motion.film, view.motion.position)) : undefined;
-      el.replaceChildren();
-      remove = shown.render({ model, el, time });
-      if (shown !== first) el.querySelector(".mk-widget").classList.add("mk-behind");
-      if (hadFocus) el.querySelector(".mk-more").focus({ preventScroll: true });
-    }
-    swap();
+// A view's default export. `Subclass` extends View, and `drawing` holds its two functions, which comparison.js uses too.
+export function moduleOf(Subclass, drawing) {
+  const { render } = renderer((model, el) => {
     requestAnimationFrame(() => requestAnimationFrame(() => showAfterRun(el))); // it has its height by then
-    // An instrument's traits arrive together with `behind`, and it must not take them for later changes.
-    const swapSoon = () => Promise.resolve().then(swap);
-    for (const name of ["more", "behind"]) model.on(`change:${name}`, swapSoon);
-    return () => {
-      for (const name of ["more", "behind"]) model.off(`change:${name}`, swapSoon);
-      remove();
-    };
-  }
-  return { render };
+    return new Subclass(model, el);
+  });
+  return { render, drawing };
 }

@@ -18,11 +18,10 @@ export function coverWhenReplaced(root) {
 }
 
 function whenRemoved(root, output, act) {
-  const parent = root.parentNode;
   const watch = new MutationObserver(() => {
     if (output.contains(root)) return;
     watch.disconnect();
-    if (!output.contains(parent)) act(); // otherwise "more" has replaced it
+    act();
   });
   watch.observe(output, { childList: true, subtree: true });
 }

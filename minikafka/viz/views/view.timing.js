@@ -2,14 +2,11 @@
 
 import { sizeText, textWidth, thousands, whole } from "../widgets/drawing.js";
 import { DEAD } from "../widgets/glyphs.js";
-import microscope from "../instruments/microscope/microscope.js";
-import spaceTime from "../instruments/space_time/space_time.js";
-import { listOf } from "../instruments/theatre/theatre.state.js";
+import { listOf } from "../scene/scene.state.js";
 import { slider } from "./view.controls.js";
 import { View } from "./view.js";
 import { between, duration, partOf, roundUp, sum } from "./view.shapes.js";
 
-export const INSTRUMENTS = { microscope, space_time: spaceTime };
 export const STRIP_TALL = 84;
 const MOST_BREAKS = 5;
 const MOST_CAPTIONS = 6;

@@ -99,6 +99,11 @@ export class Picture {
     this.shapes = around;
     around.push({ tag: "g", attributes: {}, text: "", shapes });
   }
+  // Add another picture below this one.
+  append({ shapes, height }) {
+    this.shapes.push({ tag: "g", attributes: { transform: `translate(0 ${rounded(this.height)})` }, text: "", shapes });
+    this.height += height;
+  }
   anchor(name, x, y) {
     this.anchors[name] ??= [x, y];
   }
@@ -112,8 +117,15 @@ export class Picture {
   }
 }
 
+function movedWith({ attributes: { transform } }, shape) {
+  if (!transform) return shape;
+  const both = `${transform} ${shape.attributes.transform ?? ""}`.trim();
+  return { ...shape, attributes: { ...shape.attributes, transform: both } };
+}
+
 // Flatten the groups, for static pictures.
-export const flat = shapes => shapes.flatMap(shape => (shape.tag === "g" ? flat(shape.shapes) : [shape]));
+export const flat = shapes =>
+  shapes.flatMap(shape => (shape.tag === "g" ? flat(shape.shapes).map(each => movedWith(shape, each)) : [shape]));
 
 // ---- shapes to DOM ---------------------------------------------------------------------------
 
@@ -184,7 +196,7 @@ export function chrome(model, kind, keys, ...parts) {
     element("footer", {}, ...(caption ? [caption, " · "] : []), ...keys),
   );
   shareKeys(root);
-  addMore(model, root);
+  if (model.get("more") !== undefined) addMore(model, root);
   return root;
 }
 

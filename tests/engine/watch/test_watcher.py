@@ -12,7 +12,7 @@ from minikafka.engine.watch import moments
 from minikafka.engine.watch.watcher import Watcher
 from minikafka.node import Request
 from minikafka.viz.instruments.theatre.details import add_details
-from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.scene.scene import scene
 
 READING = {
     *("ApiVersions", "Metadata", "ListOffsets", "DescribeConfigs", "DescribeTopicPartitions"),

@@ -18,7 +18,7 @@ from confluent_kafka.admin import AdminClient
 import minikafka as mk
 from minikafka import viz
 from minikafka.simulator.account import account_of
-from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.scene.scene import scene
 from minikafka.viz.views.overview.widget import Overview
 from minikafka.wire.messages.consumer_protocol import (
     ConsumerProtocolAssignment,

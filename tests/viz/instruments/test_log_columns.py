@@ -15,8 +15,8 @@ from minikafka.node import Request
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.segments import batch_of
 from minikafka.trace import Trace
-from minikafka.viz.instruments.log_strip.log_columns import NEVER_ENDED, LogColumns, Steps
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.scene.log_columns import NEVER_ENDED, LogColumns, Steps
+from minikafka.viz.scene.log_events import tell
 from minikafka.viz.shared.labels import size_text, span
 from minikafka.wire.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from tests.viz.conftest import BROKER, CHANNEL, Teller, cluster, write_alone

@@ -6,9 +6,9 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny, viz
-from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.instruments.space_time.messages import journeys
 from minikafka.viz.replay import scene_of
+from minikafka.viz.scene.log_events import tell
 
 
 def one_broker():

@@ -19,9 +19,9 @@ from minikafka.lab.experiments.scenarios import run
 from minikafka.trace import Trace
 from minikafka.viz import SpaceTime
 from minikafka.viz.instruments.space_time.messages import Journeys, journeys
+from minikafka.viz.instruments.space_time.widget import space_time_svg
 from minikafka.viz.render.javascript import still
 from minikafka.viz.render.shapes import Picture
-from minikafka.viz.render.static import space_time_svg
 from tests.viz.opened import Opened
 from tests.viz.widths import left_and_width
 

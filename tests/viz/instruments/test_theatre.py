@@ -17,11 +17,11 @@ from minikafka.simulator.replay.fault_phrases import ACTS, Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz import Failover, WireExplorer
-from minikafka.viz.instruments.theatre.scene import scene
 from minikafka.viz.instruments.theatre.stage import MAX_FORKS
 from minikafka.viz.instruments.theatre.widget import Theatre
 from minikafka.viz.render.javascript import run
 from minikafka.viz.replay import failover, replay
+from minikafka.viz.scene.scene import scene
 from tests.viz.opened import Opened
 
 

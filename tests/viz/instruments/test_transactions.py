@@ -13,7 +13,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import LogStrip, SegmentBrowser, Theatre, picture
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.scene.log_events import tell
 from tests.viz.opened import Opened
 
 from .test_theatre import KERNEL, RESPOND

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from minikafka.trace import Trace
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import tell
+from minikafka.viz.instruments.log_strip.widget import log_strip_svg
 from minikafka.viz.render.javascript import still
 from minikafka.viz.render.shapes import Picture
-from minikafka.viz.render.static import log_strip_svg
 from minikafka.viz.render.theme import DARK, LIGHT
+from minikafka.viz.scene.log_columns import LogColumns
+from minikafka.viz.scene.log_events import tell
 from minikafka.viz.shared.labels import size_text, span
 from tests.viz.conftest import cluster, long, write_alone
 from tests.viz.widths import left_and_width, text_width

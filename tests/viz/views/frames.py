@@ -8,7 +8,7 @@ from tests.viz.javascript import evaluated
 FRAMES = """({ state, width, everyMs }) => {
   const film = filmOf(state), frames = [];
   let passed = 0;
-  for (const [from, to, ms] of scheduleOf(film, 0, film.steps[1].isEarly)) {
+  for (const [from, to, ms] of scheduleOf(film)) {
     for (let at = frames.length * everyMs; at < passed + ms; at += everyMs)
       frames.push(from + ((to - from) * (at - passed)) / ms);
     passed += ms;

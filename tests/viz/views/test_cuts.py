@@ -4,7 +4,7 @@ import pytest
 
 import minikafka as mk
 from minikafka.viz import Election, Failover, Overview
-from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.scene.scene import scene
 
 pytestmark = pytest.mark.slow
 

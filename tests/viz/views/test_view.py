@@ -122,7 +122,7 @@ def test_after_a_run_with_nothing_to_draw_a_slider_shows_the_result(show):
 # How long each sentence stays while a film plays.
 SHOWN_MS = """state => {
   const film = filmOf(state), ms = {};
-  for (const [from, to, takes] of scheduleOf(film, 0, false)) {
+  for (const [from, to, takes] of scheduleOf(film)) {
     const { sentence } = momentOf(film, (from + to) / 2);
     ms[sentence] = (ms[sentence] ?? 0) + takes;
   }

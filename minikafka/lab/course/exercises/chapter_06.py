@@ -73,7 +73,7 @@ def _try_order(acks: str, copies: int, least: int, dead: int) -> tuple[bool, Sim
 
 def lose_one(sim: Simulator) -> Verdict:
     """06.3: lose a record that was acknowledged with acks=1."""
-    from minikafka.viz.instruments.theatre.scene import scene
+    from minikafka.viz.scene.scene import scene
 
     trace = sim.trace
     if trace is None:

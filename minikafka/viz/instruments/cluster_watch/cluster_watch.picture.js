@@ -11,7 +11,7 @@ import { fitting, Picture, plural, shortened, textWidth, thousands } from "../..
 import { batchBox, bracket, cross, crown, notched, ribbon } from "../../widgets/glyphs.js";
 import { BAND_TALL, CELL, GAP, gridOf, RING } from "../theatre/theatre.layout.js";
 import { drawBroker, drawIsr, drawQuorum } from "../theatre/theatre.picture.js";
-import { DOWN, PAUSED, UP } from "../theatre/theatre.state.js";
+import { DOWN, PAUSED, UP } from "../../scene/scene.state.js";
 
 const ROW_TALL = 27;
 const BROKER_TALL = 48;

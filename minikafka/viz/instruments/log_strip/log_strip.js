@@ -1,6 +1,6 @@
 // The live log strip. It plays the story of one or more logs, moment by moment.
 //
-//     story (columns from viz/instruments/log_strip/log_columns.py) ─► look(moment) ─► glide ─► Strip.draw ─► patch the SVG
+//     story (columns from viz/scene/log_columns.py) ─► look(moment) ─► glide ─► Strip.draw ─► patch the SVG
 //                 ▲                                                                │
 //     play · step · scrub · zoom · keys ── the playhead ◄───────────────────────────┘
 //

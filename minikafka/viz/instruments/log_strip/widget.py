@@ -16,10 +16,11 @@ from typing import Any
 
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import tell
 from minikafka.viz.picture import story_picture
 from minikafka.viz.render.static import still_svg
+from minikafka.viz.render.theme import LIGHT
+from minikafka.viz.scene.log_columns import LogColumns
+from minikafka.viz.scene.log_events import tell
 from minikafka.viz.shared.labels import span
 from minikafka.viz.widgets.base import LookFor, Played
 
@@ -186,3 +187,23 @@ def _index_entries(story: LogColumns) -> Iterator[LookFor]:
                 f"The index of {lane.name} points to {count} of {len(lane.batches.base)} batches.",
                 "A search starts at the last pin before its offset.",
             )
+
+
+def log_strip_svg(
+    story: LogColumns,
+    moment: int | None = None,
+    *,
+    width: int = 720,
+    numbered: Sequence[str] = (),
+    tokens: dict[str, str] = LIGHT,
+) -> str:
+    """The log strip at a moment (the last one by default). Output is reproducible.
+
+    `numbered` names the anchors that carry the numbers of a look-for list, in order.
+    """
+    what = {
+        "story": story.to_json(),
+        "moment": story.last if moment is None else moment,
+        "numbered": numbered,
+    }
+    return still_svg("log_strip", width=width, tokens=tokens, **what)

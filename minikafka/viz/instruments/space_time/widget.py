@@ -18,8 +18,9 @@ import traitlets
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Trace, trace_of
-from minikafka.viz.instruments.space_time.messages import Message, journeys
-from minikafka.viz.render.static import space_time_svg
+from minikafka.viz.instruments.space_time.messages import Journeys, Message, journeys
+from minikafka.viz.render.static import still_svg
+from minikafka.viz.render.theme import LIGHT
 from minikafka.viz.shared.trace_index import LOST
 from minikafka.viz.widgets.base import Played
 
@@ -132,3 +133,27 @@ def lines(names: list[str], messages: Sequence[Message]) -> list[str]:
         )
     more = len(messages) - MAX_LINES
     return [*found, f"… and {more} more"] if more > 0 else found
+
+
+def space_time_svg(
+    story: Journeys,
+    *,
+    width: int = 720,
+    selected: int = -1,
+    hidden_kinds: Collection[str] | None = None,
+    hidden_nodes: Collection[str] = (),
+    only_linked: bool = False,
+    tokens: dict[str, str] = LIGHT,
+) -> str:
+    """The space-time diagram at the end of its story, with the causes of the selected message.
+
+    By default, client setup and a cluster's periodic messages are hidden.
+    """
+    kinds = story.hidden if hidden_kinds is None else hidden_kinds
+    what = {
+        "story": story.to_json(),
+        "selected": selected,
+        "hidden": {"kinds": list(kinds), "nodes": list(hidden_nodes)},
+        "onlyLinked": only_linked,
+    }
+    return still_svg("space_time", width=width, tokens=tokens, **what)

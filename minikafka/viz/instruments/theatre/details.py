@@ -18,7 +18,7 @@ from minikafka.ruleset import RuleSet
 from minikafka.trace import NO_CAUSE, Event, Trace, plain
 from minikafka.viz.instruments.theatre.alarms import AlarmHistory
 from minikafka.viz.instruments.theatre.decisions import Decision, Reasons, parameters_of
-from minikafka.viz.instruments.theatre.scene import Replica, Scene
+from minikafka.viz.scene.scene import Replica, Scene
 from minikafka.viz.shared.trace_index import METADATA_ID, METADATA_TOPIC, QUORUM_FETCH, Index
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import HIGH_WATERMARK_NOT_SENT

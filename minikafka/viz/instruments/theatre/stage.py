@@ -25,8 +25,8 @@ from minikafka.support.garbage import collecting_rarely
 from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks
-from minikafka.viz.instruments.theatre.scene import Scene
 from minikafka.viz.replay import STORIES, Take, find, name_of, scene_of
+from minikafka.viz.scene.scene import Scene
 from minikafka.viz.widgets.base import Widget
 
 MAX_FORKS = 12

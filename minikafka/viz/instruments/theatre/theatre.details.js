@@ -2,7 +2,7 @@
 
 import { clockText, element } from "../../widgets/drawing.js";
 import { foldingSection } from "../../widgets/frame.js";
-import { DOWN, idOf, listOf, programAt, UP } from "./theatre.state.js";
+import { DOWN, idOf, listOf, programAt, UP } from "../../scene/scene.state.js";
 
 // A list of [name, value].
 export const fieldList = rows =>

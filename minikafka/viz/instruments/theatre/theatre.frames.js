@@ -9,7 +9,7 @@ import { clockText, fitting, Picture, shortened, textWidth, thousands } from "..
 import { badge, crack, crown, ribbon } from "../../widgets/glyphs.js";
 import { ringWay } from "./theatre.layout.js";
 import { drawAbsent, drawLink } from "./theatre.picture.js";
-import { DOWN, idOf, lookAt, namer, partitionNames, PAUSED, valueAt } from "./theatre.state.js";
+import { DOWN, idOf, lookAt, namer, partitionNames, PAUSED, valueAt } from "../../scene/scene.state.js";
 
 const FRAME_GAP = 12;
 const FRAME_HEAD = 26;

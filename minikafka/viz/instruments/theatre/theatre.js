@@ -14,7 +14,7 @@ import { arrange, chooseView } from "./theatre.layout.js";
 import { describeTheatre, whatMatters } from "./theatre.looks.js";
 import { drawTheatre } from "./theatre.picture.js";
 import { AUTO, keyButton } from "./theatre.stage.js";
-import { lookAt, partitionNames } from "./theatre.state.js";
+import { lookAt, partitionNames } from "../../scene/scene.state.js";
 import { ForkingStage } from "./theatre.tree.js";
 
 // The still picture at a given time. Without a time, a run with a fault gets four small pictures.

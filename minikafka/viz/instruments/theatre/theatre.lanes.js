@@ -10,7 +10,7 @@
 import { fitting, shortened, textWidth } from "../../widgets/drawing.js";
 import { crown, freeSlot, stablePost, transactionBox } from "../../widgets/glyphs.js";
 import { CELL, LANE_TALL } from "./theatre.layout.js";
-import { aloneTest, differsFrom, DOWN, epochOf, idOf, PAUSED } from "./theatre.state.js";
+import { aloneTest, differsFrom, DOWN, epochOf, idOf, PAUSED } from "../../scene/scene.state.js";
 
 const BEFORE_FOCUS = 3;
 

@@ -19,7 +19,7 @@ import {
   nounOf,
   partitionNames,
   QUORUM_FETCH,
-} from "./theatre.state.js";
+} from "../../scene/scene.state.js";
 import { transactionLegend } from "../../widgets/transactions.js";
 
 const EDGE = 7;

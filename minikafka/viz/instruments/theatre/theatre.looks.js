@@ -22,7 +22,7 @@ import {
   silenceOf,
   UP,
   votesFor,
-} from "./theatre.state.js";
+} from "../../scene/scene.state.js";
 import { inPlainWords } from "./theatre.steps.js";
 
 const MAX_LOOKS = 4;

@@ -1,4 +1,4 @@
-// Draws the state of a cluster (theatre.state.js) using a layout (theatre.layout.js).
+// Draws the state of a cluster (scene.state.js) using a layout (theatre.layout.js).
 
 import { clockText, fitting, Picture, plural, shortened, textWidth } from "../../widgets/drawing.js";
 import {
@@ -54,7 +54,7 @@ import {
   usualLatency,
   valueAt,
   votesFor,
-} from "./theatre.state.js";
+} from "../../scene/scene.state.js";
 import { transactionLegend } from "../../widgets/transactions.js";
 
 const MAX_LABELS = 5;

@@ -49,7 +49,7 @@ import {
   programAt,
   UP,
   usualLatency,
-} from "./theatre.state.js";
+} from "../../scene/scene.state.js";
 import { stepsOf } from "./theatre.steps.js";
 
 // A message takes milliseconds and a timeout takes seconds, so no single speed shows both. The automatic

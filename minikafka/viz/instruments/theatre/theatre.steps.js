@@ -1,11 +1,11 @@
-// Where the step buttons stop: at the beats of a run (viz/instruments/theatre/scene.py), and along the way of one record.
+// Where the step buttons stop: at the beats of a run (viz/scene/scene.py), and along the way of one record.
 //
 //     produce ─► append ─► the followers fetch it ─► they fetch again ─► high watermark ─► acknowledgement
 //
 // Records overtake each other, so Step follows one to its end, and then the next one that is sent.
 
 import { plural, span } from "../../widgets/drawing.js";
-import { namer, nounOf, partitionNames, rowAt, rowsUpTo } from "./theatre.state.js";
+import { namer, nounOf, partitionNames, rowAt, rowsUpTo } from "../../scene/scene.state.js";
 
 const RECORD_RULES = ["batch_verdict", "high_watermark", "committed_offset", "acknowledges"];
 const OF_QUORUM = /votes?\b|quorum|metadata log|election timers/;

@@ -27,11 +27,11 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
-from minikafka.viz.instruments.theatre.scene import Price, scene
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, detailed_scene, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, is_token, name_of
+from minikafka.viz.scene.scene import Price, scene
 from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 
 HAS_LISTENED = (
@@ -164,7 +164,7 @@ class Theatre(Stage, files="theatre"):
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The data used to draw each run (see viz/instruments/theatre/scene.py)."""
+        """The data used to draw each run (see viz/scene/scene.py)."""
         return [each.scenes[0].to_json() for each in self._runs.values()]
 
     def __repr__(self) -> str:

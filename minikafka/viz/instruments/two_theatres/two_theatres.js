@@ -11,7 +11,7 @@ import { renderer } from "../../widgets/frame.js";
 import { arrange, chooseView } from "../theatre/theatre.layout.js";
 import { describeTheatre } from "../theatre/theatre.looks.js";
 import { drawTheatre } from "../theatre/theatre.picture.js";
-import { lookAt, priceAt } from "../theatre/theatre.state.js";
+import { lookAt, priceAt } from "../../scene/scene.state.js";
 import { ForkingStage } from "../theatre/theatre.tree.js";
 
 const SIDES = ["A", "B"];

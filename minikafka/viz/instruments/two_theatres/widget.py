@@ -23,12 +23,12 @@ from minikafka.ruleset import Rules
 from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, scope_of
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.linker import files_in
 from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, is_token, name_of, settings_in, settings_text
+from minikafka.viz.scene.scene import Price
 from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
 from minikafka.viz.twins import sides_of
 
@@ -120,7 +120,7 @@ class TwoTheatres(Stage, files="two_theatres"):
 
     @property
     def stories(self) -> list[dict[str, Any]]:
-        """The data used to draw A and B (see viz/instruments/theatre/scene.py)."""
+        """The data used to draw A and B (see viz/scene/scene.py)."""
         return [scene.to_json() for scene in self._run.scenes]
 
     def __repr__(self) -> str:

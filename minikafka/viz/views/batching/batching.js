@@ -2,11 +2,11 @@
 
 import { actOn, element, hasModifier, Picture, textWidth, thousands, whole } from "../../widgets/drawing.js";
 import { cross, DEAD, tick, timerRing, whoLook } from "../../widgets/glyphs.js";
-import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { lastSentence, moduleOf, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
 import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
 import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
-import { INSTRUMENTS, joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
+import { joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
 import { filmOfScene } from "./batching.film.js";
 import { timerAt } from "./batching.timer.js";
 import {
@@ -530,4 +530,4 @@ class Batching extends TimedView {
   }
 }
 
-export default firstOrMore(Batching, INSTRUMENTS);
+export default moduleOf(Batching, VIEW);

@@ -1,7 +1,7 @@
 // The film of Cluster, and its frames. The picture moves from one snapshot (snapshot.py) to the next, and all movement
 // follows from their difference.
 
-import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS } from "../view.director.js";
 import { between, partOf, sum } from "../view.shapes.js";
 
 const MS = { told: 900, untold: 300 };

@@ -1,9 +1,8 @@
 // The view of a whole cluster: a column is a broker, a row is a partition, and the clients' arrows go to the leaders.
 
 import { button, Picture } from "../../widgets/drawing.js";
-import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
+import { lastSentence, moduleOf, stillOf, View } from "../view.js";
 import { shortNames } from "../view.shapes.js";
-import theatre from "../../instruments/theatre/theatre.js";
 import { drawBroker, drawCopying, drawReplicas } from "./cluster.brokers.js";
 import { drawProducers, drawReaders, drawRecords } from "./cluster.clients.js";
 import { filmOfScenes, rowAt } from "./cluster.film.js";
@@ -83,4 +82,4 @@ class Cluster extends View {
   }
 }
 
-export default firstOrMore(Cluster, { theatre });
+export default moduleOf(Cluster, VIEW);

@@ -13,8 +13,8 @@ from typing import Any, NamedTuple, TypedDict
 from minikafka.node import MS, Request, Response
 from minikafka.simulator.account.history import ABSENT, cluster_of
 from minikafka.trace import NO_CAUSE, Event, Trace
-from minikafka.viz.instruments.theatre.scene import Scene
-from minikafka.viz.instruments.theatre.scene import scene as scene_of
+from minikafka.viz.scene.scene import Scene
+from minikafka.viz.scene.scene import scene as scene_of
 from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import (
     LIFE,

@@ -3,7 +3,7 @@
 import { duration } from "../view.shapes.js";
 import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
 import { sentences } from "../replica_logs/three_logs.words.js";
-import { DOWN, listOf, lookAt, UP } from "../../instruments/theatre/theatre.state.js";
+import { DOWN, listOf, lookAt, UP } from "../../scene/scene.state.js";
 
 const MOST_LISTED = 10; // the list of an election with more steps has only its main rounds
 

@@ -1,6 +1,6 @@
 // The film of an election: the parts of its replay (election.parts.js), and the points on the way to each.
 
-import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { LONG_US, partsOf } from "./election.parts.js";
 import { progressOf, TRIP_US } from "./election.steps.js";

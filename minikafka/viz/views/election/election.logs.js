@@ -7,7 +7,7 @@ import { textWidth } from "../../widgets/drawing.js";
 import { GROUNDS } from "../../widgets/glyphs.js";
 import { CENTRED } from "../view.shapes.js";
 import { nodeWord } from "./election.steps.js";
-import { idOf, lookAt, UP } from "../../instruments/theatre/theatre.state.js";
+import { idOf, lookAt, UP } from "../../scene/scene.state.js";
 
 const COPY_US = 300_000; // a follower that has not caught up after this time is really behind
 const SHARED = 2; // records that all logs have, which are drawn before the first difference

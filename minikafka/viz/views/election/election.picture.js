@@ -5,7 +5,7 @@ import { crown, cut, DEAD, ribbon, tick, timerRing } from "../../widgets/glyphs.
 import { between, CENTRED, duration, partOf, straightArrow } from "../view.shapes.js";
 import { drawLogs, logsTall } from "./election.logs.js";
 import { nodeWord, progressOf } from "./election.steps.js";
-import { idOf, isStanding, lookAt, rowAt, UP } from "../../instruments/theatre/theatre.state.js";
+import { idOf, isStanding, lookAt, rowAt, UP } from "../../scene/scene.state.js";
 
 export const RADIUS = 42;
 const WIDE_FROM = 700; // a picture with room on both sides of the ring

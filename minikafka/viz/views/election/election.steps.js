@@ -8,8 +8,8 @@
 import { AMONG_OTHERS, aroundHub, nodesOf } from "../view.links.js";
 import { between, partOf } from "../view.shapes.js";
 import { capital } from "../replica_logs/three_logs.words.js";
-import { DOWN, HARMS, idOf, listOf, lookAt, PAUSED, rowAt } from "../../instruments/theatre/theatre.state.js";
-import { UP, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { DOWN, HARMS, idOf, listOf, lookAt, PAUSED, rowAt } from "../../scene/scene.state.js";
+import { UP, valueAt } from "../../scene/scene.state.js";
 
 export const SETTLED_US = 1_200_000; // after this time, a fault or a win has had its first effects
 export const TRIP_US = 20_000; // an arrow grows for this long if only one of its two times is known

@@ -2,9 +2,8 @@
 
 import { button, fitting } from "../../widgets/drawing.js";
 import { choice } from "../view.controls.js";
-import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { lastSentence, moduleOf, stillOf } from "../view.js";
 import { shortNames } from "../view.shapes.js";
-import theatre from "../../instruments/theatre/theatre.js";
 import { drawAxis, drawDeletion } from "../replica_logs/three_logs.bars.js";
 import { filmSteps, openingBefore } from "../replica_logs/three_logs.film.js";
 import { ThreeLogs, ThreeLogsView } from "../replica_logs/three_logs.js";
@@ -143,4 +142,4 @@ class Failover extends ThreeLogsView {
   }
 }
 
-export default firstOrMore(Failover, { theatre });
+export default moduleOf(Failover, VIEW);

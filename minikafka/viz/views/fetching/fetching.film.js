@@ -2,7 +2,7 @@
 //
 //     events (fetching.events.js) ─► the first of each kind, with the other outcomes counted between them ─► steps
 
-import { lengthOf, LONGEST_FILM_MS } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { eventsOf, RANK, repeatsText } from "./fetching.events.js";
 import { timetableOf, WITHIN_US } from "./fetching.moves.js";

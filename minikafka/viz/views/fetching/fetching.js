@@ -4,10 +4,10 @@
 
 import { Picture, thousands } from "../../widgets/drawing.js";
 import { cross, DEAD } from "../../widgets/glyphs.js";
-import { firstOrMore, lastSentence, stillOf } from "../view.js";
+import { lastSentence, moduleOf, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
 import { between, clipped, partOf, straightArrow } from "../view.shapes.js";
-import { counted, drawAxis, drawCaptions, drawOutages, drawStrip, INSTRUMENTS } from "../view.timing.js";
+import { counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
 import { joined, STRIP_TALL, TimedView } from "../view.timing.js";
 import { drawFetch, drawLines, drawTimer } from "./fetching.boxes.js";
 import { filmOfScene } from "./fetching.film.js";
@@ -135,4 +135,4 @@ class Fetching extends TimedView {
   }
 }
 
-export default firstOrMore(Fetching, INSTRUMENTS);
+export default moduleOf(Fetching, VIEW);

@@ -1,8 +1,8 @@
 // A group's members, and the logs whose positions and commits they hand over.
 
 import { button, element, fitting, Picture, textWidth, whole } from "../../widgets/drawing.js";
-import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
-import { momentOf } from "../view.motion.js";
+import { lastSentence, moduleOf, stillOf, View } from "../view.js";
+import { momentOf } from "../view.director.js";
 import { CENTRED, clipped, partOf } from "../view.shapes.js";
 import {
   CAPTION,
@@ -21,7 +21,6 @@ import { layoutOf, TAIL_GAP, tailOf } from "./groups.layout.js";
 import { DASHED, drawOwner, drawTravel } from "./groups.lines.js";
 import { drawTimes, EVENTS } from "./groups.time.js";
 import { DEAD, whoLook } from "../../widgets/glyphs.js";
-import detailed from "../../instruments/group_view/group_view.js";
 
 const NAMES = "ABCD";
 const FIRST_SCENE = "join C";
@@ -222,4 +221,4 @@ class Groups extends View {
   }
 }
 
-export default firstOrMore(Groups, { group_view: detailed });
+export default moduleOf(Groups, VIEW);

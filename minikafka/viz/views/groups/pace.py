@@ -4,7 +4,7 @@
               └────── a part ─────┘
 
 An *act* is a moment that a sentence tells. The clock stands while the picture shows it. On a *way*
-the clock runs, and records are written, read and committed. view.motion.js has the timing rule.
+the clock runs, and records are written, read and committed. view.director.js has the timing rule.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from minikafka.simulator.account.history import Partition, Timeline
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.timers import Timer
 
-WORD_MS = 500  # as in view.motion.js
+WORD_MS = 500  # as in view.director.js
 LOOK_MS = 500  # likewise
 ACTS_MS = 1_200  # the least time for all acts of a part
 MOST_WAIT_MS = 6_000  # a shorter wait plays in real time, or as slowly as its sentence needs

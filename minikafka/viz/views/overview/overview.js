@@ -223,7 +223,7 @@ export function still(state) {
 class Overview extends View {
   constructor(model, el) {
     super(model, el, ["scene", "findings"], { filmOf, pictureOf });
-    this.root.querySelectorAll(".mk-motion, .mk-more").forEach(button => button.remove());
+    this.motion.bar.node.remove();
     this.now.classList.add("mk-findings");
   }
 

@@ -6,7 +6,7 @@
 
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { cross, GROUNDS } from "../../widgets/glyphs.js";
-import { valueAt } from "../../instruments/theatre/theatre.state.js";
+import { valueAt } from "../../scene/scene.state.js";
 import { between, CENTRED } from "../view.shapes.js";
 import { hasReplica, JUST, lagOf, partingOf, stretchesAt } from "./three_logs.state.js";
 import { deletedOf, named } from "./three_logs.words.js";

@@ -2,7 +2,7 @@
 
 import { textWidth } from "../../widgets/drawing.js";
 import { GROUNDS, tag, tick } from "../../widgets/glyphs.js";
-import { valueAt } from "../../instruments/theatre/theatre.state.js";
+import { valueAt } from "../../scene/scene.state.js";
 import { between, clipped, duration, shortNames } from "../view.shapes.js";
 import { isPending, JUST, LONG_US, timeOf } from "./three_logs.state.js";
 

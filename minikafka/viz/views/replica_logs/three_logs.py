@@ -22,9 +22,9 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.stories import Story
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.instruments.theatre.scene import Price
 from minikafka.viz.instruments.theatre.stage import Fork
 from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.viz.scene.scene import Price
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas

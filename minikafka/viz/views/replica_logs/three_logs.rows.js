@@ -2,7 +2,7 @@
 
 import { fitting } from "../../widgets/drawing.js";
 import { crack, cross, crown, DEAD, GROUNDS, timerRing } from "../../widgets/glyphs.js";
-import { valueAt } from "../../instruments/theatre/theatre.state.js";
+import { valueAt } from "../../scene/scene.state.js";
 import { between, CENTRED, clipped, duration, recordAt, shortNames, smooth } from "../view.shapes.js";
 import { drawBar } from "./three_logs.bars.js";
 import { isCatchingUp, outsiderRoles } from "./three_logs.moves.js";

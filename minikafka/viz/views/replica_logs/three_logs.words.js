@@ -3,7 +3,7 @@
 import { plural } from "../../widgets/drawing.js";
 import { nodesOf } from "../view.links.js";
 import { clipped, duration, nameOf, sum } from "../view.shapes.js";
-import { listOf, valueAt } from "../../instruments/theatre/theatre.state.js";
+import { listOf, valueAt } from "../../scene/scene.state.js";
 import { harmOf, lagOf, leaderAt, peersOf, timeOf } from "./three_logs.state.js";
 
 const WIDEST_NAME = 280; // a line on a phone

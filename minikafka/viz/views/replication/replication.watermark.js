@@ -2,7 +2,7 @@
 
 import { fitting, textWidth } from "../../widgets/drawing.js";
 import { callOut, pointer } from "../../widgets/glyphs.js";
-import { valueAt } from "../../instruments/theatre/theatre.state.js";
+import { valueAt } from "../../scene/scene.state.js";
 import { between, clipped, smooth } from "../view.shapes.js";
 import { drawAxis } from "../replica_logs/three_logs.bars.js";
 import { leaderAt, LONG_US, timeOf } from "../replica_logs/three_logs.state.js";

@@ -1,6 +1,6 @@
 // The film of a log: which of the points from segments.points.js are told, and by which sentences.
 
-import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.motion.js";
+import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { batchesBetween, crossingIn, pointsOf } from "./segments.points.js";
 import { shareOf } from "./segments.ruler.js";

@@ -2,8 +2,7 @@
 
 import { button, element } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
-import { firstOrMore, lastSentence, stillOf, View } from "../view.js";
-import detailed from "../../instruments/segment_browser/segment_browser.js";
+import { lastSentence, moduleOf, stillOf, View } from "../view.js";
 import { searchResult } from "../../instruments/segment_browser/segment_browser.search.js";
 import { appendOf, replayOf, stillAt } from "./segments.film.js";
 import { layoutOf, scaleOf, TALL } from "./segments.layout.js";
@@ -92,4 +91,4 @@ class Segments extends View {
   }
 }
 
-export default firstOrMore(Segments, { segment_browser: detailed });
+export default moduleOf(Segments, VIEW);

@@ -10,7 +10,7 @@ from minikafka.lab import museum, search, sweep
 from minikafka.simulator.account.totals import Tally
 from minikafka.simulator.replay.stories import play
 from minikafka.support.garbage import YOUNG_OBJECTS
-from minikafka.viz.instruments.theatre.scene import scene
+from minikafka.viz.scene.scene import scene
 
 
 def alone(sim, after=id):

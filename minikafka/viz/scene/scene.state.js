@@ -1,6 +1,6 @@
-// The state of a cluster at a given time, looked up in the columns of viz/instruments/theatre/scene.py.
+// The state of a cluster at a given time, looked up in the columns of viz/scene/scene.py.
 
-import { transactionsAt } from "../../widgets/transactions.js";
+import { transactionsAt } from "../widgets/transactions.js";
 
 export const UP = 0;
 export const DOWN = 1;

@@ -25,7 +25,7 @@ from minikafka.simulator.account.history import Log, Partition
 from minikafka.simulator.account.kills import strikes_in
 from minikafka.simulator.account.sends import Attempt, Send
 from minikafka.trace import Event, Trace
-from minikafka.viz.instruments.log_strip.log_columns import (
+from minikafka.viz.scene.log_columns import (
     ABSENT,
     ENDINGS,
     NEVER_ENDED,

@@ -30,12 +30,12 @@ from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.outages import Outages, seconds_in
 from minikafka.simulator.account.totals import Tally, total
 from minikafka.trace import Event, Trace
-from minikafka.viz.instruments.log_strip.log_columns import LogColumns
-from minikafka.viz.instruments.log_strip.log_events import library_groups, tell
-from minikafka.viz.instruments.space_time.messages import SETUP_APIS, idea_of, words_of
-from minikafka.viz.instruments.theatre.backlogs import Row as Row
-from minikafka.viz.instruments.theatre.backlogs import pending, unread
-from minikafka.viz.instruments.theatre.programs import Programs
+from minikafka.viz.scene.backlogs import Row as Row
+from minikafka.viz.scene.backlogs import pending, unread
+from minikafka.viz.scene.log_columns import LogColumns
+from minikafka.viz.scene.log_events import library_groups, tell
+from minikafka.viz.scene.message_labels import SETUP_APIS, idea_of, words_of
+from minikafka.viz.scene.programs import Programs
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import (

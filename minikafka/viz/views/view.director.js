@@ -1,0 +1,206 @@
+// The director of all replays. A view lists what happens, and the director decides how long each thing takes, which quiet
+// time is skipped, and which sentences fit into 30 s. A view's `filmOf` returns:
+//
+//     steps     `direct([…])` of the points on the way; the last one is the still picture
+//     key       the film plays when this changes, which it does after a click
+//     isLive    the film of a user's run plays at a new `key` too
+//     from      the step from which it then plays; the default is 0
+//     doing     the sentence while it then plays; the default is its first one
+//     opensAt   the step at which the view opens; the default is the last
+//
+// A step has these fields, and any others that its picture needs:
+//
+//     time       in µs since the run began
+//     moves      how much moves on the way to it. 1, the default, is one thing that travels; with 0, the way is skipped
+//     sentence   its caption. A step without one is only a point on the way, where nothing stops
+//     isEarly    the way to it belongs to the coming sentence. Otherwise, it passes under the sentence before it
+//     rank       if the film is too long, the sentences of the highest rank go first; the default is 0
+//
+// A sentence stays for half a second a word. It appears together with the movement that it describes, and that movement
+// lasts at least as long as the sentence takes to read. A sentence without such a movement tells of a sudden event, and
+// the picture moves on while it is read. All other movement passes quickly.
+//
+// A film that is too long first moves faster, and then gives up sentences. It never shortens the time to read one.
+//
+// A position is the number of a step, with a fraction while the picture moves.
+
+import { between, sum } from "./view.shapes.js";
+
+const MS = {
+  word: 500, // tools/timings.py also assumes two words a second
+  look: 500, // the last part of a sentence's time, in which the picture shows the result
+  move: 900, // for each of a step's `moves`, if a sentence tells them
+  mostTold: 7000, // for all movement under one sentence
+  quickMove: 400, // the same two for the movement that no sentence tells
+  mostUntold: 3000,
+  film: 29_900,
+};
+const CLICK_MS = { rest: 250, most: 7000, least: 4000 }; // the outcome of a click is due within 8 s
+const PACES = [1, 0.9, 0.8, 0.7, 0.6, 0.5]; // the share of their usual time that movements get
+export const BEGUN = 1e-6; // the part of a movement at its first frame
+
+export const readingMs = sentence => sentence.split(/ +/).length * MS.word;
+const movesOf = ({ moves = 1 }) => moves;
+
+// The index of the step whose sentence is shown at a position.
+export function toldAt(steps, position) {
+  const index = Math.floor(position);
+  const isOnTheWay = position > index || !steps[index].sentence;
+  if (isOnTheWay && steps[index + 1]?.isEarly) return steps.findIndex((step, i) => i > index && step.sentence);
+  return steps.findLastIndex((step, i) => i <= index && step.sentence);
+}
+
+// What a drawing gets: the `step` that is reached, its `index`, and the `part` of the way to the `next`.
+export function momentOf({ steps }, position = steps.length - 1) {
+  const index = Math.floor(position);
+  const part = position - index;
+  const step = steps[index];
+  const next = steps[index + 1] ?? step;
+  const { sentence } = steps[toldAt(steps, position)];
+  return { index, part, step, next, time: step.time + (next.time - step.time) * part, sentence };
+}
+
+// ---- how long each thing takes -----------------------------------------------------------------
+
+// For each sentence: its `step`, the steps whose ways it tells, and those whose ways pass `after` it.
+function captionsOf(steps) {
+  const captions = [];
+  let told = [];
+  steps.forEach((step, i) => {
+    if (i) (step.isEarly ? told : (captions.at(-1)?.after ?? told)).push(step);
+    if (!step.sentence) return;
+    captions.push({ step, told, after: [] });
+    told = [];
+  });
+  return captions;
+}
+
+function timesOf({ step, told, after }, pace, isLast) {
+  const [toldMoves, afterMoves] = [told, after].map(way => sum(way.map(movesOf)));
+  const readMs = isLast ? 0 : readingMs(step.sentence); // the last sentence stays anyway
+  const toldMs = pace * Math.min(MS.mostTold, MS.move * toldMoves);
+  const afterMs = pace * Math.min(MS.mostUntold, MS.quickMove * afterMoves);
+  if (toldMoves) return { toldMs: Math.max(toldMs, readMs - MS.look), restMs: isLast ? 0 : MS.look, afterMs };
+  if (afterMoves) return { toldMs, restMs: 0, afterMs: Math.max(afterMs, readMs) };
+  return { toldMs, restMs: readMs, afterMs };
+}
+
+function fits(steps, pace = PACES.at(-1)) {
+  const times = captionsOf(steps).map((caption, i, all) => timesOf(caption, pace, i === all.length - 1));
+  return sum(times.flatMap(Object.values)) <= MS.film;
+}
+
+// The same steps, each with the `ms` of the way to it and the `restMs` for which the picture then stands.
+function paced(undirected) {
+  const steps = undirected.map(step => ({ ...step, ms: 0, restMs: 0 }));
+  const pace = PACES.find(each => fits(steps, each)) ?? PACES.at(-1);
+  function share(way, ms) {
+    const moves = sum(way.map(movesOf));
+    if (moves) for (const step of way) step.ms = (ms * movesOf(step)) / moves;
+  }
+  captionsOf(steps).forEach((caption, i, all) => {
+    const { toldMs, restMs, afterMs } = timesOf(caption, pace, i === all.length - 1);
+    share(caption.told, toldMs);
+    share(caption.after, afterMs);
+    caption.step.restMs = restMs;
+  });
+  return steps;
+}
+
+// ---- what is told ------------------------------------------------------------------------------
+
+// For a view whose other sentences depend on what is told: `stepsOf(told)` for as many of the `things` as fit. The most
+// important things come first.
+export function fittingSteps(things, stepsOf) {
+  const told = [];
+  for (const thing of things) if (fits(stepsOf([...told, thing]))) told.push(thing);
+  return stepsOf(told);
+}
+
+// The steps without the sentences of the `dropped` captions.
+function without(steps, dropped) {
+  const untold = new Set(dropped.flatMap(({ step, told }) => [step, ...told]));
+  return steps.map(step => (untold.has(step) ? { ...step, sentence: undefined, isEarly: false } : step));
+}
+
+// A film's `steps`. The first and the last sentence always stay.
+export function direct(steps) {
+  if (fits(steps)) return paced(steps);
+  const optional = captionsOf(steps).slice(1, -1);
+  optional.sort((a, b) => (a.step.rank ?? 0) - (b.step.rank ?? 0));
+  const stepsOf = told =>
+    without(
+      steps,
+      optional.filter(caption => !told.includes(caption)),
+    );
+  return paced(fittingSteps(optional, stepsOf));
+}
+
+// ---- schedules: the movements and the rests of a film, as [from, to, ms] -------------------------
+
+export function scheduleOf({ steps }) {
+  const pace = steps[0].restMs === undefined ? ownPaceOf(steps) : steps.map(it => ({ ...it, moveMs: it.ms }));
+  if (steps[0].restMs === undefined && steps[1]?.isEarly) pace[0].restMs = 0;
+  const parts = pace.flatMap(({ moveMs, restMs }, to) => [
+    [to - 1, to, moveMs],
+    [to, to, restMs],
+  ]);
+  return parts.slice(1, -1);
+}
+
+export const lengthOf = steps => sum(scheduleOf({ steps }).map(([, , ms]) => ms));
+
+// After a click, the film does not wait for the reader, who has already `waitedMs` for the kernel. It skips each way on
+// which nothing `isVisible`.
+export function clickScheduleOf({ steps }, start, waitedMs, isVisible) {
+  const parts = [];
+  for (let to = start + 1; to < steps.length; to++) {
+    const { ms = MS.move, restMs, sentence } = steps[to];
+    const quickMs = restMs === undefined ? ms : Math.min(ms, MS.move * movesOf(steps[to]));
+    parts.push([to - 1, to, quickMs && isVisible(to - 1, to) ? quickMs : 0]);
+    if (sentence && to < steps.length - 1) parts.push([to, to, CLICK_MS.rest]);
+  }
+  const mostMs = Math.max(CLICK_MS.least, CLICK_MS.most - waitedMs);
+  const faster = Math.max(1, sum(parts.map(([, , ms]) => ms)) / mostMs);
+  return parts.map(([from, to, ms]) => [from, to, ms / faster]);
+}
+
+// The position after this time of a schedule, or undefined if it has ended.
+export function positionAfter(schedule, passedMs) {
+  let restMs = passedMs;
+  for (const [from, to, ms] of schedule) {
+    if (restMs < ms) return from === to ? to : between(from, to, Math.max(BEGUN, restMs / ms));
+    restMs -= ms;
+  }
+}
+
+// The time of a schedule at which it reaches a position.
+export function msUntil(schedule, position) {
+  const shareOf = (from, to) => (to < position ? 1 : Math.max(0, position - from));
+  return sum(schedule.map(([from, to, ms]) => ms * shareOf(from, to)));
+}
+
+// ---- the films that still give each step its own `ms` --------------------------------------------
+
+export const LONGEST_FILM_MS = MS.film;
+
+// For each step of a replay: how long the picture moves to it, and how long it then rests there.
+function ownPaceOf(steps) {
+  const pace = steps.map(({ ms = MS.move }) => ({ moveMs: ms, restMs: 0 }));
+  const movements = pace.slice(1).map((each, from) => ({ each, from, under: toldAt(steps, from + BEGUN) }));
+  steps.slice(0, -1).forEach(({ sentence }, at) => {
+    if (!sentence) return;
+    const own = movements.filter(({ under }) => under === at);
+    const before = own.filter(({ from }) => from < at).map(({ each }) => each);
+    const after = own.filter(({ from }) => from >= at).map(({ each }) => each);
+    const [beforeMs, afterMs] = [before, after].map(some => sum(some.map(({ moveMs }) => moveMs)));
+    if (!beforeMs) {
+      pace[at].restMs = Math.max(0, readingMs(sentence) - afterMs);
+      return;
+    }
+    const slower = Math.max(1, (readingMs(sentence) - MS.look) / beforeMs);
+    for (const each of before) each.moveMs *= slower;
+    pace[at].restMs = MS.look;
+  });
+  return pace;
+}
