@@ -1,13 +1,13 @@
 """The public names, for type checkers and for `lazy_loader`."""
 
+from .comparisons.group_view import GroupView as GroupView
 from .instruments.cluster_watch.widget import ClusterWatch as ClusterWatch
 from .instruments.compaction.widget import Compaction as Compaction
 from .instruments.event_time.widget import EventTime as EventTime
-from .instruments.group_view.widget import GroupView as GroupView
-from .instruments.log_strip.widget import LogStrip as LogStrip
-from .instruments.microscope.widget import Microscope as Microscope
+from .comparisons.log_strip import LogStrip as LogStrip
+from .comparisons.microscope import Microscope as Microscope
 from .instruments.pipelines.widget import Pipelines as Pipelines
-from .instruments.segment_browser.widget import SegmentBrowser as SegmentBrowser
+from .comparisons.segment_browser import SegmentBrowser as SegmentBrowser
 from .instruments.space_time.widget import SpaceTime as SpaceTime
 from .instruments.theatre.widget import Theatre as Theatre
 from .instruments.two_theatres.widget import TwoTheatres as TwoTheatres

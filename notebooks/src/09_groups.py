@@ -34,8 +34,7 @@ Groups()
 # owner, and a record takes the colour of the member that has read it. The lower rows show the
 # owners over time, and grey stripes mean that nobody reads. After a kill, the stripes last much
 # longer than after a stop, because a timer beside the dead member has to run out first. You will
-# soon see why. With **more**, you can go back to any moment, add, kill or slow down members, and
-# watch the lag.
+# soon see why. Drag the slider below the picture to go back to any moment, and watch the lag.
 #
 # ## Where does the next owner continue?
 #

@@ -67,16 +67,6 @@ class View(Widget):
         sentence = javascript.run(self.files, "sentenceOf", **self._shown)
         return paragraph(sentence, self.note)
 
-    def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
-        """Return the widget's state for the browser or a saved notebook.
-
-        For a built-in scenario, the state includes the detailed widget, so that the "more" button
-        works without a notebook kernel.
-        """
-        if key is None and self.is_built_in:
-            self._store()
-        return super().get_state(key, drop_defaults)
-
     @property
     def _shown(self) -> dict[str, Any]:
         return {name: getattr(self, name) for name in (*self.shown, *FRAME)}

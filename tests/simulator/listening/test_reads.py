@@ -143,7 +143,7 @@ def test_a_killed_member_has_disconnected_and_a_closed_one_has_left(protocol):
     assert ("session.timeout.ms = 2 s" in killed.settings) == bool(session)
     assert re.search(r"C left, and told the group\..* had no reader for", viz.Groups(sim).text())
     assert "B disconnected" in Overview(sim).svg()
-    assert "disconnected owner" in viz.GroupView(sim).svg()
+    assert "B disconnected" in viz.GroupView(sim).svg()
     assert not GUESSES.search(words(sim) + viz.GroupView(sim).svg())
 
 
@@ -265,7 +265,7 @@ def test_a_member_that_joins_without_its_id_has_given_up_its_partitions_and_can_
     assert "In the end, A left, and told the group." in view.text()
     assert [span["who"] for span in view.film["times"]["lanes"][0]] == ["A", "", "A", ""]
     assert "disconnected" not in words(sim)
-    assert "the group removes the old A" in str(viz.GroupView(sim).get_state())
+    assert "old A" in str(viz.GroupView(sim).get_state())
 
 
 def test_the_summary_of_several_rebalances_agrees_with_itself_and_with_the_legend():

@@ -10,12 +10,11 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from playwright.sync_api import expect
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.viz import Groups, GroupView, Offsets, Overview
-from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS
+from minikafka.viz import Groups, Offsets, Overview
+from minikafka.viz.views.groups.scenario import WARM_UP_MS
 from minikafka.viz.views.groups.widget import SCENES
 from minikafka.viz.views.run import duration
 from minikafka.wire.messages import consumer_protocol as protocol
@@ -68,7 +67,7 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
     for scene in Random(1).sample([*SCENES], len(SCENES)):
         view.scene = scene
         what, name = scene.split()
-        trace, said = view._made.run.play("eager").trace, view.text()
+        trace, said = view.sim.trace, view.text()
         before, after = {}, {}
         for event in messages(trace, "delivered", "SyncGroupResponse"):
             data = protocol.unpack(protocol.ConsumerProtocolAssignment, event.what.body.assignment)
@@ -109,27 +108,19 @@ def test_groups_tells_what_the_members_have_sent_and_received(kafka):
             expelled_s = float(re.search(r"after ([\d.]+) s", said)[1])
             assert pause_s == pytest.approx((taken - died) / 1e6, abs=0.15)
             assert 5 <= expelled_s <= pause_s
-        assert view.story == view.scenes[scene]
+        assert view.film == view.films[scene]
 
 
 @pytest.mark.slow
 @on_both
 def test_each_scene_begins_as_the_one_before_it_has_ended(kafka):
     owners = {}
-    for scene, story in groups_of(kafka).scenes.items():
-        steps = [each["owners"] for each in story["lanes"][0]["partitions"]]
-        first = [[name for at, name, _ in each if at == 0][-1] for each in steps]
-        last = [each[-1][1] for each in steps]
+    for scene, film in groups_of(kafka).films.items():
+        first = [lane[0]["who"] for lane in film["times"]["lanes"]]
+        last = [lane[-1]["who"] for lane in film["times"]["lanes"]]
         count = SCENES[scene]
         assert owners.setdefault(count, first) == first
         assert owners.setdefault(count + (1 if "join" in scene else -1), last) == last
-
-
-def test_a_pause_is_that_of_one_partition():
-    view = GroupView([(500, "kill", "B")], protocols=["eager"], seconds=8)
-    pause_s = float(re.search(r"of 6 pause, up to ([\d.]+) s", view.svg())[1])
-    assert 5 < pause_s < 8 and view.costs["eager"].unread_s > 2 * pause_s
-    assert "pause," not in GroupView([], protocols=["eager"], seconds=1).svg()
 
 
 @pytest.mark.slow
@@ -146,8 +137,6 @@ def test_a_reader_adds_stops_and_kills_consumers(show, is_live):
     page.keyboard.press("Tab")
     page.keyboard.press("Space")
     says(page, "B was killed")
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first)").get_by_text("B is killed").first.wait_for()
 
 
 @pytest.mark.sample(every=4)
@@ -168,7 +157,9 @@ def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show,
             buttons.nth(at).click()
             says(page, sentence)
             assert places_of(page) == places
-        assert buttons.nth(at).inner_text() == "start again"
+        assert [words == "start again" for words in buttons.all_inner_texts()] == [
+            each == at for each in range(3)
+        ]
         assert limit in page.get_by_role("status").inner_text()
         assert width < 840 or page.locator(".mk-widget").bounding_box()["height"] <= 440
         buttons.nth(at).click()
@@ -177,87 +168,29 @@ def test_each_button_starts_the_story_again_at_its_end_and_keeps_its_place(show,
 
 @pytest.mark.slow
 @on_both
-def test_more_has_the_same_clock_pause_rebalances_and_words(kafka):
+def test_the_clock_begins_when_the_group_has_formed(kafka):
     view = groups_of(kafka)
     for view.scene in SCENES:
-        labels, times, details = labels_of(view), view.film["times"], view._made.svg()
+        labels, times = labels_of(view), view.film["times"]
         assert times["since"] == WARM_UP_MS * 1_000 and {"0 s", "5 s"} <= {*labels}
-        rebalances = [round(time / 1_000) - WARM_UP_MS for time in times["rebalances"]]
-        assert view.story["lanes"][0]["rebalances"] == rebalances != []
-        longest = max(max(gaps_of(view, index), default=0) for index in range(3))
-        if longest >= 50_000:
-            number, unit = re.search(r"pause, up to ([\d.]+) (m?s)", details).groups()
-            assert f"{float(number):g} {unit}" == duration(longest)
-        for word in ("killed", "stopped") if longest > 1e6 else ():
-            assert (word in labels) == bool(re.search(f"{view.scene[-1]} (is )?{word}", details))
-
-
-@pytest.mark.sample(every=2)
-@pytest.mark.slow
-@pytest.mark.parametrize("is_own", [False, True])
-def test_more_opens_at_the_step_that_the_reader_has_seen(show, is_own):
-    view = Groups(Groups().sim) if is_own else Groups()
-    page = show(view, is_live=is_own)
-    origin_s = 0 if is_own else WARM_UP_MS / 1_000
-    for step in view.film["steps"]:
-        click(page, "step")
-        click(page, "more")
-        seconds = step["time"] / 1e6 - origin_s
-        clock = page.locator(".mk-clock", has_text=" s").inner_text()
-        assert float(clock.split()[0]) == pytest.approx(seconds, abs=0.000_6)
-        click(page, "less")
+        unread_us = sum(sum(gaps_of(view, index)) for index in range(3))
+        assert times["rebalances"] and view.costs["eager"].unread_s <= unread_us / 1e6 + 0.1
 
 
 @pytest.mark.slow
 @on_both
-def test_more_counts_the_records_that_the_view_marks_as_read_twice(kafka):
+def test_only_a_killed_owner_leaves_a_record_to_be_read_twice(kafka):
     view = groups_of(kafka)
     counts = {}
     for view.scene in SCENES:
         marks = re.findall(r"(\d+) records? read twice", str(labels_of(view)))
-        counts[view.scene] = view.story["lanes"][0]["readTwice"]
-        assert counts[view.scene] == sum(map(int, marks))
-    assert counts["kill C"] == 1
+        counts[view.scene] = sum(map(int, marks))
+    assert counts["kill C"] == 1 and all("kill" in scene for scene in counts if counts[scene])
 
 
-@pytest.mark.sample(every=2)
-@pytest.mark.slow
-@pytest.mark.parametrize("has_kernel_ended", [False, True])
-def test_more_takes_an_act_at_the_end_and_later_returns_to_the_views_run(show, has_kernel_ended):
-    view = Groups()
-    page = show(view)
-    page.emulate_media(reduced_motion="reduce")
-    click(page, "kill a consumer")
-    click(page, "more")
-    expect(page.locator(".mk-costs tr")).to_have_text([re.compile("read twice$"), "eager7.8 s21"])
-    click(page, "add a member")
-    expect(page.locator(".mk-controls p")).to_have_text(
-        "The run was over, so this change happens at 7.0 s."
-    )
-    added = page.get_by_role("button", name="Choose member D")
-    added.wait_for()
-    assert view._made.run.acts[-1] == (7_000, "join", "D")
-    if has_kernel_ended:
-        view.set_state = lambda _: None
-    click(page, "less")
-    says(page, "B got partition 2")
-    click(page, "more")
-    expect(page.locator(".mk-picture")).to_contain_text("member C")
-    expect(page.locator(".mk-picture")).not_to_contain_text("member D")
-    if not has_kernel_ended:
-        assert view.story == view.scenes["kill C"] and len(view._made.run.acts) == 1
-
-
-@pytest.mark.slow
-def test_a_busy_kernel_undoes_the_readers_acts_but_not_those_of_a_program():
-    view = Groups()
-    view._made.act(7_000, "join")
-    view.set_state({"greeting": "first"})
-    assert len(view._made.run.acts) == 2
-    view.set_state({"more": True, "request": {"what": "kill", "at_ms": 8_000, "member": "A"}})
-    assert len(view._made.run.acts) == 3
-    view.set_state({"more": True, "greeting": "second"})  # "less" and "more" in one message
-    assert view.story == view.scenes[view.scene] and len(view._made.run.acts) == 1
+def test_the_costs_of_your_own_run_count_the_records_that_were_read_twice():
+    view = Groups(kitchen("kill", partitions=2))
+    assert view.costs["kitchen"].repeated == 2 and "2 records read twice" in labels_of(view)
 
 
 @each_protocol
@@ -428,8 +361,7 @@ def test_random_groups_are_drawn_as_their_members_see_them(name, seed):
             times = stripe.get("times", 1) * (stripe.get("mark") != "unread")
             offsets = range(stripe["first"], stripe["end"])
             assert {reads[lane["index"], offset] for offset in offsets} == {times}
-    view.more = True
-    assert labels_of(view) and view.behind == {"files": "group_view"}
+    assert labels_of(view)
     assert state_of(sim) == before
 
 

@@ -18,7 +18,7 @@ from .log_programs import PROTOCOLS, Cook, kitchen, shop
 
 pytestmark = pytest.mark.slow
 EVERY_MS = 100
-LONGEST_S = 38.25  # if a run has more causes than 30 s can tell
+LONGEST_S = 30.25  # with the last frame
 
 
 def replay_of(view, width=810):
@@ -29,8 +29,15 @@ def under(frames, words):
     return [frame for frame in frames if words in frame["sentence"] and frame is not frames[-1]]
 
 
+def told_in(view):
+    """The steps whose sentences the director has kept."""
+    told = """state => filmOf(state).steps.filter(it => it.sentence).map(
+      ({ sentence, kind, time }) => ({ sentence, kind, time }))"""
+    return evaluated("groups", told, **view._shown)
+
+
 def sentences_of(view):
-    return [step["sentence"] for step in view.film["steps"][:-1]]
+    return [step["sentence"] for step in told_in(view)[:-1]]
 
 
 def changes_of(values):
@@ -244,7 +251,7 @@ def test_a_pause_that_the_group_does_not_notice_has_steps():
 
 
 def kinds_of(view):
-    return [step["kind"] for step in view.film["steps"]]
+    return [step["kind"] for step in told_in(view)]
 
 
 @pytest.mark.parametrize("scene", ["kill B", "kill C", "kill D"])
@@ -265,7 +272,7 @@ FIRST_LABELS = """({ state }) => {
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_cause_loses_its_sentence_to_a_read_or_a_commit(seed):
     _, view = random_group(seed)
-    steps = view.film["steps"][:-1]
+    steps = told_in(view)[:-1]
     if {"read", "commit"}.isdisjoint(kinds_of(view)):
         return
     assert len(frames_of(view)) / 4 <= 30.25 or steps[0]["kind"] in ("read", "commit")
@@ -275,7 +282,7 @@ def test_no_cause_loses_its_sentence_to_a_read_or_a_commit(seed):
             assert event["time"] in told or event["time"] < steps[0]["time"]
 
 
-def test_a_removal_is_told_although_the_replay_gets_longer():
+def test_a_removal_is_told_with_all_its_effects():
     sim = selling(3, 500)
     _, bob, _ = (Cook(sim, name, session_timeout_ms=45_000) for name in ("Ann", "Bob", "Cy"))
     sim.run(11_000)
@@ -423,7 +430,7 @@ def test_any_span_of_a_run_plays_forwards(seed):
         view = Groups(sim, since_ms=since_ms, until_ms=until_ms)
         points = [point for step in view.film.get("steps", ()) for point in step["way"]]
         times = [point["time"] for point in points]
-        assert times == sorted(times) and all(point["ms"] >= 0 for point in points)
+        assert times == sorted(times) and all(point["moves"] >= 0 for point in points)
     assert view.missing or len(frames_of(view)) / 4 <= LONGEST_S
 
 

@@ -19,12 +19,15 @@ from minikafka.lab.course.exercises.rule_check import (
 from minikafka.lab.course.exercises.verdict import Judge, Verdict, accepted, not_yet
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.group_view.group_run import (
+from minikafka.viz.views.groups.costs import cost_of
+from minikafka.viz.views.groups.scenario import (
+    GROUP,
     HEARTBEAT_MS,
     WARM_UP_MS,
     GroupAct,
     GroupRun,
 )
+from minikafka.viz.views.run import Run
 
 ORDERS = 10
 CONFIGS = {"session_timeout_ms", "max_poll_interval_ms", "max_poll_records"}
@@ -110,21 +113,20 @@ def slow_member(configs: Mapping[str, Any]) -> Verdict:
 
 def deploy(acts: Sequence[GroupAct]) -> Verdict:
     """09.4: two new members replace A and B, and partitions are unread only briefly."""
-    from minikafka.viz.instruments.group_view.group_history import GroupHistory
-
     run = GroupRun(acts, seconds=20)
     ended = {member for _, what, member in run.acts if what in ("kill", "leave")}
     if old := sorted({"A", "B"} - ended):
         return not_yet(f"the old version is still running on {' and '.join(old)}.")
     sim = run.play("cooperative")
-    assert sim.trace is not None
     draw = _picture(sim, "What your steps did")
-    history = GroupHistory(sim.trace, begin_ms=WARM_UP_MS)
-    unread = f"partitions were unread for {history.cost.unread_s} s, added together"
-    owners = {partition.owners[-1][1] for partition in history.partitions.values()}
+    played = Run(sim, since_ms=WARM_UP_MS)
+    unread_s = cost_of(played, GROUP).unread_s
+    unread = f"partitions were unread for {unread_s} s, added together"
+    holders = (each.last for each in played.account.groups.by_name[GROUP].owners.values())
+    owners = {who if hold else "" for who, hold in holders}
     if len(owners) < 2 or owners & {"", *ended}:
         return not_yet("at the end of the run, two new members have to share all partitions.", draw)
-    if history.cost.unread_s >= MAX_UNREAD_S:
+    if unread_s >= MAX_UNREAD_S:
         return not_yet(f"{unread}. What does the group wait for in the longest gap?", draw)
     return accepted(f"A and B were replaced, and {unread}.")
 

@@ -1,9 +1,10 @@
 // The film of a group, and what its logs look like between two points.
 //
-// Each step in story.py has a `way` of points. A point has a `time`, the `ms` to reach it, and what has changed: fields of
-// the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that time.
+// Each step in story.py has a `way` of points. A point has a `time`, the `moves` to reach it, and what has changed: fields of
+// the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that way.
 // If a sentence tells this very change, `act` is its kind.
 
+import { direct, fittingSteps } from "../view.director.js";
 import { between, partOf } from "../view.shapes.js";
 import { stripesWithin } from "../offsets/offsets.logs.js";
 
@@ -15,27 +16,39 @@ export const FLAG_MOVES_FROM = 0.6; // a commit that is told first travels to it
 // A member's `count` is the number of partitions that it reads.
 const memberOf = ([name, state, count, colour]) => ({ name, state, count, colour });
 
-// The last point of a step has its sentence, which appears at the point `toldFrom`.
-function pointsOf(steps) {
+// Each point with its whole picture, and the `step` that it leads to. Without the logs, an act moves nothing.
+function pointsOf(steps, hasOnlyTimes) {
   const points = [];
-  for (const { way, sentence, kind } of steps) {
-    for (const point of way) {
+  for (const step of steps)
+    for (const point of step.way) {
       const last = points.at(-1);
       const rows = point.rows.map((news, at) => ({ ...last?.rows[at], ...news }));
       const members = point.members?.map(memberOf) ?? last.members;
-      points.push({ rings: last?.rings, ...point, rows, members });
+      const isStill = hasOnlyTimes && (point.act || point.time === last?.time);
+      const sentence = point === step.way.at(-1) ? step.sentence : undefined;
+      points.push({ rings: last?.rings, ...point, ...(isStill && { moves: 0 }), rows, members, sentence, step });
     }
-    const toldFrom = points.length - 1 - way.filter(point => point.isEarly).length;
-    Object.assign(points.at(-1), { sentence, kind, toldFrom });
-  }
   return points;
 }
 
-export function filmOf({ film, films, scene }) {
+// The points with the sentences of some `ranks`, and the summary. The film begins with the first of these sentences.
+function telling(points, ranks) {
+  const isTold = ({ step }) => step.kind === "summary" || ranks.includes(step.rank);
+  const first = points.findIndex(point => isTold(point) && (point.isEarly || point.sentence));
+  const start = points[first].isEarly ? first - 1 : first;
+  return points.slice(start).map(point => {
+    const { kind, rank } = point.step;
+    return isTold(point) ? { ...point, kind, rank } : { ...point, sentence: undefined, isEarly: false };
+  });
+}
+
+export function filmOf({ film, films, scene, hasOnlyTimes }) {
   const shown = films?.[scene] ?? film;
-  const steps = pointsOf(shown.steps);
-  const cause = steps.find(({ kind }) => CAUSES.includes(kind));
-  return { ...shown, steps, key: scene, from: cause?.toldFrom ?? 0 };
+  const points = pointsOf(shown.steps, hasOnlyTimes);
+  const ranks = [...new Set(shown.steps.map(({ rank }) => rank))].sort((a, b) => a - b);
+  const steps = direct(fittingSteps(ranks, told => telling(points, told)));
+  const cause = steps.findIndex(({ kind, isEarly, sentence }) => CAUSES.includes(kind) && (isEarly || sentence));
+  return { ...shown, steps, key: scene, from: Math.max(0, steps[cause]?.isEarly ? cause - 1 : cause) };
 }
 
 const lookOf = ({ colour, former, mark, times } = {}) => [colour, former, mark, times].join();

@@ -1,6 +1,6 @@
 // A group's members, and the logs whose positions and commits they hand over.
 
-import { button, element, fitting, Picture, textWidth, whole } from "../../widgets/drawing.js";
+import { button, element, fitting, Picture, textWidth } from "../../widgets/drawing.js";
 import { lastSentence, moduleOf, stillOf, View } from "../view.js";
 import { momentOf } from "../view.director.js";
 import { CENTRED, clipped, partOf } from "../view.shapes.js";
@@ -19,7 +19,7 @@ import {
 import { filmOf, frameOf } from "./groups.film.js";
 import { layoutOf, TAIL_GAP, tailOf } from "./groups.layout.js";
 import { DASHED, drawOwner, drawTravel } from "./groups.lines.js";
-import { drawTimes, EVENTS } from "./groups.time.js";
+import { drawTimes, EVENTS, hasChanges } from "./groups.time.js";
 import { DEAD, whoLook } from "../../widgets/glyphs.js";
 
 const NAMES = "ABCD";
@@ -34,7 +34,7 @@ const FLAG_LABEL_RISE = 7; // above that
 const HEADING_Y = 13;
 const MOST_NAMED_LOGS = 4;
 
-// The clock of the built-in story begins when its group has formed, as it does in "more".
+// The clock of the built-in story begins when its group has formed.
 const originOf = ({ is_built_in }, { times }) => (is_built_in ? times.since : 0);
 
 // A member without a partition is idle if every partition has a reader. Otherwise, it may still get one.
@@ -144,6 +144,10 @@ export function pictureOf(state, width, moment, film) {
   const told = film.steps.find(({ sentence }, i) => sentence && i >= moment.index + moment.part);
   const layout = { ...layoutOf(film, width), hasNames, toldRows: told.rows };
   const frame = frameOf(moment);
+  if (state.hasOnlyTimes) {
+    drawTimes(p, film.times, frame.time, layout.margin, originOf(state, film));
+    return p;
+  }
   const room = width - layout.memberX;
   p.text(layout.memberX, HEADING_Y, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
   frame.rows.forEach((row, at) => row.end >= 0 && drawRow(p, at, frame, layout));
@@ -152,7 +156,7 @@ export function pictureOf(state, width, moment, film) {
   frame.members.forEach(({ state }, at) => state && drawMember(p, at, frame, layout));
   frame.rows.forEach((_, at) => drawTravel(p, at, frame, layout));
   p.height = CAPTION + layout.height;
-  drawTimes(p, film.times, frame.time, layout.margin, originOf(state, film));
+  if (hasChanges(film.times)) drawTimes(p, film.times, frame.time, layout.margin, originOf(state, film));
   p.height = Math.max(p.height, state.leastHeight ?? 0);
   return p;
 }
@@ -163,7 +167,7 @@ export const sentenceOf = state => lastSentence(VIEW, state);
 
 class Groups extends View {
   constructor(model, el) {
-    super(model, el, ["film", "films", "scene", "scenes"], VIEW);
+    super(model, el, ["film", "films", "scene"], VIEW);
   }
 
   get state() {
@@ -189,26 +193,26 @@ class Groups extends View {
   }
 
   canDo(what) {
-    return this.sceneOf(what) in this.state.scenes;
+    return this.sceneOf(what) in this.state.films;
   }
 
-  // "more" draws the story, and may have no kernel.
+  // At an end of the story, the button that has led there starts it again.
+  startsAgain(what) {
+    return !this.canDo(what) && this.state.scene.startsWith(what);
+  }
+
   act(what) {
-    const scene = this.canDo(what) ? this.sceneOf(what) : FIRST_SCENE;
-    this.save({ scene, story: this.state.scenes[scene] });
-  }
-
-  // A kernel undoes the acts from an earlier "more", but it may be busy or gone.
-  handOver({ time }) {
-    const { scene, scenes } = this.state;
-    if (this.isBuiltIn && !this.isLive && this.model.get("story").canUndo) this.save({ story: scenes[scene] });
-    return whole((time - originOf(this.state, this.motion.film)) / 1e3);
+    if (this.canDo(what)) this.save({ scene: this.sceneOf(what) });
+    else if (this.startsAgain(what)) this.save({ scene: FIRST_SCENE });
   }
 
   buildControls() {
     const buttons = Object.entries(ACTS).map(([what, verb]) => {
       const node = button("", () => this.act(what), { class: "mk-steady" });
-      const show = () => (node.textContent = this.canDo(what) ? `${verb} a consumer` : "start again");
+      const show = () => {
+        node.textContent = this.startsAgain(what) ? "start again" : `${verb} a consumer`;
+        node.setAttribute("aria-disabled", !this.canDo(what) && !this.startsAgain(what));
+      };
       return Object.assign(node, { show });
     });
     this.limit = element("small", { role: "status" });

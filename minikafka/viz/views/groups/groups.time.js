@@ -4,7 +4,6 @@ import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { CENTRED, clipped, duration, roundUp, tickOf, unitOf } from "../view.shapes.js";
 import { Line, PHONE, strongOf } from "../offsets/offsets.logs.js";
 import { whoLook } from "../../widgets/glyphs.js";
-import { rebalanceMark } from "../../instruments/group_view/group_view.picture.js";
 
 // What has happened to a member, a broker or a topic. The first kinds get their labels first.
 export const EVENTS = {
@@ -37,6 +36,13 @@ const LANES = { height: 104, mostPitch: 22, labelPitch: 12, namedFrom: 13, brief
 const TICKS = { most: 4.9, mostOnPhone: 4, leastUs: 100, left: 36, reach: 30, length: 4, labelDrop: 17 };
 const TOTALS = { drop: 35, column: 195, line: 16, oneLineFrom: 570, height: 39, stackedHeight: 71 };
 const GAP_WORDS = { hatch: 40, padding: 16 }; // the least hatching beside a gap's words, and the room around them
+
+// A rebalance has the shape of the generation that it begins. It is hollow with KIP-848, where the members do not wait
+// for each other.
+export function rebalanceMark(p, x, y, protocol) {
+  const outline = ["M", x - 6, y, "l", 3, -5.2, "h", 6, "l", 3, 5.2, "l", -3, 5.2, "h", -6, "Z"];
+  p.path(outline, { fill: protocol === "KIP-848" ? "surface" : "ink", stroke: "ink" });
+}
 
 // The events that have room for a label, each with its place. Equal events share a label.
 function labelsOf(events, x, width) {
@@ -128,10 +134,12 @@ function drawTotals(p, [count, protocol], gaps, x, y) {
   }
 }
 
-// Draws the time up to `now` at the bottom of the picture, unless nothing has ever changed. The clock is 0 at `origin`.
+export const hasChanges = ({ events, lanes }) =>
+  events.length || lanes.some(lane => lane.length !== 1 || lane[0].lacks);
+
+// Draws the time up to `now` at the bottom of the picture. The clock is 0 at `origin`.
 export function drawTimes(p, times, now, margin, origin) {
   const { since, until, lanes, protocol } = times;
-  if (!times.events.length && lanes.every(lane => lane.length === 1 && !lane[0].lacks)) return;
   const scale = (p.width - LANES.margin - margin.left) / Math.max(1, until - since);
   const x = time => margin.left + scale * Math.max(0, time - since);
   const labels = labelsOf(times.events, x, p.width);

@@ -1,9 +1,10 @@
-"""The parts of a group's replay. Each has one sentence, and pace.py says how long it takes.
+"""The parts of a group's replay. Each has one sentence, and a rank for the director.
 
     A and B share ─► B commits ─► B is killed ─► silence ─► B is removed ─► A gets ─► A reads again
 
 The causes come first: what has happened to members and brokers, the waits that follow, and the
-takeovers. A warm-up, a read or a commit is told only if there is time left for it.
+takeovers. A warm-up, a read or a commit is told only if there is time left for it. Each part needs
+its own pictures, so a long run offers the director only its most important ones.
 """
 
 from __future__ import annotations
@@ -12,19 +13,19 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from functools import cache
 from itertools import chain, groupby
-from math import inf
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import ENDS, Change
-from minikafka.viz.views.groups.pace import Instant, Pace, Part
 from minikafka.viz.views.groups.plot import OUTAGES, Handover, Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import Timer
+from minikafka.viz.views.groups.ways import Instant, Part, Ways
 from minikafka.viz.views.run import moment_of
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 
-USUAL_MS = 29_900  # the longest replay, unless its causes need more
-LONGEST_MS = 38_000
+USUAL_WORDS = 54  # in all parts, unless the causes need more
+MOST_WORDS = 76
+OPENING_RANK = 100  # after all causes
 LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
 LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
@@ -40,15 +41,17 @@ class Parts:
     """Finds the parts that a replay could have, and chooses among them."""
 
     def __init__(
-        self, plot: Plot, say: Sentences, pace: Pace, lanes: list[Partition], timers: list[Timer]
+        self, plot: Plot, say: Sentences, ways: Ways, lanes: list[Partition], timers: list[Timer]
     ) -> None:
         self.plot = plot
         self.say = say
-        self.pace = pace
+        self.ways = ways
         self.lanes = lanes
         self.events = [self._event(series) for series in self._merge_changes()]
         self.waits = self._waits(timers)
         self.told: list[Part] = []
+        self.ranks: dict[Part, int] = {}
+        """Parts of one rank are told together or not at all. Others have the OPENING_RANK."""
         self._lull = cache(say.lull)
 
     def chosen(self) -> list[Part]:
@@ -63,21 +66,21 @@ class Parts:
         for part in effects[:MOST_TRIED]:
             self._add([part])
 
-        handover = [part for part in self._handover() if part.begin >= self.pace.start]
+        handover = [part for part in self._handover() if part.begin >= self.ways.start]
         self._add(handover)
         self._add([part for part in handover if part.kind == "commit"])
         for episode in plot.episodes[::-1][:MOST_TRIED]:
             parts = self._parts_since(episode[0].moment)
-            if episode is plot.episodes[0] and not plot.group.readers_at(self.pace.start.moment):
+            if episode is plot.episodes[0] and not plot.group.readers_at(self.ways.start.moment):
                 parts = [part for part in parts if part.kind != "join"]
             if not self._add([part for part in parts if part.end.moment < since]):
                 break
-        return self._completed(self.told, LONGEST_MS)
+        return self._completed(self.told)
 
     def _tell_causes(self) -> int:
         """Tell the summary's rebalances and the faults before them. Returns their first moment.
 
-        It goes back as far as there is time, or to a fault that is already told in the same words.
+        It goes back as far as there is room, or to a fault that is already told in the same words.
         """
         plot = self.plot
         since = plot.since
@@ -110,40 +113,36 @@ class Parts:
         return [part for part in self._parts_since(moment) if part.kind not in EFFECTS]
 
     def _add(self, parts: list[Part], is_vital: bool = False) -> bool:
-        """Tell all these parts if there is time for them. Vital ones may displace the opening."""
+        """Tell all these parts if there is room for them. Vital ones rank before the opening."""
         new = [part for part in parts if not any(map(part.overlaps, self.told))]
         trial = sorted(self.told + new)
-        old_ms = self.pace.length_ms(self._completed(self.told, LONGEST_MS))
-        new_ms = self.pace.length_ms(self._completed(trial, 0 if is_vital else inf))
-        if new_ms <= (LONGEST_MS if is_vital else max(USUAL_MS, old_ms)):
-            self.told = trial
-        return self.told is trial
+        words = sum(len(part.sentence.split()) for part in self._completed(trial))
+        if new and words > (MOST_WORDS if is_vital else USUAL_WORDS):
+            return False
+        rank = len(self.told) + (0 if is_vital else OPENING_RANK + 1)
+        self.ranks |= dict.fromkeys(new, rank)
+        self.told = trial
+        return True
 
-    def _completed(self, told: list[Part], most_ms: float) -> list[Part]:
-        """These parts, with one for each long time between them, and an opening if it fits.
-
-        An opening that sums up rebalances, or precedes a sudden event, fits within `most_ms`.
-        """
-        pace = self.pace
+    def _completed(self, told: list[Part]) -> list[Part]:
+        """These parts, with an opening, and one part for each long time between them."""
+        ways = self.ways
         parts = list(told)
-        for part, end in zip(told, [*(it.begin for it in told[1:]), pace.end], strict=False):
+        for part, end in zip(told, [*(it.begin for it in told[1:]), ways.end], strict=False):
             if end.time - part.end.time >= LEAST_LULL_US:
-                begin = pace.between(part.end, end, AFTERMATH)
+                begin = ways.between(part.end, end, AFTERMATH)
                 parts.append(Part(begin, end, "lull", self._lull(begin.moment, end.moment)))
         parts.sort()
-        if opening := self._opening(told[0].begin if told else pace.end):
-            is_needed = not told or told[0].is_sudden or opening.kind == "earlier"
-            if pace.length_ms([opening, *parts]) <= (most_ms if is_needed else USUAL_MS):
-                return [opening, *parts]
-        return parts
+        opening = self._opening(told[0].begin if told else ways.end)
+        return [opening, *parts] if opening else parts
 
     def _opening(self, end: Instant) -> Part | None:
         """The part that passes quickly through the time before the first one that is told."""
         group = self.plot.group
         assigns = (part.end for part in self.events if part.kind == "assign")
-        begin = self.pace.start
+        begin = self.ways.start
         if not group.readers_at(begin.moment):
-            begin = next(assigns, self.pace.end)
+            begin = next(assigns, self.ways.end)
         count = sum(begin.moment < moment <= end.moment for moment in group.rebalances())
         if count:
             return Part(begin, end, "earlier", self.say.earlier(count))
@@ -175,7 +174,7 @@ class Parts:
         if kind == "join":
             acts = acts[-1:]
         is_sudden = kind not in MOVING and len(acts) == 1
-        return self.pace.part(kind, self.say.step(series), acts, is_sudden)
+        return self.ways.part(kind, self.say.step(series), acts, is_sudden)
 
     # --- waits ---
     def _waits(self, timers: list[Timer]) -> list[Part]:
@@ -197,15 +196,15 @@ class Parts:
 
     def _wait(self, timer: Timer) -> Part | None:
         """The longest time in which a timer runs and nothing else is told."""
-        pace = self.pace
+        ways = self.ways
         started = Instant(timer.first, timer.since)
-        over = pace.before(timer.end) if timer.end <= pace.end.moment else pace.end
-        begins = [max(it, started) for it in (pace.start, *(part.end for part in self.events))]
-        ends = [min(it, over) for it in (*(part.begin for part in self.events), pace.end)]
+        over = ways.before(timer.end) if timer.end <= ways.end.moment else ways.end
+        begins = [max(it, started) for it in (ways.start, *(part.end for part in self.events))]
+        ends = [min(it, over) for it in (*(part.begin for part in self.events), ways.end)]
         begin, end = max(zip(begins, ends, strict=True), key=lambda it: it[1].time - it[0].time)
         if end.time - begin.time < LEAST_WAIT_US:
             return None
-        later = pace.between(
+        later = ways.between(
             begin, end, min(AFTERMATH, MOST_AFTERMATH_US / (end.time - begin.time))
         )
         return Part(later, end, timer.kind, self.say.wait(timer, later.moment, end.moment))
@@ -224,17 +223,17 @@ class Parts:
         committed = plot.committed(partition, taken)
         moment = partition.commits[plot.group.name].since(taken)
         if sent := self._request(old, partition, committed, range(got, moment + 1)):
-            commit = self.pace.part("commit", self.say.commit(old, partition, committed), [moment])
-            yield commit._replace(begin=self.pace.before(sent))
+            commit = self.ways.part("commit", self.say.commit(old, partition, committed), [moment])
+            yield commit._replace(begin=self.ways.before(sent))
 
         reads = sorted(chain(*plot.readings[partition].reads.values()), key=moment_of)
         before = [read for read in reads if read.consumer == old and got < read.moment < taken]
         after = [read for read in reads if read.consumer == new and read.moment > taken]
         has_lag = plot.lag(partition, taken) > 0
         if before and (before[-1].offset >= committed or has_lag):
-            yield self.pace.part("read", self.say.poll(before[-1]), [before[-1].moment])
+            yield self.ways.part("read", self.say.poll(before[-1]), [before[-1].moment])
         if has_lag and after and after[0].offset == committed and after[0] not in plot.repeats:
-            yield self.pace.part("read", self.say.continuation(after[0]), [after[0].moment])
+            yield self.ways.part("read", self.say.continuation(after[0]), [after[0].moment])
 
     def _rank(self, partition: Partition, handover: Handover) -> tuple[bool, ...]:
         """Prefer a handover in the latest rebalance, with repeats, from a member that has ended."""

@@ -1,7 +1,7 @@
 """The steps of `Groups`: a member comes or goes, and partitions change hands.
 
-plot.py finds the facts, parts.py chooses what to tell, pace.py times it, and sentences.py has the
-words. groups.js draws the `Film`.
+plot.py finds the facts, parts.py ranks them, ways.py finds the points between them, and
+sentences.py has the words. groups.js draws the `Film`.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import Group
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
-from minikafka.viz.views.groups.pace import Pace, Part, Point
-from minikafka.viz.views.groups.parts import Parts
+from minikafka.viz.views.groups.parts import OPENING_RANK, Parts
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import timers_of
 from minikafka.viz.views.groups.times import Times, times_of
+from minikafka.viz.views.groups.ways import Point, Ways
 from minikafka.viz.views.offsets.filters import Choice
 from minikafka.viz.views.offsets.logs import (
     MOST_PARTITIONS,
@@ -56,6 +56,7 @@ class Step(TypedDict):
     rows: list[OwnedRow]  # in the order of the film's `lanes`
     members: list[Member]
     kind: str  # that of its `Part`, or "summary"
+    rank: int  # see `Parts.ranks`
     way: list[dict[str, Any]]
     """The points that lead to this step, of which it is the last. groups.film.js describes them."""
 
@@ -94,13 +95,13 @@ class Story:
         self.hidden_members = self.group.states.keys() - self.members
 
         self.timers = sorted(timers_of(self.plot), key=lambda timer: timer.first)
-        pace = Pace(self.plot, self.lanes, self.timers)
-        parts = Parts(self.plot, self.say, pace, self.lanes, self.timers).chosen()
+        ways = Ways(self.plot, self.lanes, self.timers)
+        parts = Parts(self.plot, self.say, ways, self.lanes, self.timers)
         self.film = Film(
             group=self.group.name,
             times=times_of(self.plot, [partition.name for partition in self.lanes]),
             lanes=[self.logs.lane(partition) for partition in self.lanes],
-            steps=list(self._steps(pace, parts)),
+            steps=list(self._steps(ways, parts)),
         )
         self.note = self._note(groups)
 
@@ -177,11 +178,11 @@ class Story:
         return mean(now or ever or [len(lanes)]), self.logs.order_of(who)
 
     # --- steps ---
-    def _steps(self, pace: Pace, parts: list[Part]) -> Iterator[Step]:
+    def _steps(self, ways: Ways, parts: Parts) -> Iterator[Step]:
         state = self.say.error(self.waits), self.say.waiting(self.waits)
         summary = paragraph(self.say.summary(), *state)
         shown: dict[str, Any] = {"rows": [{} for _ in self.lanes]}
-        for part, points in pace.points(parts):
+        for part, points in ways.points(parts.chosen()):
             way = []
             for point in points:
                 old, shown = shown, self._picture(point.at.moment)
@@ -194,6 +195,7 @@ class Story:
                 rows=shown["rows"],
                 members=shown["members"],
                 kind=part.kind if part else "summary",
+                rank=parts.ranks.get(part, OPENING_RANK) if part else 0,
                 way=way,
             )
 
@@ -248,7 +250,7 @@ class Story:
 
 
 def _movement(point: Point) -> dict[str, Any]:
-    movement: dict[str, Any] = {"time": point.at.time, "ms": round(point.ms, 1)}
+    movement: dict[str, Any] = {"time": point.at.time, "moves": round(point.moves, 3)}
     movement["share"] = round(point.share, 2)
     if point.part:
         movement["isEarly"] = True

@@ -10,9 +10,8 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
-from minikafka.viz.instruments.group_view.group_history import GroupCost
-from minikafka.viz.instruments.group_view.group_run import WARM_UP_MS, WORK_MS, GroupRun
-from minikafka.viz.instruments.group_view.widget import GroupView
+from minikafka.viz.views.groups.costs import GroupCost, cost_of
+from minikafka.viz.views.groups.scenario import WARM_UP_MS, WORK_MS, GroupRun
 from minikafka.viz.views.groups.story import Story
 from minikafka.viz.views.run import Run
 from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView
@@ -54,8 +53,6 @@ class Groups(StoryView, files="groups"):
     """What groups.js draws: the group's name, partitions and steps (`Film` in story.py)."""
     films: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The `film` of each built-in scene, by the scene's name."""
-    scenes: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """What the instrument behind **more** draws for each built-in scene."""
     scene = traitlets.Enum([*SCENES], "join C").tag(sync=True)
 
     def __init__(
@@ -77,21 +74,20 @@ class Groups(StoryView, files="groups"):
     def _play_story(self, kafka: Any) -> None:
         self._scripts = {scene: _script(scene, kafka) for scene in SCENES}
         self.settings = self._scripts[self.scene].timeouts(["eager"])
-        scenes = {}
         films = {}
         for scene in SCENES:
             self._play_scene(scene)
-            scenes[scene] = self.story
             films[scene] = self.film
-        self.scenes = scenes
         self.films = films
         self._on_scene()
 
     @property
     def costs(self) -> dict[str, GroupCost]:
-        """What the rebalances have cost under each protocol, as in `GroupView.costs`."""
-        details: GroupView = self._open_instrument()
-        return details.costs
+        """What the rebalances have cost, by the group's id. The built-in key is "eager"."""
+        if self.missing:
+            return {}
+        group = self.film["group"]
+        return {"eager" if self.is_built_in else group: cost_of(self._drawn, group)}
 
     def __repr__(self) -> str:
         return f"Groups({self.scene if self.is_built_in else escaped(self.film.get('group', ''))})"
@@ -106,33 +102,15 @@ class Groups(StoryView, files="groups"):
     def _on_scene(self, _: object = None) -> None:
         self._play_scene(self.scene)
 
-    @traitlets.observe("greeting")
-    def _undo_acts(self, _: object = None) -> None:
-        """Play the scene again when the view returns, if the user has changed the run in **more**.
-
-        It observes the greeting, because a busy kernel may miss that `more` was false for a while.
-        """
-        if self.is_built_in and self._made.request and self._made.run != self._scripts[self.scene]:
-            self._on_scene()
-
     def _play_scene(self, scene: str) -> None:
-        """Play and draw a built-in scene. The instrument plays it, so **more** shows the same."""
-        with self.hold_sync():
-            (self.sim,) = self._open_instrument()._play([self._scripts[scene]])
-            self._draw(Run(self.sim, since_ms=WARM_UP_MS))
+        self.sim = self._scripts[scene].play("eager")
+        self._draw(Run(self.sim, since_ms=WARM_UP_MS))
 
     def _read(self, run: Run) -> dict[str, Any]:
         if self.is_built_in:
             return {"film": Story(run, waits=[]).film}
         story = Story(run, waits_in(run, "groups"), self._part.group, self._part.client)
         return {"film": story.film, "note": story.note, "settings": story.say.settings()}
-
-    def _make_instrument(self) -> GroupView:
-        if self.is_built_in:
-            kafka = self._scripts[self.scene].kafka
-            return GroupView([], protocols=["eager"], seconds=1, kafka=kafka)
-        at_ms = self._drawn.until // MS if self._drawn.has_span else None
-        return GroupView(self.sim, group=self.film.get("group"), at_ms=at_ms)
 
 
 def _script(scene: str, kafka: Any) -> GroupRun:

@@ -24,19 +24,13 @@ from minikafka.ruleset import Rules
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.numeric import convert_fields
-from minikafka.viz.instruments.tiny_adapters import TinyConsumer, noting_expulsions
 from minikafka.viz.shared.shortened_timeouts import shortened
+from minikafka.viz.shared.tiny_adapters import TinyConsumer, noting_expulsions
 
 TOPIC, GROUP = "orders", "billing"
 ORDERS = b"tea pie bun jam egg ham fig nut yam cod".split()
 NAMES = tuple("ABCDEFGH")
-VERBS = {
-    "join": "joins",
-    "leave": "leaves",
-    "kill": "is killed",
-    "slow": "becomes slow",
-    "mend": "is fast again",
-}
+VERBS = ("join", "leave", "kill", "slow", "mend")
 
 HEARTBEAT_MS, SESSION_MS = 1_000, 6_000
 WORK_MS, SLOW_WORK_MS = 40, 1_500  # per record
@@ -204,7 +198,6 @@ class _Member:
             self.wants_to_leave = True
         else:
             self.work_ms = SLOW_WORK_MS if what == "slow" else WORK_MS
-            self.sim._record(self.name, "pace_changed", {"is_slow": what == "slow"})
 
     def _subscribed(self) -> Any:
         configs = {"client_id": self.name, "group_id": GROUP, **self.configs}
@@ -220,7 +213,6 @@ class _Member:
         if self.wants_to_leave:
             self.consumer.close()
             return
-        self.sim._record(self.name, "polled", {})
         if records := self.consumer.poll():
             self.sim.call_later(self.work_ms, partial(self._finish, records))
         else:

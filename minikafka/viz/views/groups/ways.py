@@ -1,10 +1,10 @@
-"""The timing of a group's replay: the points at which it takes a picture, and the time to each.
+"""The points at which a group's replay takes a picture, and how much moves on the way to each.
 
     ── way ──►│ act ── way ── act │── way ──►
               └────── a part ─────┘
 
 An *act* is a moment that a sentence tells. The clock stands while the picture shows it. On a *way*
-the clock runs, and records are written, read and committed. view.director.js has the timing rule.
+the clock runs, and records are written, read and committed.
 """
 
 from __future__ import annotations
@@ -14,18 +14,17 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from minikafka.node import MS
 from minikafka.simulator.account.history import Partition, Timeline
 from minikafka.viz.views.groups.plot import Plot
 from minikafka.viz.views.groups.timers import Timer
 
-WORD_MS = 500  # as in view.director.js
-LOOK_MS = 500  # likewise
-ACTS_MS = 1_200  # the least time for all acts of a part
-MOST_WAIT_MS = 6_000  # a shorter wait plays in real time, or as slowly as its sentence needs
-CHANGE_MS = 160  # for a write, a read or a commit on a way
-CLOCK_MS = 2_000  # for the clock to cross the whole run
-MOST_WAY_MS = 1_600
+# The `moves` of view.director.js.
+ACTS = 1.5  # for all acts of a part
+MOST_WAIT = 7  # a wait has one for each second
+CHANGE = 0.4  # for a write, a read or a commit on a way
+CLOCK = 5  # for the clock to cross the whole run
+MOST_WAY = 4
+WHOLE_PART = 12  # for a way that has a sentence of its own, which can show more changes
 MOST_ACTS = 8  # of a part; the others are shown on its ways
 MOST_RECORDS = 12_000  # in all pictures of one way, because each takes time to compute
 LEAST_POINTS = 3  # that a way may have, however long the logs are
@@ -55,13 +54,13 @@ class Point(NamedTuple):
     """An instant of the replay, and the movement that leads to it."""
 
     at: Instant
-    ms: float
-    share: float = 1  # the logs and lines move only in this last share of `ms`
+    moves: float
+    share: float = 1  # the logs and lines move only in this last share of the movement
     part: Part | None = None  # if the movement is under the sentence of this coming part
     is_act: bool = False
 
 
-class Pace:
+class Ways:
     """Turns the parts of a replay into its points."""
 
     def __init__(self, plot: Plot, lanes: list[Partition], timers: list[Timer]) -> None:
@@ -92,16 +91,13 @@ class Pace:
         time = begin.time + int(share * (end.time - begin.time))
         return Instant(min(end.moment, max(begin.moment, self._history.moment_at(time))), time)
 
-    def length_ms(self, parts: list[Part]) -> float:
-        own = (self._own_ms(part) + LOOK_MS for part in parts if not part.is_sudden)
-        return sum(own) + sum(ms for _, _, ms in self._aftermaths(parts))
-
     def points(self, parts: list[Part]) -> Iterator[tuple[Part | None, list[Point]]]:
         """Each part with the points that lead to its end, and last the points to the run's end."""
         way = [Point(parts[0].begin, 0)] if parts and not parts[0].is_sudden else []
-        for part, (begin, end, ms) in zip(parts, self._aftermaths(parts), strict=True):
+        ends = [*(part.begin for part in parts[1:]), self.end]
+        for part, end in zip(parts, ends, strict=False):
             yield part, [*way, *self._within(part)]
-            way = self._way(begin, end, ms) if begin < end else []
+            way = self._way(part.end, end) if part.end < end else []
         if not way or way[-1].at != self.end:
             way.append(Point(self.end, 0))
         yield None, way
@@ -117,48 +113,35 @@ class Pace:
         first, last = (bisect_right(self._moments, each.moment) for each in (begin, end))
         return self._moments[first:last]
 
-    def _way_ms(self, begin: Instant, end: Instant) -> float:
-        clock_ms = CLOCK_MS * (end.time - begin.time) / max(1, self.end.time - self.start.time)
-        return min(MOST_WAY_MS, max(0, clock_ms) + CHANGE_MS * len(self._changes(begin, end)))
-
-    def _own_ms(self, part: Part) -> float:
-        least_ms: float = ACTS_MS
-        if part.kind in WAITS:
-            least_ms = min(MOST_WAIT_MS, (part.end.time - part.begin.time) / MS)
-        return max(least_ms, _reading_ms(part) - LOOK_MS)
-
-    def _aftermaths(self, parts: list[Part]) -> Iterator[tuple[Instant, Instant, float]]:
-        """The way after each part: its beginning, its end and its length."""
-        ends = [*(part.begin for part in parts[1:]), self.end]
-        for part, end in zip(parts, ends, strict=False):
-            ms = self._way_ms(part.end, end)
-            yield part.end, end, max(ms, _reading_ms(part)) if part.is_sudden else ms
-
     def _within(self, part: Part) -> list[Point]:
         if part.is_sudden:
             return [Point(part.end, 0)]
-        points = [] if part.acts else self._way(part.begin, part.end, self._own_ms(part))
+        points = [] if part.acts else self._way(part.begin, part.end, WHOLE_PART)
         reached = part.begin
         for moment in part.acts:
             before = self.before(moment)
             if reached < before:
-                points += self._way(reached, before, self._way_ms(reached, before))
+                points += self._way(reached, before)
             reached = self._at(moment)
-            points.append(Point(reached, ACTS_MS, is_act=True))
-        scale = self._own_ms(part) / sum(point.ms for point in points)
-        return [point._replace(ms=point.ms * scale, part=part) for point in points]
+            points.append(Point(reached, 2 * ACTS, is_act=True))
+        seconds = (part.end.time - part.begin.time) / 1e6
+        moves = min(MOST_WAIT, max(ACTS, seconds)) if part.kind in WAITS else ACTS
+        scale = moves / sum(point.moves for point in points)
+        return [point._replace(moves=point.moves * scale, part=part) for point in points]
 
-    def _way(self, begin: Instant, end: Instant, ms: float) -> list[Point]:
+    def _way(self, begin: Instant, end: Instant, moves: float = 0) -> list[Point]:
         """A point for each change, or points at equal intervals if the changes are too many."""
         changes = self._changes(begin, end)
-        most = max(1, min(self._most_points, int(2 * ms / CHANGE_MS)))
+        share_of_run = max(0, end.time - begin.time) / max(1, self.end.time - self.start.time)
+        moves = moves or min(MOST_WAY, CLOCK * share_of_run + CHANGE * len(changes))
+        most = max(1, min(self._most_points, int(2 * moves / CHANGE)))
         if len(changes) > most:
             slices = [self.between(begin, end, number / most) for number in range(1, most)]
-            return [Point(instant, ms / most) for instant in (*slices, end)]
+            return [Point(instant, moves / most) for instant in (*slices, end)]
 
         instants = [self._at(moment) for moment in changes]
-        change_ms = min(CHANGE_MS, ms / (len(changes) + 1))
-        clock_ms = ms - change_ms * len(changes)
+        of_change = min(CHANGE, moves / (len(changes) + 1))
+        of_clock = moves - of_change * len(changes)
         points = []
         for number, (last, instant) in enumerate(pairwise([begin, *instants, end])):
             is_change = number < len(changes)
@@ -166,10 +149,6 @@ class Pace:
                 share = (instant.time - last.time) / (end.time - begin.time)
             else:
                 share = not is_change
-            point_ms = clock_ms * share + change_ms * is_change
-            points.append(Point(instant, point_ms, min(1, 2 * CHANGE_MS / max(1, point_ms))))
+            own = of_clock * share + of_change * is_change
+            points.append(Point(instant, own, 2 * CHANGE / max(2 * CHANGE, own)))
         return points
-
-
-def _reading_ms(part: Part) -> int:
-    return len(part.sentence.split()) * WORD_MS

@@ -1,1 +1,0 @@
-"""`GroupView`: widget.py has its class, and group_view.js draws it."""
