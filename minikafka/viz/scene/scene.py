@@ -1,4 +1,4 @@
-"""The data that the theatre draws: nodes, logs, messages and decisions over time.
+"""The data that the theatre and `Election` draw: nodes, logs, messages and decisions over time.
 
       trace ─► scene(trace) ─► columns that change with time ─► the theatre draws any instant
 
@@ -50,7 +50,7 @@ from minikafka.viz.shared.trace_index import (
 )
 
 LOG_BEATS = {"truncate": "lost", "leads": "rule", "isr_changed": "rule", "topic_created": "rule"}
-"""The kinds of log strip moments that count as beats, with their colours."""
+"""The kinds of the logs' moments that count as beats, with their colours."""
 NODE_BEATS = {
     "killed": "is killed", "crashed": "loses power", "paused": "is paused", "stopped": "stops",
     "started": "restarts", "resumed": "resumes",
@@ -100,7 +100,7 @@ class Price(NamedTuple):
 
 @dataclass
 class Scene:
-    """Everything that the theatre shows for one run."""
+    """Everything that a drawing can show of one run."""
 
     brokers: list[str] = field(default_factory=list)
     controllers: list[str] = field(default_factory=list)  # without the broker role
@@ -250,7 +250,7 @@ class _SceneBuilder:
 
     # --- logs ---
     def _read_logs(self, story: LogColumns) -> None:
-        """Take the log strip's columns, indexed by time instead of by moment."""
+        """Take the logs' columns, indexed by time instead of by moment."""
         times = story.moments.time_us
 
         def rows(steps: Any, *more: Any) -> list[Row]:

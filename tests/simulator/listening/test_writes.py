@@ -438,7 +438,5 @@ def test_the_theatre_draws_the_cut_link_of_a_client(sim, shop, viz):
 def test_no_theatre_advises_another_for_a_run_that_has_listened(sim, shop, viz):
     shop.produce("tea")
     sim.listen().close()
-    views = viz.Failover(sim), viz.Replication(sim), viz.Election(sim)
-    theatres = [view._open_instrument() for view in views]
-    for theatre in *theatres, viz.Theatre(sim), viz.Theatre(sim.trace):
+    for theatre in viz.Theatre(sim), viz.Theatre(sim.trace):
         assert "no seed repeats" in theatre.problem and "Theatre" not in theatre.problem

@@ -511,9 +511,9 @@ def test_the_theatre_draws_the_last_records_of_a_log_that_is_far_behind() -> Non
 @pytest.mark.slow
 def test_the_theatre_crosses_out_only_the_acknowledged_records_that_are_lost() -> None:
     for acks, count in (1, 2), ("all", 0):
-        view = Failover(acks=acks, fault="cut off")
-        view.at_ms = 40_000
-        assert view._made.svg().count('stroke="#FFFFFF" stroke-width="2"') == count
+        sim = Failover(acks=acks, fault="cut off").sim
+        theatre = Theatre(sim, view="replicas", at_ms=40_000)
+        assert theatre.svg().count('stroke="#FFFFFF" stroke-width="2"') == count
 
 
 def test_a_field_can_be_selected_and_shows_its_letters() -> None:

@@ -11,7 +11,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import minikafka as mk
 from minikafka import tiny
-from minikafka.viz import Cluster, Overview
+from minikafka.viz import Cluster, Overview, Theatre
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.words import summary as summary_of
 from tests.simulator.account.test_assignments import disturb, names, repair
@@ -423,8 +423,7 @@ def test_a_second_cluster_is_not_mixed_with_the_first():
     assert "Only the cluster of broker-1 is shown." in view.note
     for text in *sentences_of(view), Overview(sim).text():
         assert not re.search("lost|reassignment", text)
-    view.more = True
-    assert view.behind == {"files": "theatre"} and view._made.price.lost == 0
+    assert Theatre(sim.trace).price.lost == 0
 
 
 def test_a_dead_controller_and_a_deleted_topic_are_told():
@@ -602,7 +601,7 @@ def test_the_buttons_change_their_words_but_not_their_places(show):
     assert all(one == other for one, other in pairwise(places))
 
 
-def test_a_double_click_acts_once_and_more_opens_at_the_end_of_the_run(show):
+def test_a_double_click_acts_once(show):
     view = Cluster()
     page = show(view)
     page.emulate_media(reduced_motion="reduce")
@@ -610,7 +609,4 @@ def test_a_double_click_acts_once_and_more_opens_at_the_end_of_the_run(show):
     says(page, "stays empty")
     click(page, "move partitions")
     says(page, "now has")
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
-    assert "out of sync" not in page.locator(".mk-picture").inner_text()
     assert len(view.sim.broker_hosts()) == 4

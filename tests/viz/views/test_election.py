@@ -2,7 +2,7 @@
 
 import random
 import re
-from functools import partial
+from functools import cache, partial
 from itertools import cycle
 
 import pytest
@@ -13,14 +13,18 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny
 from minikafka.node import Request, Response
-from minikafka.viz import Election, Theatre
+from minikafka.simulator.replay.stories import play
+from minikafka.viz import Election
+from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.render.javascript import run, still
 from minikafka.viz.shared.trace_index import exchange_of
+from minikafka.viz.views.election.widget import three_nodes
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.vote import VoteResponse
 from tests.networks import DISTANT
 
 from ..opened import ADVANCE, STOP_CLOCK
+from .frames import frames_of
 from .helpers import click, says, steps_of
 from .helpers import show as show
 
@@ -29,9 +33,8 @@ either_kafka = pytest.mark.parametrize("kafka", [None, tiny], ids=["engine", "ti
 
 @pytest.mark.slow
 def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority():
-    view = Election()
     for acts in (["3 s: kill node-3"], ["3 s: kill node-1", "4 s: kill node-2"]):
-        view._made.play(acts)
+        view = Election(acts=acts)
         steps = run("election", "electionOf", **view._shown)["steps"]
         assert all(arrow["words"] for step in steps for arrow in step["arrows"])
         roles = [event.what["role"] for event in view.sim.trace.of("quorum_role")]
@@ -40,9 +43,8 @@ def test_the_steps_of_an_election_label_every_arrow_and_never_invent_a_majority(
 
 @pytest.mark.slow
 def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
-    view = Election()
     kills = ["4.2 s: kill node-1", "4.3 s: kill node-2", "4.4 s: kill node-3"]
-    view._made.play(["3 s: kill node-1", "3.001 s: restart node-1", *kills])
+    view = Election(acts=["3 s: kill node-1", "3.001 s: restart node-1", *kills])
     steps = run("election", "electionOf", **view._shown)["steps"]
     said = {step["ms"]: step["sentence"] for step in steps}
     assert said[4_201].endswith("The leader still has a majority.")  # also a quiet moment
@@ -53,8 +55,7 @@ def test_each_crash_and_restart_has_its_step_and_a_true_sentence():
 @pytest.fixture
 def distant(monkeypatch):
     """The built-in story with nodes so far apart that their timers differ visibly."""
-    theatre = partial(Theatre, network=DISTANT)
-    monkeypatch.setattr("minikafka.viz.views.election.widget.Theatre", theatre)
+    monkeypatch.setattr("minikafka.viz.views.election.widget.play", partial(play, network=DISTANT))
 
 
 @pytest.mark.slow
@@ -70,19 +71,18 @@ def test_a_reader_kills_two_leaders_and_restarts_one(show):
     page.evaluate(STOP_CLOCK)
     page.locator(".mk-picture").get_by_text("node 3").click()
     says(page, "Node 3 is killed")
-    for _ in range(7):
-        page.get_by_role("button", name="next step").press("ArrowRight")
+    finish_motion(page)
+    says(page, "Node 1 has won")
+    click(page, "continue")
     finish_motion(page)
     says(page, "Node 1 is the leader")
     page.get_by_role("button", name="kill the leader").press("Enter")
     says(page, "Node 1 is killed")
-    click(page, "next step")
-    click(page, "next step")
     finish_motion(page)
     says(page, "No answer arrives")
     click(page, "restart node 1")
     says(page, "Node 1 has restarted")
-    assert [act[-2:] for act in view._made.acts] == ["k3", "k1", "m1"]
+    assert [act[-2:] for act in view.acts] == ["k3", "k1", "m1"]
 
 
 def finish_motion(page):
@@ -143,6 +143,18 @@ def test_a_tiny_leader_that_restarts_is_not_drawn_as_the_leader():
     assert ">leader<" not in view.svg()
 
 
+def decisions_in(view):
+    """The calls of the rules in the built-in story's run."""
+    return _decisions(view._kafka, view._seed, view._acts)
+
+
+@cache
+def _decisions(kafka, seed, acts):
+    forks = Forks(partial(three_nodes, kafka=kafka, acts=acts), seed)
+    forks.play(acts)
+    return forks.decisions[acts]
+
+
 class Facts:
     """What the trace and the rules' calls say at one step of an election."""
 
@@ -150,9 +162,7 @@ class Facts:
         self.time = time
         # A round's step is 1 µs before the answer that ends it, while the node has its role.
         self.events = [each for each in view.sim.trace if each.time <= time + 1]
-        self.calls = [
-            each for each in view._made._sides[0].decisions[view._made._acts] if each.time <= time
-        ]
+        self.calls = [each for each in decisions_in(view) if each.time <= time]
         self.alive, self.roles, self.earlier = set(), {}, {}
         for each in [each for each in self.events if each.time <= time]:
             node = each.node.removeprefix("broker-")
@@ -299,7 +309,7 @@ def test_random_clicks(kafka, seed):
                 for claim, test in CLAIMS.items()
                 if (found := re.fullmatch(claim, sentence))
             ]
-            assert is_true(facts, who, *found.groups()), (view._made.token, sentence)
+            assert is_true(facts, who, *found.groups()), (view, sentence)
         silent = [it["to"][-1] for it in step["arrows"] if it["words"] == ["no answer"]]
         assert facts.alive.isdisjoint(silent)
         labels = [shape.text for shape in still("election", width=810, **view._shown).shapes]
@@ -323,7 +333,7 @@ def test_a_split_vote_and_a_leader_that_is_cut_off(distant):
         "10 s: spread the election timers",
     ]
     split = Election(acts=acts, seed=7, at_ms=7_100)
-    assert split._made.token.endswith(".7100.3000a.4000k1.10000t")
+    assert repr(split) == "Election(seed=7, acts=['3000a', '4000k1', '10000t'], at_ms=7100)"
     assert {"1 of 3 votes", "no: I have voted"} <= {*steps_of(split)[-1]["labels"]}
     assert "Nobody won term 2. Node 2 won term 3" in Election(split.sim).text()
     alone = Election(acts=["3.5 s: isolate node-1"], seed=7, at_ms=6_000)
@@ -359,7 +369,7 @@ def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show,
     view = Election(kafka=kafka)
     page = show(view)
     page.emulate_media(reduced_motion="reduce")
-    first_acts, opening = view._made.acts, page.inner_text(".mk-now")
+    first_acts, opening = view.acts, page.inner_text(".mk-now")
     for name, outcome in cycle(
         [("kill the leader", "has won"), ("restart", "is back, and follows")]
     ):
@@ -367,12 +377,12 @@ def test_each_restarted_node_follows_until_the_story_ends_and_starts_again(show,
         says(page, re.compile(f"{outcome}|The story ends here"))
         if "The story ends here" in page.inner_text(".mk-now"):
             break
-    assert len(view._made.acts) >= 8
-    page.get_by_role("button", name="start again").last.click()
+    assert len(view.acts) >= 8
+    click(page, "start again")
     says(page, opening)
     click(page, "kill the leader")
     says(page, "has won term 2")
-    assert view._made.acts == first_acts
+    assert view.acts == first_acts
 
 
 def timeouts_in(steps):
@@ -432,7 +442,7 @@ def test_a_long_election_keeps_its_split_vote_and_ends_as_the_run_does():
     sim.heal()
     sim.run(3_000)
     *steps, last = steps_of(view := Election(sim))
-    verbs = ["cut off", "Each starts term 2", "stops leading", "has won", "reconnected"]
+    verbs = ["cut off", "Each starts term 2", "stops leading", "votes, a majority", "reconnected"]
     assert re.findall("|".join(verbs), " ".join(it["sentence"] for it in steps)) == verbs
     assert last["sentence"].endswith("6 s after the fault, node 5 was reconnected.")
     assert (last["labels"].count("leader"), last["labels"].count("term 3")) == (1, 5)
@@ -483,7 +493,7 @@ def test_a_random_run(seed):
     view = Election(sim)
     steps_of(view, 370)
     *steps, last = steps_of(view)
-    assert len(steps) <= 11
+    assert len(frames_of(view, every_ms=1_000)) <= 31
     winner = wins(sim)[-1]
     if found := re.search(r"Node (\d) (?:won|still leads, in) term (\d+)", last["sentence"]):
         assert found.groups() == (winner.node[-1], str(winner.what["epoch"]))
@@ -672,7 +682,43 @@ def test_a_step_after_a_pause_does_not_turn_the_clock_back(show):
     page.evaluate(ADVANCE, 2_500)
     click(page, "pause")
     paused = clock()
-    click(page, "next step")
+    click(page, "step")
     assert 3.2 < paused <= clock()
-    finish_motion(page)
-    says(page, "The timer of node 2 has run out")
+    says(page, "Node 2’s timer runs out")
+
+
+@pytest.mark.slow
+def test_the_play_bar_stops_on_the_deciding_vote_without_a_kernel(show):
+    page = show(Election(), is_live=False)
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "kill the leader")
+    says(page, "Node 1 has won")
+    click(page, "back")
+    says(page, "2 of 3 votes, a majority")
+    assert {"candidate", "2 of 3 votes", "yes"} <= {*page.locator("svg text").all_text_contents()}
+    page.get_by_role("slider", name="Time").press("Home")
+    says(page, "Node 3 is the leader")
+    for _ in range(2):
+        click(page, "step")
+    says(page, "Node 3 is killed")
+
+
+@pytest.mark.slow
+def test_continue_plays_the_acts_of_a_story(show):
+    page = show(Election(acts=["3 s: isolate node-3"]), is_live=False)
+    page.emulate_media(reduced_motion="reduce")
+    click(page, "continue")
+    says(page, "Node 3 still thinks that it leads")
+
+
+@pytest.mark.slow
+def test_a_bad_act_is_refused_and_changes_nothing():
+    view = Election()
+    sim = view.sim
+    view.request = {"id": 1, "act": "4 s: kill node-7"}
+    assert "the nodes are [1, 2, 3]" in view.response["error"]
+    assert view.sim is sim and view.acts == ["3000k3"]
+    with pytest.raises(ValueError, match="never changes your run"):
+        Election(sim).act("4 s: kill node-1")
+    with pytest.raises(ValueError, match="at_ms must be a number"):
+        Election(at_ms=-1)

@@ -7,14 +7,13 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from playwright.sync_api import expect
 
 import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.build_kafka.kafka import Kafka, texts_with
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.account.totals import Tally, total
-from minikafka.viz import Election, Failover, Offsets, Replication, Segments
+from minikafka.viz import Election, Failover, Offsets, Replication, Segments, Theatre
 from minikafka.viz.views.replica_logs.three_logs import ORDERS
 
 from . import replicated
@@ -69,8 +68,8 @@ def test_a_learners_hasty_leader_is_not_said_to_wait():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_live", [True, False])
-def test_a_reader_breaks_the_leader_and_more_shows_that_run(show, is_live):
-    page = show(Failover(acks="all"), is_live=is_live)
+def test_a_reader_breaks_the_leader_with_and_without_a_kernel(show, is_live):
+    page = show(view := Failover(acks="all"), is_live=is_live)
     page.emulate_media(reduced_motion="reduce")
     click(page, "kill the leader")
     says(page, "No acknowledged record is lost")
@@ -78,10 +77,7 @@ def test_a_reader_breaks_the_leader_and_more_shows_that_run(show, is_live):
     says(page, "“pie” is lost")
     page.get_by_role("button", name="cut off the leader").press("Enter")
     says(page, "“pie” and “soup” are lost")
-    click(page, "more")
-    page.locator(".mk-theatre .mk-picture text").first.wait_for()
-    page.locator(".mk-theatre").press("End")
-    expect(page.locator(".mk-numbers")).to_contain_text("2 lost")
+    assert view.price.lost == (2 if is_live else 0)
 
 
 @pytest.mark.slow
@@ -189,13 +185,12 @@ def test_it_says_what_is_missing_and_refuses_what_makes_no_sense():
 @pytest.mark.slow
 @pytest.mark.parametrize("view", [Failover, Replication, Election])
 @pytest.mark.parametrize("seed", [3, 4], ids=["tiny", "engine"])
-def test_more_shows_a_readers_run_and_never_plays_it(show, monkeypatch, view, seed):
+def test_a_view_shows_a_readers_run_and_never_plays_it(monkeypatch, view, seed):
     sim, *_ = replicated.random_run(seed)
     before = sim.now, len(sim.trace), len(sim._recording.calls)
     monkeypatch.delattr(mk.Simulator, "run_until")
-    page = show(shown := view(sim))
-    click(page, "more")
-    page.locator(".mk-theatre .mk-picture text").first.wait_for()
+    shown = view(sim)
+    assert shown.svg() and (view is Election or shown.price == Theatre(sim.trace).price)
     assert shown.sim is sim and (sim.now, len(sim.trace), len(sim._recording.calls)) == before
 
 

@@ -12,6 +12,7 @@ from minikafka.viz import Election
 from minikafka.viz.shared.trace_index import api_of
 
 from .frames import frames_of, seconds_of
+from .helpers import steps_of
 
 
 def messages_in(sim):
@@ -69,3 +70,67 @@ def test_the_wait_and_the_vote_that_end_a_split_vote_get_their_time(seed, latenc
     assert "Nobody won term 2" in frames[-1]["sentence"]
     assert seconds_of(frames, "Each candidate waits for a random time") >= 5
     assert seconds_of(frames, "term 3") >= 6
+
+
+def killed_leader(seed, controllers, after_ms):
+    sim = mk.Simulator(seed=seed, network=mk.Link(latency_us=10_000))
+    sim.cluster(**({"brokers": 3} if controllers == 3 else {"brokers": 1, "controllers": 5}))
+    leader = sim.active_controller()
+    sim.run(2_000)
+    leader.kill()
+    sim.run(after_ms)
+    return sim
+
+
+def roles_in(sim, role):
+    return [each for each in sim.trace.of("quorum_role") if each.what["role"] == role]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("controllers", [3, 5])
+@pytest.mark.parametrize("seed", range(8))
+def test_the_deciding_vote_has_a_step_of_its_own(seed, controllers):
+    sim = killed_leader(seed, controllers, 8_000)
+    _, *_, won = roles_in(sim, "Leader")
+    view = Election(sim)
+    (step,) = [it for it in steps_of(view)[:-1] if 0 < won.time - it["time"] < 100]
+    assert re.search(rf"term {won.what['epoch']}, and .*has .*a majority", step["sentence"])
+    assert re.search(f"(?i)node {won.node[-1]}", step["sentence"])
+    counts = re.findall(rf"(\d) of {controllers} votes", str(step["labels"]))
+    assert max(map(int, counts)) > controllers / 2
+    assert "leader" not in step["labels"] and len(frames_of(view, every_ms=1_000)) <= 31
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("controllers", [3, 5])
+@pytest.mark.parametrize("seed", range(8))
+def test_an_undecided_election_names_all_candidates_in_its_picture(seed, controllers):
+    sim = killed_leader(seed, controllers, 8_000)
+    _, *_, won = roles_in(sim, "Leader")
+    killed = sim.trace.of("killed")[0].time
+    times = {it.time + 5_000 for it in roles_in(sim, "Candidate") if it.time > killed}
+    for time in sorted(each for each in times if each < won.time):
+        last = steps_of(Election(sim, until_ms=time / 1_000))[-1]
+        roles = {it.node: it.what["role"] for it in sim.trace.of("quorum_role") if it.time <= time}
+        candidates = {node[-1] for node, role in roles.items() if role == "Candidate"}
+        assert last["labels"].count("candidate") == len(candidates)
+        if len(candidates) > 1:
+            (named,) = re.findall(r"Nodes (.*) are candidates", last["sentence"])
+            assert {*re.findall(r"\d", named)} == candidates
+
+
+@pytest.mark.slow
+def test_a_refused_log_and_the_deciding_vote_fit_into_30_seconds():
+    sim = mk.Simulator(seed=1, network=mk.Link(latency_us=10_000))
+    nodes = sim.cluster(3)
+    nodes.remove(leader := sim.active_controller())
+    sim.run(2_000)
+    sim.isolate(nodes[0])
+    sim.admin().create_topics([mk.NewTopic("menu")])
+    leader.kill()
+    sim.call_later(2_500, sim.heal)
+    sim.run(6_000)
+    *frames, _ = frames_of(Election(sim))
+    assert seconds_of(frames, "") <= 30
+    for words in "cut off", "killed", "reconnected", "its own log is ahead", "a majority":
+        assert seconds_of(frames, words) >= 1.75

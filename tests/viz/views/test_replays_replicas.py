@@ -228,7 +228,8 @@ def test_a_request_travels_to_a_dead_broker_and_never_vanishes_on_its_way(view):
     till.flush()
     frames = frames_of(view(sim), every_ms=100)
     last = max(i for i, it in enumerate(frames) if "does not reach" in it["sentence"])
-    xs = [messages_in(it)[0]["x"] for it in frames[1 : last + 1]]
+    first = min(i for i, it in enumerate(frames) if "sends “cake”" in it["sentence"])
+    xs = [messages_in(it)[0]["x"] for it in frames[first + 1 : last + 1]]
     assert xs == sorted(xs) and xs[-1] < row_of(frames[0], leader.name)[0]
     assert [crossed for crossed, _ in groupby(map(has_cross, frames))] == [False, True, False]
 

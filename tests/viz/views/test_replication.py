@@ -67,7 +67,7 @@ def test_a_reader_sends_and_slows_a_follower(show):
     page.emulate_media(reduced_motion="reduce")
     click(page, "send an order")
     says(page, "fetched “pie”")
-    page.get_by_role("slider").press("End")
+    page.get_by_role("slider", name="delay").press("End")
     expect(page.get_by_text("slow follower")).to_be_visible()
     page.get_by_role("button", name="send an order").press("Enter")
     says(page, "fetched “soup”")

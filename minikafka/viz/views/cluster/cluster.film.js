@@ -1,32 +1,31 @@
 // The film of Cluster, and its frames. The picture moves from one snapshot (snapshot.py) to the next, and all movement
 // follows from their difference.
 
-import { lengthOf, LONGEST_FILM_MS } from "../view.director.js";
+import { direct } from "../view.director.js";
 import { between, partOf, sum } from "../view.shapes.js";
 
-const MS = { told: 900, untold: 300 };
+const LIVE_MOVES = 1 / 3; // a live picture must be at rest before its next snapshot arrives
 const MOST_TRAVELLERS = 3; // on one arrow from one snapshot to the next; each may stand for many records
 const TRIP = 0.55; // the share of a movement that each of several travellers takes
 
-function stepsOf(film, told) {
-  const steps = [{ snapshot: film.opening.snapshots[0], sentence: film.opening.sentence }];
-  for (const scene of film.scenes) {
-    const isTold = told.includes(scene);
-    const ms = isTold ? MS.told : MS.untold / scene.snapshots.length;
-    const wait = scene.silent && { since: scene.silent, to: scene.snapshots.at(-1).time };
-    steps.push(...scene.snapshots.map(snapshot => ({ snapshot, wait, ms, isEarly: isTold || film.is_live })));
-    if (isTold) steps.at(-1).sentence = scene.sentence;
-  }
-  steps.push({ snapshot: steps.at(-1).snapshot, sentence: film.summary, ms: 0, isEarly: true });
+// A scene without a sentence counts as one movement, however many snapshots it has.
+function sceneSteps({ sentence, rank, snapshots, silent }, isLive) {
+  const moves = sentence ? 1 : (isLive ? LIVE_MOVES : 1) / snapshots.length;
+  const wait = silent && { since: silent, to: snapshots.at(-1).time };
+  const steps = snapshots.map(snapshot => ({ snapshot, wait, moves, isEarly: Boolean(sentence) || isLive }));
+  if (sentence) Object.assign(steps.at(-1), { sentence, rank });
+  return steps;
+}
+
+function stepsOf({ opening, scenes, summary, is_live }) {
+  const first = { snapshot: opening.snapshots[0], sentence: opening.sentence };
+  const steps = [first, ...scenes.flatMap(scene => sceneSteps(scene, is_live))];
+  steps.push({ snapshot: steps.at(-1).snapshot, sentence: summary, moves: 0, isEarly: true });
   return steps.map(step => ({ ...step, time: step.snapshot.time }));
 }
 
-// The most important scenes keep their sentences, as far as the film's time allows. Faults and repairs always do.
 export function filmOfScenes(film) {
-  const told = [];
-  for (const scene of film.scenes.filter(each => each.sentence).sort((a, b) => a.rank - b.rank))
-    if (!scene.rank || lengthOf(stepsOf(film, [...told, scene])) <= LONGEST_FILM_MS) told.push(scene);
-  const steps = stepsOf(film, told);
+  const steps = direct(stepsOf(film));
   const rows = steps.flatMap(step => step.snapshot.rows);
   return {
     steps,

@@ -69,16 +69,11 @@ class Cluster extends View {
   buildControls() {
     return Object.keys(this.model.get("buttons")).map(act => {
       // The second half of a double click would do what the button says next.
-      const onClick = ({ detail }) => (detail < 2 || act === "send") && this.ask(act, "click");
+      const onClick = ({ detail }) => (detail < 2 || act === "send") && this.ask(act);
       const node = button("", onClick, { class: "mk-toy" });
       const show = () => (node.textContent = this.model.get("buttons")[act]);
       return Object.assign(node, { show });
     });
-  }
-
-  // At the end, the theatre opens where the run ends, which is after the picture's last change.
-  handOver({ time, step, next }) {
-    return step === next ? undefined : time;
   }
 }
 

@@ -11,7 +11,6 @@ import traitlets
 from minikafka.node import MS
 from minikafka.simulator.listening.lock import exclusively, listeners
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.film import Film, Replay, scene
 from minikafka.viz.views.cluster.live import Live
@@ -19,13 +18,13 @@ from minikafka.viz.views.cluster.past import Past
 from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
 from minikafka.viz.views.cluster.toy import ENDING, MOST_ACTS, OPENING, Toy
 from minikafka.viz.views.run import Missing, Run, paragraph
-from minikafka.viz.views.view import Part, StoryView
+from minikafka.viz.views.view import ClickedView, Part
 
 FRAME_S = 0.5
 STOPPED = "The simulator no longer listens, so the picture has stopped."
 
 
-class Cluster(StoryView, files="cluster"):
+class Cluster(ClickedView, files="cluster"):
     """Shows a whole cluster, with a column per broker, a row per partition, and the clients.
 
         sim = mk.Simulator(seed=7)
@@ -50,8 +49,6 @@ class Cluster(StoryView, files="cluster"):
     """The scenes that cluster.js draws: a `Film` of film.py."""
     buttons: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
     """The button labels in the built-in scenario, keyed by the names that `act` accepts."""
-    click: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The last click's "act", with a random "id". The name `request` belongs to the theatre."""
     _live: Live | None = None
     _closed: threading.Event | None = None  # ends the thread of a live view
 
@@ -79,20 +76,6 @@ class Cluster(StoryView, files="cluster"):
         replay = Replay(past)
         return {"film": replay.film, "note": replay.note}
 
-    def _make_instrument(self) -> Theatre:
-        until = self.sim.now if self._live else self._drawn.until
-        theatre = Theatre if self.is_built_in else Auditorium
-        return theatre(self.sim, view="brokers", at_ms=-(-until // MS))
-
-    def _forget_instrument(self) -> None:
-        """The run has gone on, so **more** needs a new theatre. That is made when it is opened."""
-        if self.more:
-            self._renew_instrument()
-        elif self._made is not None:
-            self._stop_sharing()
-            self._made = None
-            self.behind = {}
-
     # --- the built-in story ---
     def _play_story(self) -> None:
         self._toy = Toy()
@@ -117,10 +100,6 @@ class Cluster(StoryView, files="cluster"):
         since = self.sim.now
         self._show_act(doing, paragraph(act(), ENDING * (self._toy.acts == MOST_ACTS)), since)
 
-    @traitlets.observe("click")
-    def _on_click(self, _: object = None) -> None:
-        self.act(self.click["act"])
-
     def _show_act(self, doing: str, outcome: str, since: int) -> None:
         self._drawn = Run(self.sim, since_ms=since / MS)
         film = Replay(Past(self._drawn)).film
@@ -128,7 +107,6 @@ class Cluster(StoryView, files="cluster"):
             key = self.film.get("key", 0) + 1
             self.film = {**film, "doing": doing, "summary": outcome, "key": key}
             self.buttons = {name: button.words for name, button in self._toy.buttons().items()}
-            self._forget_instrument()
 
     # --- a simulator that listens ---
     def _draw_part(self, sim: Simulator) -> None:
@@ -170,8 +148,6 @@ class Cluster(StoryView, files="cluster"):
         with self.hold_sync():
             self.film = dict(film)
             self.note = selection.note
-            if not self.more:
-                self._forget_instrument()
         return True
 
     def open(self) -> None:

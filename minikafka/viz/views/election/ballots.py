@@ -1,6 +1,6 @@
 """The voters of a run and their requests to each other, as election.js draws them.
 
-The roles, timers and faults are columns of a theatre's scene. A response does not say why a vote
+The roles, timers and faults are columns of a `Scene`. A response does not say why a vote
 was refused, so each request also has those facts about its voter that can be the reason.
 """
 
@@ -57,7 +57,7 @@ class Ballot(Route, total=False):
 
 
 class Details(TypedDict):
-    """What election.js needs beyond a theatre's scene. Times are in µs since the run began."""
+    """What election.js needs beyond a `Scene`. Times are in µs since the run began."""
 
     faults: list[tuple[int, str, str]]  # a time, a voter, and what has happened to it
     requests: list[Ballot]
@@ -344,7 +344,7 @@ class _Ballots:
 
 
 def _scene_of_quorum(trace: Trace, now: int) -> Scene:
-    """A theatre's scene with only the faults, and the voters' roles and fetches.
+    """A scene with only the faults, and the voters' roles and fetches.
 
     A scene with the clients and the logs would take much longer. The other events become blank
     ones, so that all events keep their ids.

@@ -2,6 +2,7 @@
 
 import { duration } from "../view.shapes.js";
 import { deposedSentence, isRefusedForLog, nodeAt, nodesWord, nodeWord, shortageOf } from "./election.steps.js";
+import { rivalsText } from "./election.words.js";
 import { sentences } from "../replica_logs/three_logs.words.js";
 import { DOWN, listOf, lookAt, UP } from "../../scene/scene.state.js";
 
@@ -48,10 +49,11 @@ function undecidedEnding(scene, steps) {
   const lead = look.active ? `Node ${look.active.id} still leads, in term ${look.active.term}.` : "Nobody has won yet.";
   const state = shortageOf(look) || lead;
   if (!last?.name) return { time: scene.until, arrows: [], sentence: state };
-  const ending = { ...last, sentence: `${last.sentence} ${state}` };
   // A candidate waits for its timer, so the picture goes on to show how much of that is left.
   const isWaiting = last.role === "Candidate" && nodeAt(scene, last.name, scene.until).since === last.since;
-  return isWaiting && !last.round.isMajority ? { ...ending, time: scene.until, note: "", isWaiting } : ending;
+  const ending = isWaiting && !last.round.isMajority ? { ...last, time: scene.until, note: "", isWaiting } : last;
+  const hasOwnReason = last.round.isMajority || (last.role === "Prospective" && isRefusedForLog(last));
+  return { ...ending, sentence: `${(!hasOwnReason && rivalsText(scene, ending)) || last.sentence} ${state}` };
 }
 
 // The terms between the previous win and this one.

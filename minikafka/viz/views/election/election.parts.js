@@ -4,14 +4,15 @@
 //
 // `shows` says which details a replay has the time for; see DETAILS in election.film.js.
 
-import { deposedSentence, isRefusedForLog, isVote, TRIP_US } from "./election.steps.js";
+import { deposedSentence, isDeciding, isRefusedForLog, isVote, TRIP_US } from "./election.steps.js";
 import { repeatsText, roundsText, stillWaitingText, waitText } from "./election.words.js";
 
 export const LONG_US = 300_000; // a shorter wait has a sentence only after a split vote
 const JUST_US = 1; // a round's step is this long before the next role, and a wait ends this long before its timeout
 const STAYS_US = 200_000; // the arrows of a repeated round, after its end
-const MOST_PARTS = 12;
 const MOST_REPEATS = 4; // rounds whose messages travel slowly enough to be seen
+// If even the briefest film is too long, the director leaves out the sentences of the last ranks.
+const RANK = { decision: 0, leadersFault: 1, reason: 2, fault: 3, wait: 4, other: 5 };
 
 // The fields of a part, with their defaults.
 const PART = {
@@ -25,6 +26,7 @@ const PART = {
   isQuiet: false,
   isSudden: false, // as a fault is. Its sentence comes with the movement after it, and not with the one before it
   isWait: false,
+  endsSplit: false, // a wait after a split vote
   isRepeat: false,
 };
 
@@ -44,6 +46,7 @@ function belongsTo(group, step, shows) {
   const [first] = group;
   if (step.isFault) return first.isFault && step.time === first.time;
   if (!isRound(first) || !isRound(step)) return false;
+  if (step.since > group.find(isDeciding)?.time) return false;
   const takesNextRole = !shows.preVoteAlone && !group.some(isRefusedForLog);
   return group.some(({ round }) => step.since <= round.time + (takesNextRole ? JUST_US : 0));
 }
@@ -67,12 +70,22 @@ function failureOf(steps) {
   return answers[0].round.refusals[0]?.kind ?? "too few";
 }
 
-// If the answers come in the part that begins at `nextTime`, this one goes on until the questions are seen.
-function roundsPart(steps, nextTime) {
-  const last = steps.at(-1);
+// A part stops at the vote that decides the election. If the answers come in the part that begins at `nextTime`, it goes
+// on until the questions are seen.
+function roundsPart(steps, nextTime, shows) {
+  const last = steps.find(isDeciding) ?? steps.at(-1);
   const time = last.cause ? Math.min(last.round.time, last.time + TRIP_US, nextTime) : last.time;
   const arrows = [...new Set(steps.flatMap(({ round }) => round.arrows))];
-  return { ...partOf(steps), time, arrows, sentence: roundsText(steps), failure: failureOf(steps) };
+  const reached = partOf(steps.filter(step => step.time <= time));
+  const isBrief = isDeciding(last) && !shows.lastAsk && !steps.some(isRefusedForLog);
+  return {
+    ...reached,
+    steps,
+    time,
+    arrows,
+    sentence: roundsText(isBrief ? steps.filter(isVote) : steps),
+    failure: failureOf(steps),
+  };
 }
 
 // ---- repeats -----------------------------------------------------------------------------------
@@ -114,43 +127,22 @@ function withWaits(scene, parts, shows) {
     const endsSplit = before.failure === "split" && !part.isRepeat && time > before.time;
     if (!endsSplit && (isTold || time - before.time < LONG_US)) return [part];
     isTold = true;
-    return [{ ...PART, time, sentence: waitText(scene, first, shows.silence), isWait: true }, part];
+    return [{ ...PART, time, sentence: waitText(scene, first, shows.silence), isWait: true, endsSplit }, part];
   });
 }
 
 // ---- the beginning and the end -----------------------------------------------------------------
 
-// Whether a part has the vote that leads to the win of the `next`.
-function leadsToWin(part, next) {
-  const win = next?.steps.at(-1);
-  return win?.role === "Leader" && part.steps.some(isVote) && part.time + JUST_US >= win.since;
-}
-
-// A vote and its win as one part, with one of their sentences.
-function joinedWin(vote, win, sentence) {
-  const arrows = vote.arrows.map(arrow => ({ ...arrow, until: vote.time }));
-  return { ...win, sentence, steps: [...vote.steps, ...win.steps], arrows: [...arrows, ...win.arrows] };
-}
-
-// A winner's message keeps its own part only if it reveals a second leader.
-function withoutAnnouncements(scene, parts) {
-  const told = [];
-  for (const part of parts) {
-    const before = told.at(-1);
-    const isJoined = before && leadsToWin(before, part) && !deposedSentence(scene, part.time);
-    told.push(isJoined ? joinedWin(told.pop(), part, before.sentence) : part);
-  }
-  return told;
+// Without the time for it, a winner's message has a sentence only if it reveals a second leader.
+function withoutAnnouncement(scene, part) {
+  return part.summaries && !deposedSentence(scene, part.time) ? { ...part, sentence: "" } : part;
 }
 
 // The last parts, given the one `before` the `ending`.
-function closingOf(before, ending, shows) {
-  const { isWaiting, isSummary } = ending.steps.at(-1);
-  if (isSummary && !shows.lastVote && leadsToWin(before, ending)) return [joinedWin(before, ending, ending.sentence)];
-  if (!isWaiting) return [before, ending];
+function closingOf(scene, before, ending) {
+  if (!ending.steps.at(-1).isWaiting) return [before, ending];
   const { arrows } = before;
-  const sentence = stillWaitingText([...new Set([...before.steps, ...ending.steps].filter(isVote).map(it => it.name))]);
-  const wait = { ...PART, time: ending.time, arrows, sentence, isWait: true };
+  const wait = { ...PART, time: ending.time, arrows, sentence: stillWaitingText(scene, ending.time), isWait: true };
   return [before, ...(ending.time - before.time < LONG_US ? [] : [wait]), { ...ending, arrows }];
 }
 
@@ -168,20 +160,22 @@ function withoutOpening(parts) {
   return parts[0].isQuiet && fault?.isFault && !fault.isFatal ? parts.slice(1) : parts;
 }
 
-function shortened(parts) {
-  if (parts.length <= MOST_PARTS) return parts;
-  const [{ time }, ...rest] = parts.slice(-MOST_PARTS / 2);
-  return [...parts.slice(0, MOST_PARTS / 2), { ...PART, time, sentence: "The replay skips some steps here." }, ...rest];
+function rankOf({ steps, failure, isWait, endsSplit, isRepeat }) {
+  if (steps.some(isDeciding)) return RANK.decision;
+  if (steps.some(step => step.hasLed)) return RANK.leadersFault;
+  if (!isRepeat && (failure === "split" || endsSplit || steps.some(isRefusedForLog))) return RANK.reason;
+  if (steps.some(step => step.isFault)) return RANK.fault;
+  return isWait ? RANK.wait : RANK.other;
 }
 
 // The last step keeps its own picture and its own sentence.
 export function partsOf(scene, steps, shows) {
   const groups = groupsOf(steps, shows);
   const ending = { ...partOf(steps.slice(-1)), steps: groups.at(-1) };
-  const partAt = (group, i) => (isRound(group[0]) ? roundsPart(group, groups[i + 1][0].time) : partOf(group));
+  const partAt = (group, i) => (isRound(group[0]) ? roundsPart(group, groups[i + 1][0].time, shows) : partOf(group));
   let parts = withRepeats(groups.slice(0, -1).map(partAt), shows);
-  if (!shows.announcement) parts = withoutAnnouncements(scene, parts);
-  parts = parts.length ? [...parts.slice(0, -1), ...closingOf(parts.at(-1), ending, shows)] : [ending];
+  if (!shows.announcement) parts = parts.map((part, i) => (i ? withoutAnnouncement(scene, part) : part));
+  parts = parts.length ? [...parts.slice(0, -1), ...closingOf(scene, parts.at(-1), ending)] : [ending];
   parts = withWaits(scene, parts, shows).map((part, i, all) => briefOf(part, i, all[i + 1], shows));
-  return shortened(shows.opening ? parts : withoutOpening(parts));
+  return (shows.opening ? parts : withoutOpening(parts)).map(part => ({ ...part, rank: rankOf(part) }));
 }

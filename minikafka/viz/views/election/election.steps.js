@@ -32,7 +32,12 @@ export const nodesWord = names => `node${names.length > 1 ? "s" : ""} ${listOf(n
 export const nodeAt = (scene, name, time) => lookAt(scene, time).nodes.find(node => node.name === name);
 
 export const isVote = step => step.role === "Candidate";
+export const isDeciding = step => isVote(step) && Boolean(step.round?.isMajority);
 export const isRefusedForLog = step => Boolean(step.round?.refusals.some(({ kind }) => kind === "log"));
+
+// The running nodes that have this role at a time.
+export const nodesIn = (scene, role, time) =>
+  lookAt(scene, time).nodes.filter(node => node.life === UP && node.role === role);
 
 // ---- a round of messages -----------------------------------------------------------------------
 
@@ -306,11 +311,10 @@ function linkStep(scene, time, change) {
   const names = nodesOf(links).sort((a, b) => idOf(a) - idOf(b));
   const more = hasMore ? AMONG_OTHERS : "";
   const [subject, state] = hub ? [nodeWord(hub), change.node] : ["the network", change.network];
-  const whom = hub ? ` ${change.word} ${nodesWord(names.filter(name => name !== hub))}` : "";
-  const hasLed = change === CUTS && hub && nodeAt(scene, hub, time).role === "Leader";
-  const was = `${hasLed ? `the leader, ${subject},` : subject} was ${state}`;
   const isAtOnce = names.length === scene.controllers.length && links.length === changed.length;
-  const past = (isAtOnce ? was : was + whom) + more;
+  const whom = hub && !isAtOnce ? ` ${change.word} ${nodesWord(names.filter(name => name !== hub))}` : "";
+  const hasLed = change === CUTS && hub && nodeAt(scene, hub, time).role === "Leader";
+  const past = `${hasLed ? `the leader, ${subject},` : subject} was ${state}${whom}${more}`;
   return { time, isFault: true, hub, hasLed, past, sentence: `${subject} is ${state}${whom}${more}.` };
 }
 
@@ -355,7 +359,7 @@ function nodeSteps(scene, name) {
 
 // A leader that has been replaced, and does not know it.
 export function deposedSentence(scene, time) {
-  const leaders = lookAt(scene, time).nodes.filter(node => node.life === UP && node.role === "Leader");
+  const leaders = nodesIn(scene, "Leader", time);
   const [old] = leaders.sort((a, b) => a.term - b.term);
   return leaders.length > 1 ? ` Node ${old.id} still thinks that it leads.` : "";
 }

@@ -1,7 +1,16 @@
 // The sentences of a replay that tell several steps of an election (election.steps.js) at once, or the wait before one.
 
 import { duration } from "../view.shapes.js";
-import { heardAt, isRefusedForLog, isVote, nodeAt, nodesWord, nodeWord } from "./election.steps.js";
+import {
+  heardAt,
+  isDeciding,
+  isRefusedForLog,
+  isVote,
+  nodeAt,
+  nodesIn,
+  nodesWord,
+  nodeWord,
+} from "./election.steps.js";
 import { capital, sentences } from "../replica_logs/three_logs.words.js";
 
 const namesOf = steps => [...new Set(steps.map(step => step.name))].sort();
@@ -14,11 +23,11 @@ function asksText(asks) {
 
 // `askers` are the nodes that the sentence before has named.
 function votesText(votes, askers) {
-  const { name, term, deed } = votes.at(-1);
+  const { name, term, deed } = votes.find(isDeciding) ?? votes.at(-1);
   const rivals = votes.filter(vote => vote.term === term);
   const areNamed = `${namesOf(rivals)}` === `${askers}`;
   if (rivals.length === 1) return sentences(`${areNamed ? "it" : nodeWord(name)} ${deed}`);
-  const winner = rivals.find(({ round }) => round.isMajority);
+  const winner = rivals.find(isDeciding);
   const who = areNamed ? "each starts" : `${nodesWord(namesOf(rivals))} each start`;
   return sentences(`${who} term ${term}, and ${winner ? nodeWord(winner.name) : "nobody"} has a majority`);
 }
@@ -60,11 +69,25 @@ export function waitText(scene, { name, since }, hasSilence) {
   const who = nodeWord(name);
   const silence = hasSilence ? `, after ${duration(since - heardAt(scene, node, since))} without news` : "";
   if (node.role === "Follower") return sentences(`${who}’s timer runs out${silence}`);
-  const candidates = scene.controllers.filter(each => nodeAt(scene, each, since - 1).role === "Candidate");
+  const candidates = nodesIn(scene, "Candidate", since - 1);
   if (node.role !== "Candidate" || candidates.length < 2) return sentences(`${who} waits for a random time`);
   return `Each candidate waits for a random time, and ${who} is first.`;
 }
 
-// The wait of the candidates with these `names`, when the run ends before it does.
-export const stillWaitingText = names =>
-  sentences(`${names.length > 1 ? "each candidate" : nodeWord(names[0])} waits for a random time`);
+// The wait of the candidates, when the run ends at this time before it does.
+export function stillWaitingText(scene, time) {
+  const [first, ...others] = nodesIn(scene, "Candidate", time);
+  return sentences(`${others.length ? "each candidate" : nodeWord(first.name)} waits for a random time`);
+}
+
+// The state of an undecided round in which several nodes have the role of this step, or "" if only one has it.
+export function rivalsText(scene, { role, time }) {
+  const rivals = nodesIn(scene, role, time);
+  if (rivals.length < 2 || role === "Leader") return "";
+  const [term, ...otherTerms] = new Set(rivals.map(node => node.term));
+  const deed =
+    role === "Candidate" ? `are candidates${otherTerms.length ? "" : ` in term ${term}`}` : "ask for pre-votes";
+  return sentences(
+    `${nodesWord(namesOf(rivals))} ${deed}, and ${rivals.length > 2 ? "none" : "neither"} has a majority`,
+  );
+}

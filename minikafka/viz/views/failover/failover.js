@@ -2,11 +2,12 @@
 
 import { button, fitting } from "../../widgets/drawing.js";
 import { choice } from "../view.controls.js";
-import { lastSentence, moduleOf, stillOf } from "../view.js";
+import { lastSentence, moduleOf, stillOf, View } from "../view.js";
+import { direct } from "../view.director.js";
 import { shortNames } from "../view.shapes.js";
 import { drawAxis, drawDeletion } from "../replica_logs/three_logs.bars.js";
-import { filmSteps, openingBefore } from "../replica_logs/three_logs.film.js";
-import { ThreeLogs, ThreeLogsView } from "../replica_logs/three_logs.js";
+import { filmSteps, firstEventOf, openingBefore } from "../replica_logs/three_logs.film.js";
+import { ThreeLogs } from "../replica_logs/three_logs.js";
 import { drawCuts, drawFlows } from "../replica_logs/three_logs.links.js";
 import { messagesOf } from "../replica_logs/three_logs.messages.js";
 import { drawProducer } from "../replica_logs/three_logs.producer.js";
@@ -47,11 +48,12 @@ export function filmOf(state) {
   const events = replicaSteps(run, motions.silences, RANK.detail);
   const { moment, time } = openingOf(state, run, events);
   if (state.is_built_in && !state.fault)
-    return { key, motions, failures: [], steps: [{ moment, time, sentence: invitationOf(run, moment) }] };
+    return { key, motions, failures: [], steps: direct([{ moment, time, sentence: invitationOf(run, moment) }]) };
   for (const number of listedWrites(run)) events.push(...writeSteps(run, motions.messages, number));
   const failures = failuresOf(run);
   const opening = { moment, time, sentence: sentences(leaderWords(run, moment), riskOf(run, moment)) };
-  return { key, motions, failures, steps: filmSteps(run, motions, opening, events, summaryOf(run, failures)), from: 1 };
+  const steps = filmSteps(run, motions, opening, events, summaryOf(run, failures));
+  return { key, motions, failures, steps, from: firstEventOf(steps) };
 }
 
 function topOf({ hasController, hasRacks, hasEpochs }) {
@@ -109,11 +111,11 @@ function drawRacks(p, right) {
   }
 }
 
-const VIEW = { filmOf, pictureOf, runOf };
+const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
 
-class Failover extends ThreeLogsView {
+class Failover extends View {
   constructor(model, el) {
     super(model, el, ["runs", "acks", "fault", "fault_ms"], VIEW);
   }
@@ -126,7 +128,7 @@ class Failover extends ThreeLogsView {
         ["all", "all: wait for copies too"],
       ],
       value: () => this.model.get("acks"),
-      choose: value => this.choose({ acks: value }),
+      choose: value => this.save({ acks: value }),
     });
     return [acks, this.faultButton("cut off"), this.faultButton("kill")];
   }
@@ -134,7 +136,7 @@ class Failover extends ThreeLogsView {
   // A second click takes the fault back.
   faultButton(fault) {
     const isChosen = () => this.model.get("fault") === fault;
-    const node = button("", () => this.choose({ fault: isChosen() ? "" : fault }), { class: "mk-steady" });
+    const node = button("", () => this.save({ fault: isChosen() ? "" : fault }), { class: "mk-steady" });
     function show() {
       node.textContent = isChosen() ? "undo" : `${fault} the leader`;
     }

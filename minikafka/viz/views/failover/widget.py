@@ -78,7 +78,6 @@ class Failover(ThreeLogs, files="failover"):
         self.acks = 1 if acks is None else acks
         self.fault = fault or ""
         self._play(_plans(kafka), kafka)
-        self._on_choice()
 
     def __repr__(self) -> str:
         if not self.is_built_in:
@@ -116,9 +115,9 @@ class Failover(ThreeLogs, files="failover"):
             return first, first.run.last
         raise Missing(NOT_IN_SPAN if self._drawn.has_span else NO_FAILURE)
 
-    @traitlets.observe("acks", "fault")
-    def _on_choice(self, _: object = None) -> None:
-        self._stage(f"{self.acks}:{self.fault}", END_MS if self.fault else FAULT_MS)
+    @property
+    def _position(self) -> str:
+        return f"{self.acks}:{self.fault}"
 
 
 def _plans(kafka: Any) -> dict[str, Plan]:

@@ -5,8 +5,8 @@
 //
 // `motions` holds the run's `messages` (three_logs.messages.js) and `silences` (three_logs.silences.js).
 
-import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.director.js";
-import { between, sum } from "../view.shapes.js";
+import { direct, fittingSteps } from "../view.director.js";
+import { between } from "../view.shapes.js";
 import { valueAt } from "../../scene/scene.state.js";
 import { BARRIER, shareAt } from "./three_logs.messages.js";
 import { waitWords } from "./three_logs.silences.js";
@@ -14,8 +14,8 @@ import { grouped, JUST, LONG_US, momentBefore, timeOf } from "./three_logs.state
 import { inOrder, RANK } from "./three_logs.steps.js";
 import { sentences } from "./three_logs.words.js";
 
-const MOST_STEPS = 9;
-const MS = { step: 1200, wait: 3000, slowestTrip: 5000, untoldTrip: 800, mostUntold: 2400 };
+const MOST_STEPS = 9; // with a sentence
+const FULL_WORDS = { rank: RANK.essential }; // a film keeps this as it keeps a step. Otherwise, steps use their `brief`
 const AFTERMATH = 0.25; // the share of the next step that passes while the sentence of a sudden step is read
 const TOGETHER = 0.75; // a message that has come this far when another one arrives is told with it
 const TRIPS_WORTH = 2; // a whole timer, or the whole growth of a log, counts as this many trips
@@ -92,13 +92,12 @@ function following(told, step) {
   return isAlone ? { ...step, ...step.alone } : step;
 }
 
-// The most important steps, each with its sentence. A fault that is left out may be the cause of the next step.
-function chosenSteps(steps, count) {
-  const kept = new Set([...steps].sort((a, b) => a.rank - b.rank).slice(0, count));
+// The `kept` steps, each with its sentence. A fault that is left out may be the cause of the next step.
+function toldSteps(steps, kept) {
   const told = [];
   let hasGap = false;
   for (const each of steps) {
-    const step = following(told, each);
+    const step = following(told, each.brief && !kept.has(FULL_WORDS) ? { ...each, words: each.brief } : each);
     if (kept.has(each)) told.push(hasGap ? { ...step, words: `after other changes, ${step.words}`, tell: null } : step);
     hasGap = !kept.has(each) && (hasGap || step.isFault);
   }
@@ -121,21 +120,14 @@ function movementOf(run, { messages, silences }, from, to) {
   return Math.max(0, ...trips, TRIPS_WORTH * Math.max(0, ...timers, ...(run.is_long && run.reach ? growths : [])));
 }
 
-// The points from one point to another, each with its `movement`.
+// The points from one point to another, each with its `moves`.
 function wayOf(run, motions, from, to) {
   const times = [...new Set(stopsIn(motions.messages, from.time, to.time))].sort((a, b) => a - b);
   const points = [...times.map(time => pointAt(run, time)), to];
-  return points.map((point, i) => ({ ...point, movement: movementOf(run, motions, points[i - 1] ?? from, point) }));
+  return points.map((point, i) => ({ ...point, moves: movementOf(run, motions, points[i - 1] ?? from, point) }));
 }
 
-const movementIn = way => sum(way.map(point => point.movement));
-
-// The same points, which take these milliseconds in all.
-function paced(way, ms, isEarly) {
-  const whole = movementIn(way);
-  const shareOf = (movement, i) => (whole ? movement / whole : Number(i === way.length - 1));
-  return way.map(({ movement, ...point }, i) => ({ ...point, ms: ms * shareOf(movement, i), isEarly }));
-}
+const isQuiet = way => way.every(point => !point.moves);
 
 // The point at which a step's own movement begins. After a sudden step, a part of it passes earlier.
 function startOf(run, step, last) {
@@ -146,25 +138,21 @@ function startOf(run, step, last) {
   return time > last.time ? pointAt(run, time) : { time, moment: last.moment };
 }
 
-// The points before a step's own movement. They pass under the sentence of the `last` step.
-function leadIn(run, motions, last, start, step) {
-  const way = wayOf(run, motions, last, start);
-  if (last.isSudden) return paced(way, readingMs(last.sentence), false);
-  if (movementIn(way)) return paced(way, Math.min(MS.mostUntold, MS.untoldTrip * movementIn(way)), false);
-  return isSudden(step) ? [] : [{ ...start, ms: 0, isEarly: true }];
+// The points of a step's own movement. One without a message or a timer, such as a takeover, is one move.
+function ownWayOf(run, motions, start, { time, moment, sentence, change, slower = 1 }) {
+  const way = wayOf(run, motions, start, { time, moment, sentence, change });
+  if (isQuiet(way)) way.at(-1).moves = 1;
+  return way.map(point => ({ ...point, moves: point.moves * slower, isEarly: true }));
 }
 
 function pointsFor(run, motions, opening, steps) {
   const points = [opening];
   for (const step of steps) {
-    const { time, moment, sentence, change, slower = 1 } = step;
+    const { time, moment, sentence } = step;
     const start = startOf(run, step, points.at(-1));
-    points.push(...leadIn(run, motions, points.at(-1), start, step));
-    if (isSudden(step)) points.push({ time, moment, sentence, ms: 0, isSudden: true });
-    else {
-      const way = wayOf(run, motions, start, { time, moment, sentence, change });
-      points.push(...paced(way, step.isWait ? MS.wait : Math.min(MS.slowestTrip, MS.step * slower), true));
-    }
+    const leadIn = wayOf(run, motions, points.at(-1), start); // it passes under the sentence before
+    if (isSudden(step)) points.push(...leadIn, { time, moment, sentence, moves: 0, isSudden: true });
+    else points.push(...leadIn, ...ownWayOf(run, motions, start, step));
   }
   return points;
 }
@@ -178,9 +166,11 @@ export function filmSteps(run, motions, opening, candidates, summary) {
   const events = inOrder(timed.filter(isInFilm));
   const all = [...events, ...waitSteps(run, motions, [opening, ...events, ending])];
   all.sort((a, b) => a.moment - b.moment || a.time - b.time);
-  const fewest = Math.min(MOST_STEPS, all.filter(step => step.rank === RANK.essential).length);
-  for (let count = MOST_STEPS; ; count--) {
-    const points = pointsFor(run, motions, opening, [...chosenSteps(all, count), ending]);
-    if (count === fewest || lengthOf(points) <= LONGEST_FILM_MS) return points;
-  }
+  const byRank = (a, b) => a.rank - b.rank;
+  const ranked = [...[...all].sort(byRank).slice(0, MOST_STEPS), FULL_WORDS].sort(byRank);
+  const pointsWith = kept => pointsFor(run, motions, opening, [...toldSteps(all, new Set(kept)), ending]);
+  return direct(fittingSteps(ranked, pointsWith));
 }
+
+// The index of the first step with a sentence after the opening.
+export const firstEventOf = steps => steps.findIndex((step, i) => i && step.sentence);

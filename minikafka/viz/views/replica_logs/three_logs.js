@@ -6,20 +6,9 @@
 //                      │ broker 3   tea       │
 
 import { Picture } from "../../widgets/drawing.js";
-import { View } from "../view.js";
 import { between, straightArrow } from "../view.shapes.js";
 import { tallestProducer } from "./three_logs.producer.js";
-import {
-  harmOf,
-  hasReplica,
-  isAssigned,
-  isCut,
-  isVacant,
-  JUST,
-  leaderAt,
-  momentBefore,
-  timeOf,
-} from "./three_logs.state.js";
+import { harmOf, hasReplica, isAssigned, isCut, isVacant, JUST, leaderAt, momentBefore } from "./three_logs.state.js";
 
 const WIDE_FROM = 640; // from this width on, the producer stands beside the logs
 const ROOMY_FROM = 760;
@@ -77,9 +66,9 @@ export class ThreeLogs extends Picture {
     this.right = width - MARGIN - (this.hasDetour ? DETOUR : 0);
     this.logLeft = this.left + (isWide ? LEFT.labels : LEFT.narrowLabels);
     const room = this.right - (width > ROOMY_FROM ? SPARE.roomy : SPARE.tight) - this.logLeft;
-    const columns = run.theatre ? run.listed.length : 0; // the same for each choice in a built-in story
+    const columns = run.is_built_in ? run.listed.length : 0; // the same for each choice in a built-in story
     this.cell = Math.min(CELL.widest, room / Math.max(columns, run.reach));
-    this.isToScale = run.is_long || (this.cell < CELL.narrowest && !run.theatre);
+    this.isToScale = run.is_long || (this.cell < CELL.narrowest && !run.is_built_in);
   }
 
   placeRows(top, middle) {
@@ -173,27 +162,5 @@ export class ThreeLogs extends Picture {
     const { run, leader, moment } = this;
     if (name === leader || isVacant(run, moment) || !hasReplica(run, name, moment)) return false;
     return !harmOf(run, name, moment) && !harmOf(run, leader, moment) && !isCut(run, name, leader, moment);
-  }
-}
-
-// Its `view` also has `runOf(state)`, which returns the chosen run.
-export class ThreeLogsView extends View {
-  // The theatre shows all events of a microsecond. If the picture is before one that matters, it opens just before them.
-  handOver({ time, part, step }) {
-    const run = this.view.runOf(this.state);
-    const [fault] = run.faults.find(([moment]) => timeOf(run, moment) === time) ?? [];
-    if (run.theatre) this.selectFork(run.theatre.forks[run.theatre.fork].token);
-    return !part && (step.moment % 1 || fault > step.moment) ? time - 1 : time;
-  }
-
-  // The reader may have left this run in the theatre, which keeps only so many.
-  selectFork(token) {
-    const fork = this.model.get("forks").findIndex(each => each.token.join() === token.join());
-    this.save(fork < 0 ? { request: { id: Math.random(), acts: token.slice(2) } } : { fork });
-  }
-
-  // "more" must show the chosen run without a kernel too.
-  choose(changes) {
-    this.save({ ...changes, ...this.view.runOf({ ...this.state, ...changes }).theatre });
   }
 }

@@ -19,12 +19,12 @@ from minikafka.node import MS
 from minikafka.simulator.account.history import History, cluster_of
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.hardware import Link
-from minikafka.simulator.replay.stories import Story
+from minikafka.simulator.replay.fault_phrases import parse_acts
+from minikafka.simulator.replay.stories import Story, check_acts, play
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.theatre.forks import Forks
-from minikafka.viz.instruments.theatre.stage import Fork
-from minikafka.viz.instruments.theatre.widget import Auditorium, Theatre
+from minikafka.trace import trace_of
 from minikafka.viz.scene.scene import Price
+from minikafka.viz.scene.scene import scene as scene_of
 from minikafka.viz.shared.labels import records_text
 from minikafka.viz.views.replica_logs.notes import SmallPrint
 from minikafka.viz.views.replica_logs.partition import Replicas
@@ -83,43 +83,27 @@ class Plan(NamedTuple):
     acts: Sequence[str] = ()
 
 
-class _Repertory(Theatre):
-    """The `Theatre` behind **more**, extended so that it can switch to another story."""
-
-    def __init__(self, story: Story, seed: int) -> None:
-        super().__init__(story, seed=seed, view="replicas")
-        self._roots = {story: (self._sides, self._run)}
-
-    def stage(self, story: Story, acts: Sequence[str]) -> None:
-        """Play a story with these acts, and show that run in place of all earlier runs."""
-        if story not in self._roots:
-            sides = [Forks(story, self._take.seed)]
-            self._roots[story] = sides, Fork.played(sides, ())
-        self._sides, root = self._roots[story]
-        self._runs = {(): root}
-        self.play(acts)
-
-
 class ThreeLogs(StoryView):
     """A view of one partition's replicas. A subclass chooses the partition and the records."""
 
     runs: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """The `Scene` for each position of the built-in story's controls, or under "" for your run.
-
-    A built-in scene also has "theatre", the traits with which **more** shows the same run.
-    """
+    """The `Scene` for each position of the built-in story's controls, or under "" for your run."""
     _which_append: ClassVar[int]  # is drawn, if a write has several
 
     @property
     def sim(self) -> Simulator:
         """The simulator of the displayed run."""
-        return self._made.sim if self.is_built_in else self._drawn.sim
+        return self._sims[self._position] if self.is_built_in else self._drawn.sim
 
     @property
     def price(self) -> Price:
         """The cost of the faults in the displayed run, as in `Theatre.price`."""
-        theatre: Theatre = self._open_instrument()
-        return theatre.price
+        return scene_of(trace_of(self.sim)).price
+
+    @property
+    def _position(self) -> str:
+        """The key in `runs` for the present position of the built-in story's controls."""
+        raise NotImplementedError
 
     def _choose(self, partitions: list[Replicas]) -> Choice:
         """The partition and the write to draw. Raises `Missing` if none suits this view."""
@@ -157,31 +141,13 @@ class ThreeLogs(StoryView):
 
     def _play(self, plans: Mapping[str, Plan], kafka: Any) -> None:
         """Play each plan of the built-in story, and put its scene into `runs`."""
-        self._plans = plans
-        self._seed = SEED if kafka is None else TINY_SEED
-        theatre = self._open_instrument()
+        self._sims: dict[str, Simulator] = {}
         runs = {}
-        for choice, plan in plans.items():
-            theatre.stage(*plan)
-            traits = {"scenes": theatre.scenes, "forks": theatre.forks, "fork": theatre.fork}
-            scene = self._read(Run(theatre.sim))["runs"][""]
+        for position, (story, acts) in plans.items():
+            sim = self._sims[position] = play(story, SEED if kafka is None else TINY_SEED, acts)
+            check_acts(parse_acts(acts), [sim])
+            scene = self._read(Run(sim))["runs"][""]
             for cell in chain(*scene["logs"].values()):
                 cell.pop("sequence", None)  # a first picture needs no idempotence
-            runs[choice] = scene | {"theatre": traits}
+            runs[position] = scene | {"is_built_in": True}
         self.runs = runs
-
-    def _stage(self, choice: str, at_ms: int) -> None:
-        """Make the instrument behind **more** show the chosen built-in run at this time."""
-        if self.is_built_in and self.runs:
-            self._made.stage(*self._plans[choice])
-            self._made.at_ms = at_ms
-
-    def _make_instrument(self) -> Theatre:
-        if self.is_built_in:
-            first, *_ = self._plans.values()
-            return _Repertory(first.story, self._seed)
-        if self.missing or self.runs[""]["name"].startswith("__"):
-            return Auditorium(self.sim)
-        scene = self.runs[""]
-        at_ms = -(-scene["until_us"] // MS)  # rounded up, so that it includes the last event
-        return Auditorium(self.sim, view="replicas", partitions=[scene["name"]], at_ms=at_ms)

@@ -18,7 +18,7 @@ export const sentences = (...parts) =>
     .map(part => `${capital(part)}.`)
     .join(" ");
 export const elapsed = (run, from, to) => duration(timeOf(run, to) - timeOf(run, from));
-export const producerOf = ({ producer, theatre }) => `the ${theatre ? producer : "producer"}`; // only "shop" is surely a noun
+export const producerOf = ({ producer, is_built_in }) => `the ${is_built_in ? producer : "producer"}`; // only "shop" is surely a noun
 export const itOf = ({ count }) => (count > 1 ? "them" : "it");
 
 // A group of records by their values, if those are few, short and different.

@@ -66,7 +66,6 @@ class Replication(ThreeLogs, files="replication"):
             story = partial(shop, kafka=kafka, acks=-1, times_ms=TIMES_MS, delays_ms=delays_ms)
             plans[str(slow_ms)] = Plan(story)
         self._play(plans, kafka)
-        self._on_choice()
 
     def __repr__(self) -> str:
         if not self.is_built_in:
@@ -96,9 +95,9 @@ class Replication(ThreeLogs, files="replication"):
                 return replicas, write
         raise Missing("No record was sent in this span. Choose an earlier since_ms.")
 
-    @traitlets.observe("delay_ms", "offset")
-    def _on_choice(self, _: object = None) -> None:
-        self._stage(str(self.delay_ms), TIMES_MS[self.offset - 1])
+    @property
+    def _position(self) -> str:
+        return str(self.delay_ms)
 
 
 def _size_of(replicas: Replicas) -> tuple[int, int]:
