@@ -25,8 +25,11 @@ from minikafka.support.garbage import collecting_rarely
 from minikafka.viz.instruments.theatre.decisions import Decision
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import Acts, Forks
+from minikafka.viz.render.javascript import run, still
+from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import STORIES, Take, find, name_of, scene_of
 from minikafka.viz.scene.scene import Scene
+from minikafka.viz.shared.shortened_timeouts import shortened_in
 from minikafka.viz.widgets.base import Widget
 
 MAX_FORKS = 12
@@ -127,6 +130,20 @@ class Stage(Widget):
                 del side.checkpoints[removed], side.decisions[removed]
         self._runs = runs
         self._select(chosen)
+
+    def svg(self, width: int = 720) -> str:
+        """Return a static SVG of the moment at `at_ms`. The class describes its default."""
+        picture = still(self.files, width=width - 2 * MARGIN, **self._still)
+        return svg(with_small_print(picture, shortened_in(self.settings)))
+
+    def text(self) -> str:
+        """Return a text description of the diagram."""
+        return str(run(self.files, "inWords", **self._still))
+
+    @property
+    def _still(self) -> dict[str, Any]:
+        """The arguments of `still` and `inWords` in the subclass's JavaScript."""
+        raise NotImplementedError
 
     @property
     def _rules_note(self) -> str:

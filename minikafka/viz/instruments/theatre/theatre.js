@@ -53,8 +53,7 @@ export function inWords({ story, time, partitions, view }) {
 }
 
 class Theatre extends ForkingStage {
-  // Behind a view, it opens at the `time` of that view's picture, which is more exact than `at_ms`.
-  constructor(model, root, time) {
+  constructor(model, root) {
     super(model, AUTO);
     const [view] = this.views;
     const side = element(
@@ -78,7 +77,6 @@ class Theatre extends ForkingStage {
     );
     if (this.chosen.view === "plain") this.root.querySelector(".mk-more").before(view.tally);
     else this.acts.append(view.tally);
-    if (time !== undefined) this.seek(time / 1000);
   }
 
   arrange(scene, width, tallest) {
@@ -135,4 +133,4 @@ function signsOf(scene) {
   return list;
 }
 
-export default renderer((model, el, time) => new Theatre(model, el, time));
+export default renderer((model, el) => new Theatre(model, el));

@@ -1,4 +1,4 @@
-// The tree of forks and the tokens, which Theatre and TwoTheatres share (theatre_stage.py).
+// The tree of forks and the tokens, which Theatre and TwoTheatres share (stage.py).
 //
 // A fork is identical to its parent up to the act, so the playhead stays where it is. Stored runs play
 // without a kernel.

@@ -28,11 +28,9 @@ from minikafka.trace import Trace, trace_of
 from minikafka.viz.instruments.theatre.details import add_details
 from minikafka.viz.instruments.theatre.forks import CannotFork, Forks
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, detailed_scene, scope_of
-from minikafka.viz.render.javascript import run, still
-from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, is_token, name_of
 from minikafka.viz.scene.scene import Price, scene
-from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
+from minikafka.viz.shared.shortened_timeouts import shortened, timeouts_of
 
 HAS_LISTENED = (
     "This run cannot fork, because it has listened to real clients, and no seed repeats what they "
@@ -134,7 +132,7 @@ class Theatre(Stage, files="theatre"):
                 raise TypeError("a finished run keeps its network; pass network= to Simulator")
             links_of(network)
             take = take._replace(network=network)
-        sides, first, problem = self._open(story, take, rules)
+        sides, first, problem = _open(story, take.seed, rules, take.network)
         known = list(dict.fromkeys(replica.name for replica in first.scenes[0].replicas))
         if len(partitions) > 2 or any(name not in known for name in partitions):
             raise ValueError(f"partitions must be one or two of {known}, not {partitions!r}")
@@ -171,39 +169,11 @@ class Theatre(Stage, files="theatre"):
         count = len(self._runs)
         return f"Theatre({self.token}; {count} run{'s' * (count != 1)}{self._rules_note})"
 
-    def svg(self, width: int = 720) -> str:
-        """Return a static SVG of the moment at `at_ms`.
-
-        Without `at_ms`, the image summarizes the first fault in four panels. If the run has no
-        faults, or has programs (see `sim.process`), it shows the end of the run instead.
-        """
-        picture = still("theatre", width=width - 2 * MARGIN, **self._view)
-        return svg(with_small_print(picture, shortened_in(self.settings)))
-
-    def text(self) -> str:
-        """Return a text description of the diagram."""
-        return str(run("theatre", "inWords", **self._view))
-
     @property
-    def _view(self) -> dict[str, Any]:
+    def _still(self) -> dict[str, Any]:
         story = self.stories[self.fork]
         time = min(self.at_ms * 1_000, story["end"])
         return {"story": story, "time": time, "partitions": self.partitions, "view": self.view}
-
-    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Fork, str]:
-        return _open(source, take.seed, rules, take.network)
-
-
-class Auditorium(Theatre):
-    """Shows a finished simulation. It cannot fork, so it never runs the reader's program again."""
-
-    def _open(self, source: Any, take: Take, rules: Rules) -> tuple[list[Forks], Fork, str]:
-        problem = "A view only shows your run; use Theatre(sim) to break it."
-        if _has_listened(source):
-            problem = HAS_LISTENED
-        elif source._recording.problem:
-            problem = str(CannotFork(source._recording.problem))
-        return [], Fork.of([source], [detailed_scene(source)]), problem
 
 
 def _has_listened(source: Simulator | Trace) -> bool:

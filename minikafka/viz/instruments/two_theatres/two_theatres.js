@@ -6,7 +6,7 @@
 // Each act applies to both runs: the kernel repeats them with one more act. The parts come from the
 // theatre (theatre.stage.js, theatre.tree.js).
 
-import { element, flat, Picture, rounded, shortened, thousands } from "../../widgets/drawing.js";
+import { element, flat, Picture, shortened, thousands } from "../../widgets/drawing.js";
 import { renderer } from "../../widgets/frame.js";
 import { arrange, chooseView } from "../theatre/theatre.layout.js";
 import { describeTheatre } from "../theatre/theatre.looks.js";
@@ -17,34 +17,31 @@ import { ForkingStage } from "../theatre/theatre.tree.js";
 const SIDES = ["A", "B"];
 const HEAD = 24;
 const BETWEEN = 22; // in the still picture
+const PRICE_PX = 320; // beside a side's name
 const SIDE_PX = 60; // a side's name and counters
+
+// The line above one theatre of the still picture.
+function headingOf(name, price, width) {
+  const p = new Picture(width);
+  p.height = HEAD;
+  p.text(0, 14, shortened(name, width - PRICE_PX, 14, true), "ink", 14, { bold: 1 });
+  const style = { text_anchor: "end", bold: price.lost };
+  if (price.acknowledged) p.text(width, 14, lostText(price), price.lost ? "lost-text" : "ink-2", 12, style);
+  return p;
+}
 
 // The still picture: A above B.
 export function still({ stories, names, time, width, quorum, view }) {
-  const picture = new Picture(width),
-    chosen = { ...chooseView(stories, view), quorum };
+  const p = new Picture(width);
+  const chosen = { ...chooseView(stories, view), quorum };
   stories.forEach((story, i) => {
-    const state = lookAt(story, Math.min(time, story.end) || story.end),
-      drawn = drawTheatre(state, arrange(story, width, chosen)),
-      price = priceAt(story, state.time);
-    if (i) picture.line(0, picture.height + BETWEEN / 2, width, picture.height + BETWEEN / 2, { stroke: "line" });
-    const top = picture.height + (i ? BETWEEN : 0);
-    picture.text(0, top + 14, shortened(`${SIDES[i]} · ${names[i]}`, width - 320, 14, true), "ink", 14, { bold: 1 });
-    if (price.acknowledged)
-      picture.text(width, top + 14, lostText(price), price.lost ? "lost-text" : "ink-2", 12, {
-        text_anchor: "end",
-        bold: price.lost,
-      });
-    picture.shapes.push(...flat(drawn.shapes).map(shape => lowered(shape, top + HEAD)));
-    picture.height = top + HEAD + drawn.height;
+    const state = lookAt(story, Math.min(time, story.end) || story.end);
+    if (i) p.height += BETWEEN;
+    p.append(headingOf(`${SIDES[i]} · ${names[i]}`, priceAt(story, state.time), width));
+    p.append(drawTheatre(state, arrange(story, width, chosen)));
   });
-  return {
-    width,
-    height: picture.height,
-    shapes: picture.shapes,
-    anchors: {},
-    label: inWords({ stories, names, time }).replace("\n", " "),
-  };
+  const label = inWords({ stories, names, time }).replace("\n", " ");
+  return { width, height: p.height, shapes: flat(p.shapes), anchors: {}, label };
 }
 
 export function inWords({ stories, names, time }) {
@@ -59,33 +56,6 @@ export function inWords({ stories, names, time }) {
 
 const lostText = ({ lost, acknowledged, counted, soFar }) =>
   `${lost} of ${thousands(acknowledged)} ${counted} records lost${soFar}`;
-
-// A shape, moved down.
-function lowered(shape, by) {
-  const attributes = { ...shape.attributes };
-  for (const name of ["y", "y1", "y2", "cy"]) if (name in attributes) attributes[name] = rounded(attributes[name] + by);
-  if (attributes.d) attributes.d = loweredPath(attributes.d, by);
-  return { ...shape, attributes };
-}
-
-// For each path command: how many numbers one point has, and which of them is y.
-const HEIGHTS = { M: [2, 1], L: [2, 1], Q: [2, 1], C: [2, 1], V: [1, 0], A: [7, 6] };
-function loweredPath(d, by) {
-  let command = "",
-    count = 0;
-  return d
-    .split(" ")
-    .map(part => {
-      if (/^[A-Z]$/.test(part)) {
-        command = part;
-        count = 0;
-        return part;
-      }
-      const [every, place] = HEIGHTS[command] ?? [1, -1];
-      return count++ % every === place ? `${rounded(+part + by)}` : part;
-    })
-    .join(" ");
-}
 
 class TwoTheatres extends ForkingStage {
   constructor(model, root) {

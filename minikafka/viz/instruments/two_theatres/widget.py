@@ -24,12 +24,10 @@ from minikafka.simulator.replay.fault_phrases import Act, parse_acts
 from minikafka.simulator.replay.stories import with_settings
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.instruments.theatre.stage import Fork, Stage, scope_of
-from minikafka.viz.render.javascript import run, still
 from minikafka.viz.render.linker import files_in
-from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import Take, find, is_token, name_of, settings_in, settings_text
 from minikafka.viz.scene.scene import Price
-from minikafka.viz.shared.shortened_timeouts import shortened, shortened_in, timeouts_of
+from minikafka.viz.shared.shortened_timeouts import shortened, timeouts_of
 from minikafka.viz.twins import sides_of
 
 
@@ -130,20 +128,10 @@ class TwoTheatres(Stage, files="two_theatres"):
         ]
         return f"TwoTheatres({'; '.join(words)}{self._rules_note})"
 
-    def svg(self, width: int = 720) -> str:
-        """Return a static SVG of both runs at the playhead, with A above B."""
-        shown = {"quorum": self.quorum, "view": self.view}
-        picture = still("two_theatres", width=width - 2 * MARGIN, **shown, **self._now)
-        return svg(with_small_print(picture, shortened_in(self.settings)))
-
-    def text(self) -> str:
-        """Return a text description of the diagram."""
-        words: str = run("two_theatres", "inWords", **self._now)
-        return words
-
     @property
-    def _now(self) -> dict[str, Any]:
-        return {"stories": self.stories, "names": self.names, "time": self.at_ms * 1_000}
+    def _still(self) -> dict[str, Any]:
+        shown = {"names": self.names, "quorum": self.quorum, "view": self.view}
+        return {"stories": self.stories, "time": self.at_ms * 1_000, **shown}
 
 
 TwoTheatres._css += files_in()["theatre.css"].read_text(encoding="utf-8")  # the shared controls
