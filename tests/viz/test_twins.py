@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from minikafka.engine.admin import NewTopic
+from minikafka.lab.experiments.sweep.rows import Rows
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.scene.scene import Price
 from minikafka.viz.twins import Twin, Twins, twins
@@ -64,30 +65,21 @@ def test_the_text_counts_duplicates() -> None:
     assert str(Twin("a", runs)).endswith("; 3 written twice")
 
 
-def test_few_runs_are_not_sure() -> None:
-    few, many = (Twin("", (Price(9, 1, 0), Price(9, 0, 0)) * count) for count in (2, 200))
-    assert few.share(1) == many.share(1) == 0.5 and few.share(2) == 0
-    assert few.spread(1) == pytest.approx((0.15, 0.85), abs=0.01)  # Wilson 1927, for 2 of 4
-    assert many.spread(1) == pytest.approx((0.45, 0.55), abs=0.01)
-
-
-def test_the_curves_differ_without_colour() -> None:
+def test_the_figure_is_that_of_a_sweep() -> None:
     pytest.importorskip("plotly")
-    figure = Twins(Twin("a", (Price(9, 3, 0),)), Twin("b", (Price(9, 0, 0),))).figure()
-    lines = [each for each in figure.data if each.name]
-    assert [line.name for line in lines] == ["a", "b"]
-    assert (
-        len({line.line.dash for line in lines}) == len({line.marker.symbol for line in lines}) == 2
+    both = Twins(Twin("a", (Price(9, 3, 0),)), Twin("b", (Price(9, 0, 0),)), seeds=(4,))
+    rows = Rows(
+        {"setting": name, "seed": 4, "lost": lost} for name, lost in (("A: a", 3), ("B: b", 0))
     )
-    assert list(lines[0].y) == [100, 100, 100, 0, 0]
+    assert both.figure("Losses").to_dict() == rows.figure("lost", title="Losses").to_dict()
 
 
 def test_a_figure_can_show_the_time_without_a_leader() -> None:
     pytest.importorskip("plotly")
-    both = Twins(Twin("a", (Price(0, 0, 1.2), Price(0, 0, 2.4))), Twin("b", (Price(0, 0, 0.5),)))
-    line = next(each for each in both.figure(of="leaderless_s").data if each.name == "a")
-    shares = dict(zip(line.x, line.y, strict=True))
-    assert (shares[1.2], shares[1.3], shares[2.5]) == (100, 50, 0)
+    slow, quick = (Price(0, 0, 1.2), Price(0, 0, 2.4)), (Price(0, 0, 0.5), Price(0, 0, 0.6))
+    both = Twins(Twin("a", slow), Twin("b", quick), seeds=(0, 1))
+    (box,) = both.figure(of="leaderless_s").data
+    assert box.y == (1.2, 2.4, 0.5, 0.6) and box.text == ("seed 0", "seed 1") * 2
     assert str(both.a) == "a: 1.80 s without a leader on average"
     with pytest.raises(ValueError, match="of must be one of lost, "):
         both.figure(of="time")

@@ -8,13 +8,16 @@ Until the election, the leader's log has every record, so a count would find no 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from math import ceil
 
 from minikafka.node import MS
 from minikafka.simulator.account import account_of
+from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.simulator import Simulator
+from minikafka.trace import trace_of
 
 ELECTION_MS = 3_000
 """A failover takes this much longer if the node was also the active controller."""
@@ -33,21 +36,26 @@ def failover_ms(sim: Simulator) -> int:
     return ELECTION_MS + longest_ms(sim, "broker_session_timeout_ms", 9_000) * 9 // 8
 
 
-def require_outcome(sim: Simulator) -> None:
-    """Raise ValueError if a failover that has begun may still lose acknowledged records."""
-    assert sim.trace is not None
-    account = account_of(sim.trace)
+def open_failovers(sim: Simulator) -> Iterator[tuple[Partition, int]]:
+    """Each partition that has no leader but may still get one, with the seconds that may take."""
+    account = account_of(trace_of(sim))
     outages = Outages(account.history)
     for partition, intervals in outages.by_partition.items():
-        if not (intervals and outages.lacks_leader(partition, account.last)):
-            continue
-        left_ms = failover_ms(sim) - (sim.now - intervals[-1][0]) / MS
+        if intervals and outages.lacks_leader(partition, account.last):
+            left_ms = failover_ms(sim) - (sim.now - intervals[-1][0]) / MS
+            if left_ms > 0:
+                yield partition, ceil(left_ms / 1_000)
+
+
+def require_outcome(sim: Simulator) -> None:
+    """Raise ValueError if a failover that has begun may still lose acknowledged records."""
+    account = account_of(trace_of(sim))
+    for partition, left_s in open_failovers(sim):
         writes = account.writes.by_partition.get(partition, [])
-        count = sum(each.count for each in writes if _is_at_risk(each, account.last))
-        if count and left_ms > 0:
+        if count := sum(each.count for each in writes if _is_at_risk(each, account.last)):
             raise ValueError(
                 f"the story ends during the failover of {partition.name}, which may still lose "
-                f"{count} of its acknowledged records; let it run {ceil(left_ms / 1_000)} s longer"
+                f"{count} of its acknowledged records; let it run {left_s} s longer"
             )
 
 

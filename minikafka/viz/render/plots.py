@@ -8,13 +8,16 @@ therefore uses the light colours, and comes with a style sheet that replaces the
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from minikafka.support.extras import needs
 from minikafka.viz.render.theme import DARK, DARK_OF, LIGHT, plotly_template, when_dark
 
 with needs("a chart", "lab"):
-    from plotly.graph_objects import Figure
+    from plotly.graph_objects import Box, Figure
+
+IDEAS = ("write", "commit", "read", "rule", "lost")
 
 
 class Chart(Figure):  # type: ignore[misc]
@@ -33,6 +36,30 @@ class Chart(Figure):  # type: ignore[misc]
         style = f'<style class="mk-chart">{css()}</style>'
         display({"text/html": style}, raw=True)
         super()._ipython_display_()
+
+
+def runs_box(runs: Sequence[Mapping[str, Any]], setting: str, of: str) -> Box:
+    """A box plot of the result `of` for each value of a setting, with a point for each seed."""
+    x, y = [str(run[setting]) for run in runs], [run[of] for run in runs]
+    text = [f"seed {run['seed']}" for run in runs]
+    return Box(x=x, y=y, text=text, boxpoints="all", name="", marker=marker_of(0))
+
+
+def runs_layout(title: str, setting: str, result: str) -> dict[str, Any]:
+    """The layout for a result of many runs, with a setting's values on the x axis."""
+    return {
+        "title": title,
+        "height": 360,
+        "showlegend": False,
+        "boxmode": "group",
+        "xaxis": {"title": setting, "type": "category"},
+        "yaxis": {"title": result, "rangemode": "tozero"},
+    }
+
+
+def marker_of(number: int) -> dict[str, Any]:
+    """The marker of a chart's trace with this number. Its symbol differs as well as its colour."""
+    return {"color": LIGHT[IDEAS[number % len(IDEAS)]], "symbol": number % 20}
 
 
 def css() -> str:

@@ -25,7 +25,6 @@ DAMAGE = ("lost", "duplicated", "failed", "work_lost", "work_repeated", "work_re
 """These are 0 in a healthy run, so a figure of any other column names them too."""
 HARMS = (*DAMAGE, "unacknowledged", "waiting", "unpolled", "missed_arrivals", "unavailable_s")
 """Harm is rare, so its median would be 0. These columns show the worst run instead."""
-IDEAS = ("write", "commit", "read", "rule", "lost")
 NOTE_WIDTH = 58
 """The characters in a line of a figure's notes. Plotly cannot wrap text, so they fit a phone."""
 
@@ -134,7 +133,7 @@ class Rows(list[Row]):
         the built-in columns are omitted.
         """
         with needs("a chart", "lab"):
-            from minikafka.viz.render.plots import Chart
+            from minikafka.viz.render.plots import Chart, marker_of, runs_box, runs_layout
 
         titles = {name: self.titles.get(name, name) for name in self._results}
         titles |= {
@@ -148,9 +147,8 @@ class Rows(list[Row]):
             raise self._error(f"against must be one of {names}, not {against!r}")
         first = against if against in settings else settings[0]
         others = [name for name in settings if name != first]
-        layout: Row = {"showlegend": bool(others), "height": 360, "title": f"{of} by {first}"}
-        layout["xaxis"] = {"title": first, "type": "category"}
-        layout["yaxis"] = {"title": titles[of], "rangemode": "tozero"}
+        layout = runs_layout(f"{of} by {first}", first, titles[of])
+        layout["showlegend"] = bool(others)
         if against in titles:
             layout["title"] = f"{of} against {against}, for each {first}"
             layout["xaxis"] = {"title": titles[against], "rangemode": "tozero"}
@@ -163,15 +161,18 @@ class Rows(list[Row]):
             drawn = Rows(
                 row | {it: _capped(row[it], ceilings[it]) for it in ceilings} for row in rows
             )
-            trace = runs._curve(first, of, against, ceilings) if against else drawn._box(first, of)
+            if against:
+                trace = runs._curve(first, of, against, ceilings)
+            else:
+                trace = runs_box(drawn, first, of)
             trace.name = ", ".join(map("{} = {}".format, others, values, strict=False))
-            trace.marker = {"color": LIGHT[IDEAS[number % len(IDEAS)]], "symbol": number % 20}
+            trace.marker = marker_of(number)
             traces.append(trace)
             if self._failed:
                 trace.offsetgroup = str(number)  # puts the crosses on their own box
                 failed = drawn._failed
                 crosses.append(failed._crosses(against or first, of, layout["xaxis"], str(number)))
-        layout |= {"title": title or layout["title"], "boxmode": "group"}
+        layout["title"] = title or layout["title"]
         if crosses:
             layout |= self._alarming_title(layout["title"])
             layout["scattermode"] = "overlay" if against else "group"
@@ -220,12 +221,6 @@ class Rows(list[Row]):
             offsetgroup=group,
             showlegend=False,
         )
-
-    def _box(self, setting: str, of: str) -> Any:
-        from plotly.graph_objects import Box
-
-        x, y = [str(row[setting]) for row in self], [row[of] for row in self]
-        return Box(x=x, y=y, text=[f"seed {row['seed']}" for row in self], boxpoints="all")
 
     def _curve(self, setting: str, of: str, against: str, ceilings: Row) -> Any:
         from plotly.graph_objects import Scatter
