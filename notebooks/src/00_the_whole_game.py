@@ -43,7 +43,7 @@ Offsets()
 # needs 4 × 5 links. Each link is a small program that somebody has to write, and that can break.
 #
 # With a log in the middle, each system talks only to the log, and 4 + 5 links are enough. Press
-# **Break search** and then ▶, and compare the numbers on the two sides.
+# **break search**, and compare the numbers on the two sides.
 
 # %%
 from minikafka.viz import Pipelines
@@ -92,8 +92,9 @@ Offsets(shop(b"tea", b"cake", b"soup"), title="The log")
 # [acknowledgement](glossary.ipynb#acknowledgement).
 #
 # A picture shows its result quickly. **replay** explains it slowly from the beginning, and **step**
-# goes one sentence at a time. **more** opens details that you do not need yet. If a cell's last
-# line is just a simulator, such as `sim`, you get an overview of its whole run.
+# and **back** go one sentence at a time. Drag the slider beside them to stop at any moment; each
+# mark on it is a sentence. If a cell's last line is just a simulator, such as `sim`, you get an
+# overview of its whole run.
 #
 # ## How do I read it?
 #

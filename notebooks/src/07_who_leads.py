@@ -27,7 +27,7 @@ Election()
 #
 # These three machines, or *nodes*, are the controllers. They are also called *voters*, and together
 # they are the [quorum](glossary.ipynb#quorum). Press **replay** to see the election slowly, or go
-# through it with **back** and **next step**:
+# through it with **back** and **step**:
 #
 # 1. Nobody tells the followers that their leader is dead. But they keep asking it for news, and
 #    each answer resets a timer of two seconds, so they notice the silence.
@@ -41,8 +41,7 @@ Election()
 #    leader, or *active controller*.
 #
 # This *leader election* follows the *consensus* algorithm Raft, and Kafka's version of it is
-# [KRaft](glossary.ipynb#KRaft). With **more**, you see each node's log, and can kill any node at
-# any moment.
+# [KRaft](glossary.ipynb#KRaft).
 #
 # ## Why does a leader need a majority?
 #
@@ -193,6 +192,21 @@ latest = f"The latest term is {sim.admin().describe_quorum().leader_epoch}."
 ask("07.returns", latest, Election(sim, title="A follower returns"))
 
 # %% [markdown]
+# ## Can you make them disagree?
+#
+# A `Theatre` lets you break a run at any moment, and shows each node's log. Press ▶ to see
+# the first election again. Then pause, and click a node or a link to break it. **more** adds the
+# details.
+
+# %%
+from minikafka.viz import Theatre
+
+Theatre("election", seed=82, acts=["3 s: kill node-3"], view="raft", title="Break the quorum")
+
+# %% [markdown]
+# Whatever you break, no term has two leaders, and no committed record disappears. At worst, the
+# nodes have no majority, and wait.
+#
 # ## Why not vote for every partition?
 #
 # You have now met two kinds of leader, and they are easy to confuse:

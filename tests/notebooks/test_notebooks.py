@@ -167,7 +167,10 @@ def test_a_stored_exercise_says_your_turn(path: Path) -> None:
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
 def test_the_course_keeps_its_instruments_behind_more(chapter: Chapter) -> None:
-    allowed = VIEWS | {"Chart", {"00": "Pipelines", "03": "WireExplorer"}.get(chapter.number)}
+    allowed = VIEWS | {
+        "Chart",
+        {"00": "Pipelines", "03": "WireExplorer", "07": "Theatre"}.get(chapter.number),
+    }
     text = (ROOT / "notebooks" / chapter.file).read_text(encoding="utf-8")
     assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed, (
         "use a view here, because its button `more` opens the instrument. Add a new view to VIEWS"
