@@ -27,7 +27,7 @@ from minikafka.simulator.hardware import Link
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.log_strip.widget import log_strip_svg
+from minikafka.viz.comparisons.log_strip import LogStrip
 from minikafka.viz.instruments.space_time.messages import Journeys, journeys
 from minikafka.viz.instruments.space_time.widget import space_time_svg
 from minikafka.viz.render.javascript import run, still
@@ -35,8 +35,6 @@ from minikafka.viz.render.shapes import Picture, Shape
 from minikafka.viz.render.static import MARGIN, svg
 from minikafka.viz.render.theme import DARK, LIGHT
 from minikafka.viz.replay import scene_of
-from minikafka.viz.scene.log_columns import LogColumns
-from minikafka.viz.scene.log_events import tell
 from minikafka.viz.scene.scene import Row, Scene
 
 MINUTE_MS = 60_000
@@ -46,7 +44,7 @@ SCENE_FRAMES = 24
 """The number of frames per caption in the failover animation."""
 
 
-def a_day_of_orders() -> LogColumns:
+def a_day_of_orders() -> Simulator:
     """A topic with two partitions, two readers, and an hour of retention."""
     sim = Simulator(seed=7)
     sim.broker()
@@ -72,8 +70,7 @@ def a_day_of_orders() -> LogColumns:
         if quarter == 5:
             readers[1].poll(timeout_ms=1_000)
         sim.run(15 * MINUTE_MS)
-    assert sim.trace is not None  # it is on by default
-    return tell(sim.trace)
+    return sim
 
 
 def a_lost_acknowledgement() -> Journeys:
@@ -243,8 +240,8 @@ def figures() -> dict[str, str]:
     """All figures, by file name."""
     lost = a_lost_acknowledgement()
     last = len(lost.messages) - 1
-    story = a_day_of_orders()
-    landing = max(i for i, kind in enumerate(story.moments.kind) if kind == "append")
+    logs = LogStrip(a_day_of_orders())
+    strip = still(logs.files, width=WIDTH - 2 * MARGIN, **logs._shown)
     pictures = as_it_happens(lost)
     symbols = language.picture(WIDTH - 2 * MARGIN)
     faster = speed.chart(stored(speed.NAME), WIDTH - 2 * MARGIN)
@@ -265,8 +262,8 @@ def figures() -> dict[str, str]:
         "linger-dark.svg": svg(swept, DARK),
         "lost-acknowledgement.svg": moving_svg(pictures, tokens=LIGHT),
         "lost-acknowledgement-dark.svg": moving_svg(pictures, tokens=DARK),
-        "log-strip.svg": log_strip_svg(story, landing, width=WIDTH, tokens=LIGHT),
-        "log-strip-dark.svg": log_strip_svg(story, landing, width=WIDTH, tokens=DARK),
+        "log-strip.svg": svg(strip, LIGHT),
+        "log-strip-dark.svg": svg(strip, DARK),
         "space-time.svg": space_time_svg(lost, width=WIDTH, selected=last, tokens=LIGHT),
         "speed.svg": svg(faster, LIGHT),
         "speed-dark.svg": svg(faster, DARK),

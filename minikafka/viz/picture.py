@@ -16,8 +16,7 @@
               broker-3  [0 1 2 3 4|      LEO 5     HW 5     log start 0  epoch 0  out of sync
                         [ log start   | high watermark
 
-The order and the terms match the log strip. The leader is listed first. A long log shows only its
-first and last offsets, with `…` between them.
+The leader is listed first. A long log shows only its first and last offsets, with `…` between them.
 """
 
 from __future__ import annotations
@@ -61,7 +60,7 @@ class Text(str):
 
 
 @exclusive
-def picture(thing: Trace | LogColumns | Any) -> Text:
+def picture(thing: Trace | Any) -> Text:
     """Draw partition logs as text.
 
         sim = mk.Simulator(seed=7)
@@ -70,15 +69,12 @@ def picture(thing: Trace | LogColumns | Any) -> Text:
         print(picture(sim))
 
     `thing` is a simulator, its trace, or a log, partition or broker that has a `statistics()`
-    method. You can also pass the result of `statistics()`, or the `LogColumns` that a `LogStrip`
-    draws.
+    method. You can also pass the result of `statistics()`.
     """
     from minikafka.trace import Trace
 
     if isinstance(thing, Trace):
         return story_picture(tell(thing))
-    if isinstance(thing, LogColumns):
-        return story_picture(thing)
     if hasattr(thing, "statistics"):
         return picture(thing.statistics())
     if hasattr(thing, "trace"):

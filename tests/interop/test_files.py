@@ -137,22 +137,24 @@ def test_the_segment_browser_finds_in_it_what_our_log_finds(
 ) -> None:
     """With Kafka both stopped and running. While it runs, its index files are padded with zeros."""
     pytest.importorskip("quickjs", reason="needs the lab extra")
-    from minikafka.viz.instruments.segment_browser import directory
-    from minikafka.viz.render.javascript import run
+    from minikafka.engine.log.timestamps import offset_for_timestamp
+    from minikafka.viz import SegmentBrowser
 
-    stopped = directory.read(str(partition))
-    assert stopped.log_end_offset == len(expected()) and stopped.cut is None
+    recovered = f"cuts nothing off. The next record gets offset {len(expected())}."
+    assert recovered in SegmentBrowser(partition, recovery=True).text()
     shutil.copytree(partition, tmp_path / "copy" / "t-0")
     config = LogConfig.of({"segment.bytes": "1048576"})
     log = open_log(RealFiles(str(tmp_path / "copy")), "t-0", config, NOW, None, clean=True)
     for offset in range(0, log.log_end_offset, log.log_end_offset // 12):
-        answer = run(
-            "segment_browser", "searchResult", story=stopped.to_json(), by="offset", value=offset
-        )
-        assert answer["found"]["base_offset"] == log.read(offset, 1).first_offset
+        found = SegmentBrowser(partition, offset=offset).answer["found"]
+        assert found["base_offset"] == log.read(offset, 1).first_offset
+    for segment in log.segments:
+        newest_ms, _ = segment.largest
+        if there := offset_for_timestamp(log, max(0, newest_ms)):
+            found = SegmentBrowser(partition, timestamp_ms=max(0, newest_ms)).answer["found"]
+            assert (found["offset"], found["timestamp"]) == (there.offset, there.timestamp)
+    stopped = SegmentBrowser(partition, offset=log.log_end_offset - 1)
     own_server.start()
-    running = directory.read(str(partition))
+    running = SegmentBrowser(partition, offset=log.log_end_offset - 1)
     own_server.stop()
-    for before, now in zip(stopped.segments, running.segments, strict=False):
-        assert now.entries == before.entries
-        assert len(now.batches) == len(before.batches)
+    assert running.log == stopped.log and running.svg()

@@ -69,7 +69,7 @@ def test_a_cluster_takes_dotted_names():
 @pytest.mark.parametrize("instrument", [LogStrip, SpaceTime])
 def test_an_instrument_takes_a_simulator(sim, instrument):
     sim.producer().send("orders", b"tea").result()
-    assert instrument(sim).story == instrument(sim.trace).story
+    assert instrument(sim).svg() == instrument(sim.trace).svg()
     with pytest.raises(ValueError, match="without trace=False"):
         instrument(mk.Simulator(trace=False))
     with pytest.raises(TypeError, match=r"sim\.trace, not 'orders'"):

@@ -1,4 +1,4 @@
-"""Fixtures: a scripted trace with everything that a log strip can show, and a browser page."""
+"""Fixtures: a scripted trace with everything that can happen to a log, and a browser page."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The widgets' own drawing code, run without a browser by QuickJS.
 
-    still("log_strip", story=…, moment=12, width=720)  ─►  a Picture
+    still("space_time", story=…, time=12, width=720)  ─►  a Picture
 
 Live and static pictures share their layout code. It is JavaScript, because the live picture has to
 be fast. It returns shapes (widgets/drawing.js), and static.py writes them as SVG.

@@ -17,7 +17,7 @@ from minikafka.simulator.account.history import NOT_YET, Partition, Timeline
 MOST_NAMED = 4
 SETTLED, NEW, REMOVED = range(
     3
-)  # a replica's standing, as in scene.state.js and log_strip.moment.js
+)  # a replica's standing, as in scene.state.js
 
 
 @dataclass

@@ -16,7 +16,7 @@ from minikafka.simulator.account.sends import Send
 from minikafka.simulator.account.texts import text_of
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
-from minikafka.trace import Event
+from minikafka.trace import Event, Trace, trace_of
 from minikafka.viz.render.shapes import number
 from minikafka.viz.shared.colour_assignment import Colours
 from minikafka.viz.shared.shortened_timeouts import KAFKA_MS, is_shortened
@@ -118,6 +118,17 @@ class Run:
             index = whole_number("partition", index, max(each.index for each in chosen))
             chosen = [each for each in chosen if each.index == index]
         return chosen
+
+
+def simulator_of(run: Simulator | Trace) -> Simulator:
+    """The simulator itself, or for a trace, a simulator that has this trace and no machines."""
+    if isinstance(run, Simulator):
+        return run
+    trace = trace_of(run)
+    sim = Simulator()
+    sim.trace = trace
+    sim.now = trace.now
+    return sim
 
 
 def _time(name: str, ms: object, latest: int) -> int:

@@ -93,15 +93,6 @@ def test_a_tiny_consumer_is_drawn_in_its_group():
     assert scene_of(sim).groups["reader"][-1][1:] == [1, ["orders-0"], "billing"]
 
 
-def test_with_acks_0_a_producer_learns_no_offset():
-    sim, _ = one_broker()
-    sim.producer(client_id="shop", acks=0).send("orders", b"tea").result()
-    sim.run(10)
-    story = tell(sim.trace)
-    assert "shop counts 1 record for orders-0 as sent" in story.moments.text
-    assert story.flights.acknowledged == [-1]
-
-
 def test_each_retry_is_caused_by_the_failure_of_its_own_batch():
     sim, broker = one_broker()
     producer = sim.producer(linger_ms=0)

@@ -13,7 +13,6 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka.simulator.replay.stories import play
 from minikafka.viz import LogStrip, SegmentBrowser, Theatre, picture
-from minikafka.viz.scene.log_events import tell
 from tests.viz.opened import Opened
 
 from .test_theatre import KERNEL, RESPOND
@@ -53,19 +52,13 @@ def test_the_pictures_agree_with_the_broker(theatre: Theatre) -> None:
     assert theatre.sim is not None
     text, strip = picture(theatre.sim), LogStrip(theatre.sim.trace)
     assert text.count("[0+ 1C 2x 3A 4?|") == text.count("LSO 4") == 3 and "__" not in text
-    for still in theatre.svg(), strip.svg():
-        assert all(words in still for words in ("LSO 4", ">C<", ">A<", "open transaction"))
-
-
-def test_a_verified_batch_keeps_its_records(theatre: Theatre) -> None:
-    told = tell(theatre.sim.trace)
-    assert told.lanes[0].batches.records == [[[None, "tea"]], []] * 2 + [[[None, "tea"]]]
-    assert not [text for text in told.moments.text if "nothing is appended" in text]
+    assert all(words in theatre.svg() for words in ("LSO 4", ">C<", ">A<", "open transaction"))
+    assert all(words in strip.svg() for words in (">tea<", ">commit<", ">abort<", "open"))
 
 
 def test_the_segment_browser_names_markers(theatre: Theatre) -> None:
     still = SegmentBrowser("out-0", files=theatre.sim.broker_hosts()[0].files, offset=3).svg()
-    assert "commit marker" in still and "abort marker" in still
+    assert "1 · commit" in still and "3 · abort" in still
 
 
 def test_a_program_is_one_node(theatre: Theatre) -> None:

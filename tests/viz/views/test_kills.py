@@ -7,7 +7,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
 from minikafka.node import MS
-from minikafka.viz import Fetching, Offsets
+from minikafka.viz import Fetching, LogStrip, Offsets
 
 from .helpers import steps_of
 from .log_programs import Cook, billing, kitchen, reader, shop
@@ -237,11 +237,8 @@ def test_the_log_strip_has_the_views_names_and_tells_the_kill(partitions):
     sim, (*_, cy) = cooks(partitions, "Ann", "Bob", "Cy")
     cy.kill()
     sim.run(12_000)
-    view = Offsets(sim)
-    view.more = True
-    readers = [it for row in view.film["steps"][-1]["rows"] for it in row["readers"]]
-    assert view.story["colours"] == {it[0]: it[-1] for it in readers}
-    assert "consumer-1" not in str((view.story, view.look_for))
+    strip = LogStrip(sim)
+    assert "consumer-1" not in str(strip.panels) and "Cy was killed" in strip.summary
     for width in 340, 720:
-        svg = view._made.svg(width)
+        svg = strip.svg(width)
         assert re.search(r"Cy (was )?killed at \d", svg) and not re.search(r"Cy at \d", svg)

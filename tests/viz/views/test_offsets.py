@@ -22,7 +22,6 @@ from minikafka.viz.views.offsets.story import Story
 from minikafka.viz.views.run import Run
 from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
-from ..javascript import evaluated
 from ..opened import ADVANCE, STOP_CLOCK
 from . import replicated
 from .helpers import click, says, steps_of
@@ -45,8 +44,7 @@ def test_offsets_are_those_of_the_broker_and_the_consumers():
         view.act(act)
     (log,) = view.sim.broker_hosts()[0].statistics().partitions
     assert log.log_end_offset == len(view.log["orders"]) == 15
-    stored = view._open_instrument().story["lanes"][0]["batches"]["records"]
-    assert [value for ((_, value),) in stored] == view.log["orders"]
+    assert [row["value"] for row in view.sim.records()] == view.log["orders"]
     assert view.log["positions"] == {"billing": 14, "audit": 1}
     assert view.text().startswith("audit has read “tea” at offset 0.")
     with pytest.raises(ValueError, match="choose send"):
@@ -140,7 +138,7 @@ def test_the_newest_orders_stay_readable_until_the_story_starts_again(kafka):
         first["orders"],
         first["positions"],
     ]
-    assert view._open_instrument().story["lanes"][0]["log_end"]["value"][-1] == 6
+    assert len(view.sim.trace.of("append")) == 6
 
 
 def test_a_click_that_changes_nothing_still_plays_its_answer():
@@ -190,82 +188,6 @@ def test_no_button_moves_at_any_width(show):
         click(page, name)
         says(page, words)
         assert page.evaluate(BOXES, widths) == first, words
-
-
-def places_in_the_strip(view, step):
-    """What "more" says of the readers if it is opened at this step."""
-    events = view._open_instrument().story["moments"]["events"]
-    moment = max(0, sum(event <= step["moment"] for event in events) - 1)
-    script = (
-        """({ story, moment }) => still({ story, moment, width: 1200 }).shapes.map(it => it.text)"""
-    )
-    return " ".join(
-        filter(
-            None, evaluated("log_strip", script, story=view._open_instrument().story, moment=moment)
-        )
-    )
-
-
-@pytest.mark.slow
-def test_more_agrees_with_each_step():
-    sim, _ = shop()
-    cook = reader(sim, "cook", 4)
-    reader(sim, "audit", 2).close()
-    cook.seek(("meals", 0), 1)
-    cook.poll(1_000)
-    cook.host.crash()
-    story = Offsets()
-    for view in Offsets(sim), Offsets(billing(False)), story:
-        view.more = True
-        for step in view.film["steps"]:
-            said = places_in_the_strip(view, step)
-            for _, at, ended, *_ in step["rows"][0]["readers"]:
-                place = f"{ended} at {at}" if ended else f"reads {at} next"
-                assert at < 0 or place in said, step["sentence"]
-
-
-@pytest.mark.slow
-def test_more_opens_at_the_step_in_the_picture_with_the_same_colours(show):
-    view = Offsets()
-    page = show(view)
-    picture = page.locator(".mk-picture svg")
-    click(page, "step")
-    expect(picture).to_contain_text("audit reads 1 next")
-    click(page, "more")
-    expect(page.locator(".mk-strip .mk-picture svg")).to_contain_text("audit reads 1 next")
-    click(page, "less")
-    click(page, "step")
-    expect(page.locator(".mk-first .mk-picture svg")).to_contain_text("audit reads 2 next")
-    click(page, "more")
-    expect(page.locator(".mk-strip .mk-picture svg")).to_contain_text("audit reads 2 next")
-    readers = view.film["steps"][-1]["rows"][0]["readers"]
-    assert (
-        view._open_instrument().story["colours"]
-        == {it[0]: it[-1] for it in readers}
-        == {"billing": 1, "audit": 2}
-    )
-    assert "who-1" in picture.inner_html() and "who-2" in picture.inner_html()
-
-
-@pytest.mark.slow
-def test_the_call_out_is_beside_the_reader_that_it_names():
-    view = Offsets()
-    for _ in range(6):
-        view.act("send")
-    (anchor,) = [
-        anchor
-        for anchor, words, _ in view._open_instrument().look_for
-        if "audit ends with" in words
-    ]
-    script = "({ story, moment }) => still({ story, moment, width: 800 })"
-    drawn = evaluated(
-        "log_strip",
-        script,
-        story=view._open_instrument().story,
-        moment=view._open_instrument().moment,
-    )
-    (label,) = [it for it in drawn["shapes"] if it["text"] == "lag 10"]
-    assert drawn["anchors"][anchor][1] == label["attributes"]["y"] - 4
 
 
 @pytest.mark.slow
@@ -404,12 +326,8 @@ def test_markers_and_aborted_records_are_not_read():
     assert "offsets 0–3 in 1 file" in Segments(sim).text()
 
 
-def test_the_built_in_story_has_a_plain_log_and_its_instruments_traits():
-    view, moments = Offsets(), []
-    assert view.has_trait("moment") and [*view.log] == ["orders", "positions", "last", "count"]
-    view.observe(lambda change: moments.append(change.new), "moment")
-    view.act("send")
-    assert moments == [view._open_instrument().moment]
+def test_the_built_in_story_has_a_plain_log():
+    assert [*Offsets().log] == ["orders", "positions", "last", "count"]
 
 
 @pytest.mark.slow
@@ -506,8 +424,7 @@ def test_random_programs_are_counted_as_they_count_themselves(kafka, seed):
     assert all(f"{name} read {n} record" in view.text() for name, n in reads.items())
     for lane, row in zip(view.film["lanes"], view.film["steps"][-1]["rows"], strict=True):
         assert all(at == positions.get((name, lane["index"]), 0) for name, at, *_ in row["readers"])
-    view.more = True
-    assert labels_of(view) and view.behind == {"files": "log_strip"} and state_of(sim) == before
+    assert labels_of(view) and state_of(sim) == before
 
 
 @pytest.mark.slow

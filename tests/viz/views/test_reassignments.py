@@ -254,12 +254,6 @@ def test_the_theatre_ends_with_the_leader_that_the_admin_names(seed):
         assert f"broker {partition.leader} leads orders-{index} " in text
 
 
-def test_the_log_strip_does_not_call_a_leader_a_follower():
-    sim, _ = started([1, 2])
-    hints = [hint for _, hint, _ in LogStrip(sim).look_for if "follow" in hint]
-    assert [hint.split()[0] for hint in hints] == ["broker-2"]
-
-
 def test_the_instruments_tell_a_whole_move_without_a_failure():
     sim, _ = moved([1, 2], [1, 4])
     drawn = scene(sim.trace)

@@ -11,7 +11,8 @@ import minikafka as mk
 from minikafka import tiny
 from minikafka.lab.course.build_kafka.kafka import Kafka, our_code, texts_with
 from minikafka.viz import Segments
-from minikafka.viz.instruments.segment_browser.directory import read
+from minikafka.viz.views.segments.directory import Directory
+from minikafka.viz.views.segments.stored_log import StoredLog
 
 from .controls import places_of, resize
 from .helpers import click, says, steps_of
@@ -88,7 +89,7 @@ def test_a_reader_appends_and_asks_for_offsets(show):
 @pytest.mark.parametrize(("kafka", "width"), [(None, 300), (None, 840), (tiny, 520)])
 def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, kafka, width):
     view = Segments(kafka=kafka)
-    first = view.log, view._open_instrument().story
+    first = view.log
     page = show(view)
     page.emulate_media(reduced_motion="reduce")
     resize(page, width)
@@ -101,31 +102,9 @@ def test_the_button_starts_the_story_again_at_its_end_and_keeps_its_place(show, 
     assert width < 840 or page.locator(".mk-widget").bounding_box()["height"] <= 440
     click(page, "start again")
     says(page, "For offset 20")
-    assert (view.log, view._open_instrument().story) == first and places_of(page) == places
+    assert view.log == first and places_of(page) == places
     click(page, "append a record")
     says(page, "Record 23 went")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("is_own", [False, True])
-def test_more_continues_the_search_at_the_same_stage(show, is_own):
-    view = Segments(Segments().sim) if is_own else Segments()
-    view.offset = 20
-    page = show(view)
-    for words in "Where is offset 20?", "open …0012.log", "byte 5,000: go there", "Found offset 20":
-        click(page, "step")
-        click(page, "more")
-        page.locator(".mk-segments .mk-now", has_text=words).wait_for()
-        click(page, "less")
-
-
-@pytest.mark.slow
-def test_after_an_append_more_shows_the_new_record(show):
-    page = show(Segments())
-    click(page, "append a record")
-    says(page, "Record 23")
-    click(page, "more")
-    says(page, "Found offset 23")
 
 
 @pytest.mark.slow
@@ -241,25 +220,16 @@ def test_random_files_and_searches_are_those_on_the_disk(kafka, seed):
             broker.crash(torn=True) if random.random() < 0.6 else broker.close()
             broker.restart()
             sim.run(3_000)
-    before, disk = state_of(sim), read("meals-0", broker.files.copy())
+    before, disk = state_of(sim), StoredLog(Directory("meals-0", broker.files.copy()))
     view = Segments(sim)
-    assert f" in {len(disk.segments)} file" in view.text() and labels_of(view)
+    assert f" in {len(disk.files)} file" in view.text() and labels_of(view)
     active = view.log["files"][-1]
     if "flushed" in active:
         content = broker.files._files[f"meals-0/{active['base']:020}.log"]
         assert active["flushed"][1] == content.flushed_bytes
-    view.more = True
-    offsets = range(disk.log_start_offset, disk.log_end_offset)
+    offsets = range(disk.recovery.start, disk.recovery.end)
     for view.offset in random.sample(offsets, min(4, len(offsets))):
-        search = view.log["searches"][str(view.offset)]
-        file = [it for it in view._made._directory.segments if it.base_offset <= view.offset][-1]
-        assert (search["base"], search["start"]) == (
-            file.base_offset,
-            file.position_of(view.offset),
-        )
-        earlier = [it.size_bytes for it in file.batches if it.last_offset < view.offset]
-        assert search["bytes"][0] == sum(earlier)
-        assert search["start"] == sum(earlier[: len(earlier) - search["walked"]])
+        assert view.log["searches"][str(view.offset)] == disk.find_offset(view.offset)
         assert labels_of(view)
     assert state_of(sim) == before
 

@@ -100,12 +100,10 @@ WIDGETS: dict[str, Callable[[Trace], Any]] = {
     "Compaction": lambda _: Compaction(prices().trace, "prices"),
     "EventTime": lambda _: EventTime([(8, 19), (12, 13)], TimeWindows(10, grace_ms=1)),
     "GroupView": lambda _: GroupView([(500, "kill", "B"), (900, "join", "C")], seconds=8),
-    "LogStrip": lambda trace: LogStrip(trace, caption="seed 7", settings="`segment.ms` = 1"),
-    "Microscope": lambda _: Microscope(
-        a={"linger_ms": 0}, b={"linger_ms": 5}, latency_ms=1, look_for=[("A", "b.", "a")]
-    ),
+    "LogStrip": lambda trace: LogStrip(trace, settings="`segment.ms` = 1"),
+    "Microscope": lambda _: Microscope(a={"linger_ms": 0}, b={"linger_ms": 5}, latency_ms=1),
     "Pipelines": lambda _trace: Pipelines(acts=[(9, "break", "search")], seconds=16, caption="a"),
-    "SegmentBrowser": lambda _: SegmentBrowser("orders-0", files=a_disk(), caption="seed 7"),
+    "SegmentBrowser": lambda _: SegmentBrowser("orders-0", files=a_disk()),
     "SpaceTime": lambda trace: SpaceTime(trace, caption="seed 7", look_for=[("A", "b.")]),
     "WireExplorer": lambda trace: WireExplorer(a_request(trace), caption="seed 7"),
     "Prediction": lambda _: Prediction(name="01.a", title="Where?", choices=["(0,1)", "`key`"]),
@@ -206,8 +204,8 @@ def test_nothing_is_cut_off(opened: Opened) -> None:
             assert opened.page.evaluate("document.documentElement.scrollWidth") <= width, size
 
 
-# Controls of one kind are made by one line of a widget: the versions of a frame, the systems of
-# Pipelines, the boxes of a filter.
+# Controls of one kind are made by one line of a widget: the versions of a frame, the boxes of a
+# filter.
 KIND = """node => node.matches("button:not([role=radio])")
   ? node.getAttribute("aria-label") ?? node.textContent.replace(/\\d+/g, "")
   : `${node.tagName} ${node.type} ${node.role}`"""

@@ -83,7 +83,6 @@ def widgets_in(chapter: str, patch: pytest.MonkeyPatch) -> Iterator[Any]:
     patch.setenv("MINIKAFKA_PROGRESS", "")
     patch.setattr("logging.disable", lambda level=0: None)
     patch.setattr("ipywidgets.Widget._widget_construction_callback", made.append)
-    patch.setattr(viz.Microscope, "store", lambda self: None)  # slow, and not measured
     for number, cell in enumerate(cells):
         file = f"<{chapter} {number}>"
         patch.setitem(linecache.cache, file, (len(cell), None, cell.splitlines(True), file))
@@ -113,12 +112,12 @@ def test_a_widget_of_the_course_fits_with_four_controls(
 
 
 def test_more_shows_the_rest_and_less_hides_it(browser: Any, tmp_path: Path) -> None:
-    opened = brief(browser, viz.LogStrip(told()), tmp_path)
+    opened = brief(browser, viz.SpaceTime(told()), tmp_path)
     before, discs = words_of(opened), opened.page.locator("circle[r='8.5']")
-    assert not re.search("HW|LEO|e4|Look for|index", before) and not discs.count()
+    assert not re.search("Look for", before) and not discs.count()
     assert opened.barriers() == []
     opened.page.get_by_role("button", name="more").click()
-    assert "LEO" in words_of(opened) and discs.count()
+    assert "Look for" in words_of(opened) and discs.count()
     opened.page.get_by_role("button", name="less").click()
     assert words_of(opened) == before
     opened.close()
@@ -172,18 +171,6 @@ def test_an_election_has_one_name_for_each_node(browser: Any, tmp_path: Path) ->
     words = words_of(opened) + " ".join(sentences_of(opened))
     assert "node 1" in words
     assert not re.findall(r"(?i)(?:broker|controller)[- ]\d|orders-|without a leader", words)
-    opened.close()
-
-
-def test_the_microscope_shows_fetches_and_follows_its_sliders(browser: Any, tmp_path: Path) -> None:
-    view = viz.Microscope({"fetch_min_bytes": 1}, {"fetch_min_bytes": 5_000}, settings="Mine.")
-    opened = brief(browser, view, tmp_path)
-    subtitle = opened.page.locator("header p")
-    assert "consumer" in opened.text() and "producer" not in opened.text()
-    assert subtitle.inner_text().endswith("differs: A 1 B, B 5 kB. Mine.")
-    other = viz.Microscope({"fetch_min_bytes": 1}, {"fetch_min_bytes": 1_000}, linger_ms=20)
-    opened.page.evaluate("story => minikafka.model.set('story', story)", other.story)
-    assert subtitle.inner_text().endswith("differs: A 1 B, B 1 kB. Changed: linger.ms 20 ms.")
     opened.close()
 
 

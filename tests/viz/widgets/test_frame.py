@@ -11,16 +11,15 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka import NewTopic, Simulator, viz
-from minikafka.viz.instruments.microscope.timeline import Arrivals
+from minikafka import viz
+from minikafka.bench.widgets import a_world
 from minikafka.viz.render import plots, theme
-from minikafka.viz.render.javascript import run
-from tests.viz.conftest import long, told
+from tests.viz.conftest import told
 from tests.viz.opened import Opened
 from tests.viz.render.test_theme import GROUNDS
 
 SCRIPTS = Path(__file__).parents[3] / "notebooks/src"
-KINDS = ("LogStrip", "SpaceTime", "Microscope", "WireExplorer", "SegmentBrowser", "Pipelines")
+KINDS = ("SpaceTime", "WireExplorer")
 CHAPTERS = sorted(
     path.name[:2]
     for path in SCRIPTS.glob("[0-9]*.py")
@@ -67,7 +66,6 @@ def assert_fits(opened: Opened) -> None:
 def test_picture_and_play_bar_fit_a_screen(
     browser: Any, chapter: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(viz.Microscope, "store", lambda self: None)  # slow, and not measured
     assert widgets_of(chapter)
     for widget in widgets_of(chapter):
         if isinstance(widget, viz.WireExplorer):
@@ -75,12 +73,9 @@ def test_picture_and_play_bar_fit_a_screen(
         assert_fits(Opened.of(browser, widget, tmp_path))
 
 
-def test_pipelines_fit_with_all_systems(browser: Any, tmp_path: Path) -> None:
-    assert_fits(Opened.of(browser, viz.Pipelines(sources=6, targets=6), tmp_path))
-
-
 def test_the_play_bar_of_a_tall_picture_stays_in_the_window(browser: Any, tmp_path: Path) -> None:
-    opened = Opened.of(browser, viz.LogStrip(long(200, partitions=13)), tmp_path)
+    many_lanes = a_world(500, brokers=5, producers=5, consumers=5)
+    opened = Opened.of(browser, viz.SpaceTime(many_lanes), tmp_path)
     opened.page.set_viewport_size({"width": 1280, "height": 500})
     picture, bar = (opened.page.locator(name).bounding_box() for name in (".mk-picture", ".mk-bar"))
     assert bar["y"] + bar["height"] <= 501 < picture["height"]
@@ -88,15 +83,15 @@ def test_the_play_bar_of_a_tall_picture_stays_in_the_window(browser: Any, tmp_pa
 
 
 def test_high_contrast_shows_which_button_is_selected(browser: Any, tmp_path: Path) -> None:
-    opened = Opened.of(browser, viz.Pipelines(), tmp_path, forced_colors="active")
+    opened = Opened.of(browser, viz.Failover(), tmp_path, forced_colors="active")
     background = "node => getComputedStyle(node).backgroundColor"
-    selected, other = (opened.page.get_by_role("radio", name=name) for name in ("search", "mail"))
+    selected, other = (opened.page.get_by_role("radio", checked=it).first for it in (True, False))
     assert selected.evaluate(background) != other.evaluate(background)
     opened.close()
 
 
 def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
-    opened = Opened.of(browser, viz.LogStrip(told()), tmp_path)
+    opened = Opened.of(browser, viz.SpaceTime(told()), tmp_path)
     legend, discs = (opened.page.locator(name) for name in (".mk-legend", "circle[r='8.5']"))
     assert discs.count() and not legend.is_visible()
     opened.page.locator("summary", has_text="Legend").press("Space")
@@ -105,44 +100,6 @@ def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
     opened.page.locator("summary", has_text="Look for").click()
     discs.first.wait_for(state="detached")
     opened.close()
-
-
-def test_three_sliders_are_shown_and_look_for_follows_them(browser: Any, tmp_path: Path) -> None:
-    arrivals, sides = Arrivals(per_ms=0.5, record_bytes=400), (1, 5_000)
-    a, b = ({"fetch_min_bytes": size} for size in sides)
-    view = viz.Microscope(a, b, arrivals=arrivals, linger_ms=0, fetch_max_wait_ms=50)
-    view.store()
-    opened = Opened.of(browser, view, tmp_path)
-    sliders, looks = opened.page.locator("[data-knob]:visible"), opened.page.locator(".mk-look")
-    names = [slider.get_attribute("aria-label") for slider in sliders.all()]
-    assert names == ["fetch.min.bytes A", "fetch.min.bytes B", "fetch.max.wait.ms"]
-    assert f"B needs {view.result.b.fetches} fetches" in looks.inner_text()
-    sliders.nth(1).press("Home")
-    looks.get_by_text("A and B are equally fast.").wait_for()
-    opened.close()
-
-
-def test_an_unknown_slider_is_refused() -> None:
-    with pytest.raises(ValueError, match="no slider 'linger'; choose from linger_ms"):
-        viz.Microscope({}, sliders=["linger"])
-
-
-@pytest.mark.slow
-def test_look_for_states_facts_of_the_run() -> None:
-    assert "audit ends with a lag of 6." in [look[1] for look in viz.LogStrip(told()).look_for]
-    far = viz.Microscope({"linger_ms": 20}, {"linger_ms": 0})
-    assert run("microscope", "looksOf", story=far.story)[-1][1] == "B is faster."
-    sim = Simulator(seed=7)
-    broker = sim.broker()
-    sim.admin().create_topics([NewTopic("meter", configs={"segment.ms": 1_000})])
-    meter = sim.producer()
-    for number in range(12):  # three records for each segment
-        meter.send("meter", b"7 kW").result()
-        sim.run(2_000 if number % 3 == 2 else 1)
-    search = viz.SegmentBrowser("meter-0", files=broker.files, offset=1)
-    for offset, words in [(0, "file 1 of 4"), (9_999, "finds no record"), (7, "file 3 of 4")]:
-        search.value = offset
-        assert words in search.look_for[0][1]
 
 
 @pytest.mark.soak

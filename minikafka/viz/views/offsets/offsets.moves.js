@@ -85,8 +85,8 @@ function withLags(row, coming) {
 // The `rows` of a moment, and the moves that are `done`. If one record travels, `carried` is its move and its `part`.
 // If it comes from a producer, `written` has that producer's lanes.
 export function frameAt({ step, next, part }) {
-  if (!part || !next.moves.length) return { rows: step.rows, actor: step, done: [], written: [] };
-  const turns = next.moves.map(turn => turn.map(moveOf));
+  if (!part || !next.turns.length) return { rows: step.rows, actor: step, done: [], written: [] };
+  const turns = next.turns.map(turn => turn.map(moveOf));
   const current = Math.floor(part * turns.length);
   const progress = part * turns.length - current;
   const rows = step.rows.map(row => ({ ...row, touched: [] }));
@@ -110,8 +110,8 @@ export function frameAt({ step, next, part }) {
 // ---- the record that travels -------------------------------------------------------------------
 
 // The lanes to which a producer writes on the way to a step.
-const lanesOf = (who, { moves }) =>
-  moves
+const lanesOf = (who, { turns }) =>
+  turns
     .flat()
     .map(moveOf)
     .filter(move => move.kind === "write" && move.who === who)

@@ -5,7 +5,6 @@
 import { fitting, plural, textWidth } from "../../widgets/drawing.js";
 import { between, clipped, shortNames, straightArrow } from "../view.shapes.js";
 import { commitPost, PHONE, sizeOf } from "./offsets.logs.js";
-import { KILLS } from "../../instruments/log_strip/log_strip.moment.js";
 import { cross } from "../../widgets/glyphs.js";
 
 export const NOTE = 18; // the height of a commit, a kill or a loss
@@ -16,6 +15,7 @@ const SHORTEST_POINTER = 8;
 const SHORT_NAME_SHARE = 1 / 3.5; // of the picture's width
 const SHORT_GROUP = 60;
 const CROSS = 4;
+export const KILLS = ["was killed", "lost power"]; // as in account/kills.py
 
 // A row's readers, from the lists of `Track._reader`. Between two steps, a row also has `pointers` and `flags`, with what
 // has changed for each reader and each group. `risen` grows from 0 to 1 while one of them appears.

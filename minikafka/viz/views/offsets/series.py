@@ -18,6 +18,7 @@ from minikafka.viz.views.offsets.cursors import Cursor, Deed
 from minikafka.viz.views.offsets.track import Track
 from minikafka.viz.views.run import first_moment, moment_of
 
+STEP_COUNTS = (9, 7, 5)  # the most steps of each way to tell a run
 MOST_KILLS = 3  # that are sure to have a step
 LARGE = 240  # records that a run writes and reads
 VISIBLE_PART = (
@@ -37,10 +38,14 @@ class Series(NamedTuple):
 
 
 class Piece(NamedTuple):
-    """The series that lead to one picture of the replay, and those of the step that it `ends`."""
+    """The series that lead to one picture of the replay."""
 
     series: list[Series]
-    ends: list[Series]  # empty if the step goes on
+    end: int  # how many series of the run have passed in that picture
+
+
+Telling = dict[int, list[Series]]
+"""The series of each step, by how many series of the run have passed at its end."""
 
 
 def series_of(deeds: list[Deed], kills: list[Kill], tracks: dict[Partition, Track]) -> list[Series]:
@@ -138,28 +143,40 @@ def _moves_after(cursor: Timeline[Cursor], moment: int) -> bool:
     return any(at > moment and each.is_reading for at, each in cursor)
 
 
-def steps_of(series: list[Series], most: int) -> list[list[Series]]:
-    """The series of each step. There are at most `most` steps, unless the first kills need more."""
-    if len(series) <= most:
-        return [[each] for each in series]
+def tellings_of(series: list[Series]) -> list[Telling]:
+    """The ways to tell a run, the fullest first. Each joins some steps of the one before it."""
+    tellings = []
+    cuts = set(range(len(series) + 1))
+    for most in STEP_COUNTS:
+        cuts = _cuts_among(cuts, series, most)
+        tellings.append({end: series[first:end] for first, end in pairwise(sorted(cuts))})
+    return tellings
+
+
+def _cuts_among(allowed: set[int], series: list[Series], most: int) -> set[int]:
+    """The edges of at most `most` steps, unless the first kills need more steps."""
+    if len(allowed) - 1 <= most:
+        return allowed
     kills = [number for number, each in enumerate(series) if each.deeds[0].kind in KILLS.values()]
-    cuts = {0, len(series)}  # where steps begin and end
+    cuts = {0, len(series)}
     for number in kills[:MOST_KILLS]:
         cuts |= {number, number + 1}
     for number in _firsts(series):
-        if len(cuts | {number, number + 1}) - 1 <= most:
-            cuts |= {number, number + 1}
-    return [series[first:end] for first, end in pairwise(sorted(cuts))]
+        wanted = cuts | {number, number + 1}
+        if len(wanted) - 1 <= most and wanted <= allowed:
+            cuts = wanted
+    return cuts
 
 
-def pieces_of(steps: list[list[Series]]) -> Iterator[Piece]:
+def pieces_of(telling: Telling) -> Iterator[Piece]:
     """The pieces of all steps. As far as possible, each series gets an exact picture."""
-    records = sum(deed.records for step in steps for each in step for deed in each.deeds)
-    for step in steps:
-        count = min(len(step), LARGE_PIECES if records > LARGE else MOST_PIECES)
+    deeds = (deed for step in telling.values() for each in step for deed in each.deeds)
+    most = LARGE_PIECES if sum(deed.records for deed in deeds) > LARGE else MOST_PIECES
+    for step_end, step in telling.items():
+        count = min(len(step), most)
         cuts = [number * len(step) // count for number in range(count + 1)]
         for first, end in pairwise(cuts):
-            yield Piece(step[first:end], ends=step if end == len(step) else [])
+            yield Piece(step[first:end], step_end - len(step) + end)
 
 
 def _firsts(series: list[Series]) -> list[int]:

@@ -25,7 +25,7 @@ from minikafka.viz.views.offsets.logs import (
 from minikafka.viz.views.offsets.moves import Move, Moves
 from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.sentences import ROUTINE, Sentences
-from minikafka.viz.views.offsets.series import Series, pieces_of, series_of, steps_of
+from minikafka.viz.views.offsets.series import pieces_of, series_of, tellings_of
 from minikafka.viz.views.offsets.skew import keyless_text
 from minikafka.viz.views.offsets.track import MOST_READERS, ReadRow, Track
 from minikafka.viz.views.run import (
@@ -41,8 +41,6 @@ from minikafka.viz.views.run import (
 from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, waits_text
 
 MOST_IN_ORDER = 40  # records in the comparison of sending order and reading order
-STEP_COUNTS = (9, 7, 5)  # the first of these limits with which a replay has at most MOST_WORDS
-MOST_WORDS = 58  # at two words a second
 NOTABLE = (
     "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
     "reset", "seek", "grow", "commit", "begin",
@@ -54,11 +52,13 @@ class Step(TypedDict):
     """One picture of the replay, with its sentence."""
 
     sentence: str  # "" on the way to a later step, whose sentence tells this one too
+    briefer: list[str]  # what replaces it in each briefer telling; empty if it always stays
+    time: int  # in µs
     rows: list[ReadRow]  # one for each lane
     who: str  # the client or group that acts, if any
     kind: str  # a `Deed.kind`; "" if it has none or several. See also `Offsets._note_act`
     moment: int  # the id of the event after which the rows are taken
-    moves: list[list[Move]]  # what leads to this picture; the moves of an inner list play together
+    turns: list[list[Move]]  # what leads to this picture; the moves of one turn play together
 
 
 class Received(TypedDict):
@@ -164,21 +164,12 @@ class Story:
         return readers | {who for who in all_readers if account.programs.get(who) in programs}
 
     # --- steps ---
-    def _series_by_step(self) -> list[list[Series]]:
-        """The series of each step of the replay. It has as many steps as MOST_WORDS allows."""
-        kills = [kill for kill in self.kills if kill.moment > self.run.before]
-        series = series_of(self.deeds, kills, self.tracks)
-        for count in STEP_COUNTS:
-            steps = steps_of(series, count)
-            if sum(len(self.say.series(step).split()) for step in steps) <= MOST_WORDS:
-                break
-        return steps
-
     def _steps(self) -> Iterator[Step]:
         last = self.run.last
-        steps = self._series_by_step()
-        if steps:
-            first = steps[0][0].deeds[0]
+        kills = [kill for kill in self.kills if kill.moment > self.run.before]
+        series = series_of(self.deeds, kills, self.tracks)
+        if series:
+            first = series[0].deeds[0]
             yield self._step(self._moment_before(first), [], self.say.opening(first))
         keyless = keyless_text(self.run, self.partitions) if self.deeds else ""
         if len(self.deeds) == 1 and not self.kills:
@@ -186,7 +177,8 @@ class Story:
             yield self._step(last, self.deeds, self._ending(paragraph(lesson, keyless)))
             return
 
-        pieces = list(pieces_of(steps))
+        tellings = tellings_of(series)
+        pieces = list(pieces_of(tellings[0]))
         for piece, following in zip_longest(pieces, pieces[1:]):
             deeds = [deed for each in piece.series for deed in each.deeds]
             if deeds[-1].kind in KILLS.values():  # a later picture might already show the restart
@@ -195,8 +187,13 @@ class Story:
                 moment = last
             else:
                 moment = max(deeds[-1].moment, self._moment_before(following.series[0].deeds[0]))
-            sentence = self.say.series(piece.ends) if piece.ends else ""
-            yield self._step(moment, deeds, sentence, is_mixed=len(piece.series) > 1)
+            sentence, *briefer = (
+                self.say.series(telling[piece.end]) if piece.end in telling else ""
+                for telling in tellings
+            )
+            step = self._step(moment, deeds, sentence, is_mixed=len(piece.series) > 1)
+            step["briefer"] = briefer
+            yield step
 
         kills = untold_kills(self.kills, waits_in(self.run, "logs", self.choice.clients))
         summary = self.say.summary(self.deeds, self.notable, self.choice.readers, kills)
@@ -207,7 +204,7 @@ class Story:
     def _moment_before(self, deed: Deed) -> int:
         """The last moment at which a write, a read or another `Deed` has no visible effect yet.
 
-        A poll reports its new position a few events before its read, and **more** shows that.
+        A poll reports its new position a few events before its read.
         """
         events = self.run.trace.events
         moment = deed.moment
@@ -222,13 +219,16 @@ class Story:
     def _step(self, moment: int, deeds: list[Deed], sentence: str, is_mixed: bool = False) -> Step:
         """The picture after some `Deed`s. It highlights their records, unless it `is_mixed`."""
         shown = [] if is_mixed else deeds
+        happened = deeds[-1].moment if deeds else max(0, moment)
         return Step(
             sentence=sentence,
+            briefer=[],
+            time=max(self.run.since, self.run.history.time_of(happened)),
             rows=[track.row(moment, shown, self.paint) for track in self.tracks.values()],
             who=self.logs.name(shown[0].who) if shown else "",
             kind=shown[0].kind if shown else "",
             moment=moment,
-            moves=self.moves.of(deeds),
+            turns=self.moves.of(deeds),
         )
 
     def _order(self) -> list[Received]:

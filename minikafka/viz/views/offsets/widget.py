@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Iterable
 from typing import Any
 
@@ -10,9 +9,7 @@ import traitlets
 
 from minikafka.engine.admin import NewTopic
 from minikafka.node import MS
-from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.log_strip.widget import LogStrip
 from minikafka.viz.views.offsets.logs import MOST_NAMED
 from minikafka.viz.views.offsets.story import Film, Story
 from minikafka.viz.views.run import Run
@@ -157,9 +154,7 @@ class Offsets(ClickedView, files="offsets"):
         since_ms = self.sim.now / MS
         offset = None if starts_again else self._do(what)
         self._last: list[Any] = [what, offset]
-        with self.hold_sync():
-            self._draw(Run(self.sim, since_ms=since_ms))
-            self._renew_instrument()
+        self._draw(Run(self.sim, since_ms=since_ms))
 
     def __repr__(self) -> str:
         if "orders" in self.log:
@@ -207,24 +202,3 @@ class Offsets(ClickedView, files="offsets"):
             "last": self._last,
             "count": film["key"],
         }
-
-    def _make_instrument(self) -> LogStrip:
-        run = self._drawn
-        programs = run.account.programs
-        names = {
-            node: name for node, name in short_names(run.account).items() if name not in programs
-        }
-        topics = sorted({partition.topic for partition in run.partitions})
-        strip = LogStrip._behind(run.trace, topics, names)
-        strip.moment = max(0, bisect_right(strip._story.moments.time_us, run.until) - 1)
-
-        nodes = {}  # of the readers, by their short names
-        for partition in run.partitions:
-            for node in names.keys() & partition.positions:
-                nodes[names[node]] = node
-        readers = (name for lane in strip._story.lanes for name in lane.readers)
-        colours = {name: run.colours.of_reader(nodes.get(name, name)) for name in readers}
-        if self.film.get("legend"):  # keys or transactions have the colours
-            colours = dict.fromkeys(colours, 0)
-        strip.story = {**strip.story, "colours": colours}
-        return strip

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.dynamic import stored
-from minikafka.engine.log.config import SYNONYMS, LogConfig
+from minikafka.engine.log.config import SYNONYMS, UNLIMITED, LogConfig
 from minikafka.engine.metadata.image import BROKER_RESOURCE, TOPIC_RESOURCE
 from minikafka.simulator.account.history import Partition, cluster_of
 from minikafka.simulator.account.log_history import Timeline
@@ -19,20 +20,26 @@ from minikafka.trace import Trace
 Resource = tuple[int, str]  # its type and its name
 BROKER_NAMES = {name for synonyms in SYNONYMS.values() for name, _ in synonyms} - SYNONYMS.keys()
 """The broker configs that are defaults for a topic config with another name."""
+NO_LIMITS: dict[str, Any] = {"log.retention.ms": -1, "log.roll.ms": UNLIMITED}
+"""With these broker configs, the picture names only the limits that the trace shows."""
 
 
-def configs_of(trace: Trace, host: Any, partition: Partition) -> Timeline[LogConfig]:
-    """Replay the config changes for a partition's log on one of the engine's brokers."""
-    node = host.node
+def configs_of(trace: Trace, broker: str, node: Any, partition: Partition) -> Timeline[LogConfig]:
+    """Replay the config changes for a partition's log on one of the engine's brokers.
+
+    A trace lacks the broker's static configs. Without its `node`, they are `NO_LIMITS`.
+    """
     topic = TOPIC_RESOURCE, partition.topic
-    changes = list(_changes(trace, host, partition.topic))
+    changes = list(_changes(trace, broker, partition.topic))
     # A config that the trace never sets was already on the broker's disk.
-    configs = {resource: dict(values) for resource, values in node.image.configs.items()}
+    on_disk = node.image.configs if node else {}
+    configs = {resource: dict(values) for resource, values in on_disk.items()}
+    static = node.static if node else BrokerConfig.of({"node.id": _id_of(broker), **NO_LIMITS})
     for _, resource, name, _ in changes:
         configs.setdefault(resource, {}).pop(name, None)
 
     def effective() -> LogConfig:
-        layers, _ = stored(configs, node.static)
+        layers, _ = stored(configs, static)
         return layers.effective.topic(configs.get(topic, {}))
 
     timeline = Timeline(effective())
@@ -44,7 +51,12 @@ def configs_of(trace: Trace, host: Any, partition: Partition) -> Timeline[LogCon
     return timeline
 
 
-def _changes(trace: Trace, host: Any, topic: str) -> Iterator[tuple[int, Resource, str, Any]]:
+def _id_of(broker: str) -> int:
+    number = broker.rpartition("-")[2]
+    return int(number) if number.isdecimal() else 0
+
+
+def _changes(trace: Trace, broker: str, topic: str) -> Iterator[tuple[int, Resource, str, Any]]:
     """Each change's moment, resource, config name and value. A value of None removes the config.
 
     A broker does not report what has changed while it was down, so other nodes' reports count then.
@@ -52,12 +64,12 @@ def _changes(trace: Trace, host: Any, topic: str) -> Iterator[tuple[int, Resourc
     is_running = False
     names: set[str] = set()
     for moment, event in enumerate(trace.events):
-        is_own = event.node == host.name
+        is_own = event.node == broker
         if is_own and event.kind in ("started", "stopped", "killed", "crashed"):
             is_running = event.kind == "started"
         if event.kind not in ("config_changed", "topic_deleted"):
             continue
-        if not is_own and (is_running or cluster_of(event.node) != cluster_of(host.name)):
+        if not is_own and (is_running or cluster_of(event.node) != cluster_of(broker)):
             continue
         what = event.what
         if event.kind == "topic_deleted":

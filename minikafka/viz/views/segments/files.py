@@ -1,9 +1,9 @@
-"""The files of one log at each step of a run, and Apache Kafka's search in them.
+"""The files of one log at each step of a run, as `Segments` draws them.
 
     …0012.log   | 12–14 | 15 | 16–19 |      offsets   12, 15, 16, 20
                 0      300  400     800     places    0, 300, 400, 800
 
-The search is computed as in `LogSegment.translateOffset`, so the simulator gets no fetch.
+A search (search.py) is computed from these files, so the simulator gets no fetch.
 
 Not done: the trace lacks the sizes of compacted batches, so the steps end before a compaction.
 Not done: an index is drawn as it was written, even if recovery has rebuilt it with other entries.
@@ -13,17 +13,19 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from itertools import accumulate, pairwise
 from operator import attrgetter
 from typing import Any, NotRequired, TypedDict
 
 from minikafka.engine.log.config import UNLIMITED, LogConfig
 from minikafka.record.batch import read_header
-from minikafka.simulator.account.history import NOT_YET, Copy, Partition, Segment, cluster_of
+from minikafka.simulator.account.history import NOT_YET, Copy, Partition, Segment
 from minikafka.simulator.account.log_history import Timeline
 from minikafka.tiny.segments import INDEX_INTERVAL_BYTES
 from minikafka.viz.views.run import Missing, Run, Texts, first_few, settings_text, texts_of
 from minikafka.viz.views.segments.configs import configs_of
+from minikafka.viz.views.segments.search import Batch, Damage, Search, find_offset
 
 MOST_FILES = 4
 FEW_FILES = 3
@@ -53,6 +55,10 @@ class File(TypedDict):
     hadOtherLimit: NotRequired[bool]  # the limit that deleted it has changed since
     flushed: NotRequired[list[int]]  # an offset and a place, up to which it is on the disk
     closed: NotRequired[str | None]  # why: "size", "time" or "other"; None for the active file
+    # Only in a directory, where `batches` counts up to MOST_BOXES:
+    ends: NotRequired[list[int]]  # the offset after each box, because compaction leaves gaps
+    damage: NotRequired[Damage]
+    isAfterHidden: NotRequired[bool]  # the file before it has no row
 
 
 class Cut(TypedDict):
@@ -94,19 +100,22 @@ class Step(TypedDict):
     death: str  # how the broker died before the cut, or else last: "crashed", "killed" or ""
 
 
-class Search(TypedDict, total=False):
-    """The search for an offset: an error, or a walk through the file `base` from byte `start`."""
+class ListedFile:
+    """A `File` with all its batches and index entries, in which search.py can search."""
 
-    error: str  # a Kafka error's name, "NONE" at the log's end, or "COMPACTED"
-    base: int
-    start: int
-    entry: int | None  # the offset of the index entry for that byte; None without an entry
-    first: int  # the offset at that byte
-    walked: int  # how many batches it passes
-    found: int  # the first offset of the batch that it finds
-    end: int  # the offset after that batch
-    bytes: list[int]  # the places at which that batch begins and ends
-    whyNotDrawn: str  # set if a learner's broker has searched in another way
+    def __init__(self, file: File) -> None:
+        self.base = file["base"]
+        self._file = file
+
+    def entry_for(self, offset: int) -> tuple[int, int] | None:
+        entries = ((indexed, place) for indexed, place in self._file["index"] if indexed <= offset)
+        return max(entries, default=None)
+
+    def batches_from(self, place: int) -> Iterator[Batch]:
+        edges = zip(self._file["offsets"], self._file["places"], strict=True)
+        for (first, begin), (end, until) in pairwise(edges):
+            if begin >= place:
+                yield Batch(first, end, begin, until)
 
 
 class Files:
@@ -121,9 +130,10 @@ class Files:
         self.partition = partition
         self.broker = partition.leader.at(run.last)
         self.log = partition.logs[self.broker]
-        hosts = run.sim.broker_hosts(cluster_of(self.broker) or None)
-        self.host: Any = next(host for host in hosts if host.name == self.broker)
-        self.is_tiny = hasattr(self.host.node, "parts")
+        hosts = (host for host in run.sim._hosts.values() if host.name == self.broker)
+        self.host: Any = next(hosts, None)  # a trace alone has none
+        appends = (self.events[copy.appended].what for copy in self.log.copies)
+        self.is_tiny = not any("indexed" in what for what in appends)  # only the engine reports it
 
         swaps = self.moments("segments_swapped")
         self.last = swaps[0] - 1 if swaps else run.last
@@ -172,14 +182,8 @@ class Files:
         """Find an offset as Kafka does: pick the file by its name, jump by the index, and walk."""
         if self.last < self.run.last:
             return Search(error="COMPACTED")
-        end = self.log.end.at(self.last)
-        if offset == end:
-            return Search(error="NONE")
-        if not self.log.start.at(self.last) <= offset < end:
-            return Search(error="OFFSET_OUT_OF_RANGE")
-        file = self.file_with(offset)
-        places = [place for indexed, place in file["index"] if indexed <= offset]
-        return walk(file, max(places, default=0), offset)
+        start, end = self.log.start.at(self.last), self.log.end.at(self.last)
+        return find_offset([ListedFile(self.file_with(offset))], start, end, offset)
 
     def file_with(self, offset: int) -> File:
         return self._file(self._segment_with(offset), self.last)
@@ -471,33 +475,16 @@ class Files:
         return moments
 
     def _configs(self) -> Timeline[LogConfig]:
-        if self.is_tiny:
-            return Timeline(LogConfig(segment_bytes=self.host.node.config.log_segment_bytes))
-        return configs_of(self.run.trace, self.host, self.partition)
+        node = self.host and self.host.node
+        if hasattr(node, "parts"):  # a tiny broker
+            return Timeline(LogConfig(segment_bytes=node.config.log_segment_bytes))
+        engine = node if hasattr(node, "image") else None
+        return configs_of(self.run.trace, self.broker, engine, self.partition)
 
 
-def walk(file: File, start: int, offset: int) -> Search:
-    """A search that begins at the byte `start` of a file, and walks to the batch with an offset."""
-    offsets = file["offsets"]
-    places = file["places"]
-    entries = {place: indexed for indexed, place in file["index"]}
-    first = places.index(start)
-    found = bisect_right(offsets, offset) - 1
-    return Search(
-        base=file["base"],
-        start=start,
-        entry=entries.get(start),
-        first=offsets[first],
-        walked=found - first,
-        found=offsets[found],
-        end=offsets[found + 1],
-        bytes=places[found : found + 2],
-    )
-
-
-def sample[T](values: list[T], most: int, final_count: int = 0) -> list[T]:
+def sample[T](values: Sequence[T], most: int, final_count: int = 0) -> list[T]:
     """At most `most` evenly spaced values of a list, which may yet grow to `final_count`."""
-    return values[:: max(len(values), final_count) // most + 1]
+    return list(values[:: max(len(values), final_count) // most + 1])
 
 
 def _size_of(copies: list[Copy]) -> int:

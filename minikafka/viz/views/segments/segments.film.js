@@ -1,16 +1,16 @@
 // The film of a log: which of the points from segments.points.js are told, and by which sentences.
 
-import { lengthOf, LONGEST_FILM_MS, readingMs } from "../view.director.js";
+import { fittingSteps } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { batchesBetween, crossingIn, pointsOf } from "./segments.points.js";
 import { shareOf } from "./segments.ruler.js";
 import { appendSentence, closedBy, copySentence, endSentence } from "./segments.words.js";
 import { eventSentence, holdsSentence, openSentence, stretchSentence } from "./segments.words.js";
 
-const LONG_WAIT_MS = 1500; // from this length on, a wait has its own sentence
-const ZOOM_MS = 240;
-const BUILT_IN_MS = { arrive: 1000, approach: 1000, refuse: 400, roll: 1600 };
-const BRIEF_PACE = 0.4;
+const LONG_WAIT_MOVES = 1.7; // from this length on, a wait has its own sentence
+const ZOOM_MOVES = 0.5;
+const APPEND_MOVES = { arrive: 1.1, approach: 1.1, refuse: 0.45, roll: 1.8 };
+const RANKS = { incident: 0, crossing: 0.5, roll: 1, routine: 2 }; // where several logs share one film
 const OUTAGES = ["crashed", "killed", "stopped"];
 
 // The indexes of the steps of each incident. That is a truncation, or an outage with its restart and its recovery.
@@ -24,8 +24,8 @@ function incidentsIn(steps) {
 }
 
 // What may get its own sentences: the crossing, a step by its index, or a list of steps that are told together.
-// A long film drops topics from the end, so the order is: what explains the still picture, what else was done to the
-// log, the first roll for each reason, and the repeated deletions.
+// The most important come first: what explains the still picture, what else was done to the log, the first roll for each
+// reason, the copying to the disk before a power failure, and the repeated deletions.
 function topicsOf({ steps, rulers }, points) {
   const indexesOf = kind => [...steps.keys()].filter(to => steps[to].kind === kind);
   const incidents = incidentsIn(steps);
@@ -36,7 +36,7 @@ function topicsOf({ steps, rulers }, points) {
   const firstRolls = ["size", "time", "other"].map(why => rolls.find(to => closedBy(steps[to]).closed === why));
   const emptying = laterDeletions.findLast(to => steps[to].start === steps[to].end);
   const causes = [lastLoss, "crossing", firstDeletion, emptying, incidents.at(-1), ...indexesOf("trim"), ...limits];
-  return [...causes, ...incidents, ...firstRolls, ...laterDeletions].filter(Boolean);
+  return [...causes, ...incidents, ...firstRolls, "copy", ...laterDeletions].filter(Boolean);
 }
 
 // Counts what happens from one point to a later one.
@@ -73,7 +73,7 @@ function stretchOf(log, { subject, points }, film) {
   const tally = tallyOf(log, film.at(-1), points.at(-1));
   const crossedUnit = subject === "crossing" && log.rulers[0].unit;
   const isIdle = !crossedUnit && !tally.removed && points.every(({ motion }) => motion === "wait");
-  if (isIdle && sum(points.map(({ ms }) => ms)) < LONG_WAIT_MS) return points;
+  if (isIdle && sum(points.map(({ moves }) => moves)) < LONG_WAIT_MOVES) return points;
   const isFirst = !film.some(({ motion }) => motion === "arrive");
   const sentence = stretchSentence(log, tally, { isFirst, crossedUnit });
   return crossedUnit || tally.batches > 1 ? under(sentence, points) : underNews(sentence, points);
@@ -86,23 +86,22 @@ function eventOf(log, { points }, film) {
   const sentence = eventSentence(log, before, step, isRepeated);
   if (first.motion === "copy") return [...under(copySentence(step), [first]), ...under(sentence, [points[1]])];
   if (first.motion !== "sudden") return under(sentence, points);
-  const instant = { ...first, ms: 0 };
-  if (step.kind === "cut") return [instant]; // its power failure has told it
-  const aftermath = { ...first, ms: readingMs(sentence) };
-  return [{ ...instant, sentence }, aftermath];
+  if (step.kind === "cut") return [{ ...first, moves: 0 }]; // its power failure has told it
+  return [{ ...first, moves: 0, sentence }, first];
 }
 
 // Split the points into parts with one `subject`: the index of a step that is `told`, the crossing, a long wait, or
 // whatever happens between those.
 function partsOf(log, points, told) {
-  const isTold = ({ isEvent, to }) => isEvent && told.includes(to);
+  const isTold = ({ isEvent, to, motion }) =>
+    isEvent && told.includes(to) && (motion !== "copy" || told.includes(motion));
   const crossing = told.includes("crossing") ? crossingIn(log, points) : [];
   const interruption = crossing.findIndex(point => isTold(point) && point.to > crossing[0].to);
   if (interruption > 0) crossing.length = interruption;
   function subjectOf(point) {
     if (crossing.includes(point)) return "crossing";
     if (isTold(point)) return point.to;
-    return point.motion === "wait" && point.ms >= LONG_WAIT_MS ? "wait" : "other";
+    return point.motion === "wait" && point.moves >= LONG_WAIT_MOVES ? "wait" : "other";
   }
   const parts = [];
   for (const point of points) {
@@ -114,39 +113,37 @@ function partsOf(log, points, told) {
 }
 
 export const stillAt = ({ steps }, to, more) => ({ to, done: to, motion: "sudden", time: steps[to].time, ...more });
-const fits = steps => lengthOf(steps) <= LONGEST_FILM_MS;
 
 // A film is `zoomed` out until its last step; see `scaleOf`.
 function ended(log, points, sentence) {
-  const still = stillAt(log, log.steps.length - 1, { sentence, ms: ZOOM_MS, zoomed: 0 });
+  const still = stillAt(log, log.steps.length - 1, { sentence, moves: ZOOM_MOVES, zoomed: 0 });
   return [...points.map(point => ({ zoomed: 1, ...point })), still];
+}
+
+function rankOf({ steps }, { subject }) {
+  if (!Number.isInteger(subject)) return RANKS[subject] ?? RANKS.routine;
+  return steps[subject].kind === "open" ? RANKS.roll : RANKS.incident;
 }
 
 function filmTelling(log, points, topics) {
   const film = [stillAt(log, 0)];
-  for (const part of partsOf(log, points, topics.flat()))
-    film.push(...(Number.isInteger(part.subject) ? eventOf : stretchOf)(log, part, film));
+  for (const part of partsOf(log, points, topics.flat())) {
+    const told = (Number.isInteger(part.subject) ? eventOf : stretchOf)(log, part, film);
+    film.push(...told.map(point => ({ ...point, rank: rankOf(log, part) })));
+  }
   if (!film[1]?.isEarly) film[0].sentence = holdsSentence(log, log.steps[0]);
   return ended(log, film, endSentence(log));
 }
 
-// The same point with less time. The copying to the disk is then not told.
-const briefly = point => ({ ...point, ms: point.ms * BRIEF_PACE, isEvent: point.isEvent && point.motion !== "copy" });
-
-// A film that is too long passes more quickly between its topics, and then drops one topic after the other.
 export function replayOf(log) {
   const points = pointsOf(log);
-  const topics = topicsOf(log, points);
-  let film = filmTelling(log, points, topics);
-  for (let count = topics.length; count >= 0 && !fits(film); count--)
-    film = filmTelling(log, points.map(briefly), topics.slice(0, count));
-  return film;
+  return fittingSteps(topicsOf(log, points), topics => filmTelling(log, points, topics));
 }
 
 // The film of the built-in story after an append.
 export function appendOf(log) {
-  const moving = pointsOf(log).filter(({ motion }) => motion in BUILT_IN_MS);
-  const points = moving.map(point => ({ ...point, ms: BUILT_IN_MS[point.motion] }));
+  const moving = pointsOf(log).filter(({ motion }) => motion in APPEND_MOVES);
+  const points = moving.map(point => ({ ...point, moves: APPEND_MOVES[point.motion] }));
   const [arrival, ...roll] = points;
   const start = stillAt(log, 0, { zoomed: 0 });
   const arriving = under(`Record ${log.steps.at(-1).end - 1} arrives.`, [arrival]);

@@ -2,25 +2,31 @@
 
 import { button, element } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
+import { direct } from "../view.director.js";
 import { lastSentence, moduleOf, stillOf, View } from "../view.js";
-import { searchResult } from "../../instruments/segment_browser/segment_browser.search.js";
 import { appendOf, replayOf, stillAt } from "./segments.film.js";
 import { layoutOf, scaleOf, TALL } from "./segments.layout.js";
 import { drawFrame } from "./segments.picture.js";
-import { searchSentences } from "./segments.words.js";
+import { recoverySteps } from "./segments.recovery.js";
+import { searchIn, searchSentences } from "./segments.words.js";
 
 const BUILT_IN_FILES = 3; // when the built-in story has all its records
 const NO_ROOM = "The picture has no room for more records.";
 
-export function filmOf({ log, offset, last, is_built_in }) {
+function undirectedOf({ log, offset, last, is_built_in }) {
   const now = stillAt(log, log.steps.length - 1);
+  const staged = sentences => sentences.map((sentence, stage) => ({ ...now, sentence, stage, isEarly: true }));
   if (last === "no room") return { steps: [{ ...now, sentence: NO_ROOM }] };
-  if (last === "find" && log.searches[offset]) {
-    const steps = searchSentences(log, offset).map((sentence, stage) => ({ ...now, sentence, stage, isEarly: true }));
-    return { key: is_built_in && `find ${offset}`, steps };
-  }
+  if (log.recovery) return { key: false, steps: recoverySteps(log).map(step => ({ ...now, ...step, isEarly: true })) };
+  if (last === "find" && searchIn(log, offset))
+    return { key: is_built_in && `find ${offset}`, steps: staged(searchSentences(log, offset)) };
   if (is_built_in) return { key: `append ${log.steps.at(-1).end}`, steps: appendOf(log) };
   return { key: false, steps: replayOf(log) };
+}
+
+export function filmOf(state) {
+  const { key, steps } = undirectedOf(state);
+  return { key, steps: direct(steps) };
 }
 
 export const pictureOf = drawFrame;
@@ -28,6 +34,7 @@ export const pictureOf = drawFrame;
 const VIEW = { filmOf, pictureOf };
 export const still = state => stillOf(VIEW, state);
 export const sentenceOf = state => lastSentence(VIEW, state);
+export const sentencesOf = state => filmOf(state).steps.map(({ sentence }) => sentence);
 
 class Segments extends View {
   constructor(model, el) {
@@ -44,22 +51,9 @@ class Segments extends View {
     return steps.at(-1).end >= searches.length;
   }
 
-  // "more" continues the search at the same stage. After an append, it shows the new record.
-  // It has only the latest files, so it cannot continue the history of a reader's run.
-  handOver({ step, next, part, index }) {
-    const isSearch = "stage" in step;
-    if (!isSearch && !this.isBuiltIn) return;
-    const asked = { by: "offset", value: isSearch ? this.state.offset : this.state.log.steps.at(-1).end - 1 };
-    const kinds = searchResult({ story: this.model.get("story"), ...asked }).steps.map(({ kind }) => kind);
-    const moments = [0, kinds.indexOf("file") + 1, kinds.indexOf("jump") + 1, kinds.length];
-    const { stage } = part ? next : step;
-    this.save(asked); // the kernel answers a new search with its last moment, so ours must come later
-    this.save({ moment: isSearch && index < this.motion.end ? moments[stage] : kinds.length });
-  }
-
-  // All searches are stored, so this needs no kernel. `by` and `value` are for "more".
+  // All searches are stored, so this needs no kernel.
   find(offset) {
-    this.save({ offset, last: "find", by: "offset", value: offset });
+    this.save({ offset, last: "find" });
   }
 
   onPointer(x, y) {

@@ -48,11 +48,12 @@ export function dropOf(file, frame) {
 // in it. The index is drawn in a search, or if the picture has no other subject. There is room for at least `leastRows`.
 export function layoutOf({ log, offset, leastRows = 0 }, width, files = log.files) {
   const hasRuler = 0 in log.rulers;
-  const hasLoss = log.steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
-  const isSearch = offset !== null;
+  const hasLoss = log.recovery || log.steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
+  const isSearch = offset !== null || "timeSearch" in log;
   const hasIndex = isSearch || !(hasRuler || hasLoss);
   const extra = isSearch && width < NARROW_BELOW ? HEIGHTS.hops : 0; // the stages and the hops each need their own line
-  const hasNotes = (file, step) => file.flushed || cutIn(file, step) || (hasIndex && file.entries) || isSearch;
+  const hasNotes = (file, step) =>
+    file.flushed || cutIn(file, step) || (hasIndex && file.entries) || isSearch || log.recovery;
   const plainHeight = HEIGHTS.aboveMiddle + HEIGHTS.belowMiddle + extra;
   const rowHeights = {}; // by the offset in a file's name
   for (const step of log.steps)

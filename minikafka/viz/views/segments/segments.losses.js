@@ -12,7 +12,7 @@ const BRACKET = { top: 20, depth: 4, inset: 2, baseline: 38 };
 const TORN = { tooth: 6, centredFrom: 40 };
 
 // The bytes of a torn batch that had reached the disk end in a jagged edge.
-function drawTorn(p, left, edge, y) {
+export function drawTorn(p, left, edge, y) {
   const xOf = i => Math.max(left + 2, edge - TORN.tooth * (i % 2));
   const teeth = [0, 1, 2, 3, 4].flatMap(i => ["L", xOf(i), y + TALL * (i / 4 - 0.5)]);
   p.path(["M", left + 1, y - TALL / 2, ...teeth, "H", left + 1, "Z"], { fill: "lost" });

@@ -6,6 +6,7 @@ import { between, clipped, pointAlong, READ, recordText, smooth, valueOf } from 
 import { frameOf } from "./segments.frame.js";
 import { cutIn, drawBatch, dropOf, layoutOf, NAME_LEFT, scaleOf, TALL } from "./segments.layout.js";
 import { drawCut, drawSafety, LOST } from "./segments.losses.js";
+import { drawDamage, drawRecovery, recoveryAt } from "./segments.recovery.js";
 import { drawRuler } from "./segments.ruler.js";
 import { drawSearch } from "./segments.search.js";
 import {
@@ -16,6 +17,7 @@ import {
   heldText,
   range,
   REFUSALS,
+  searchIn,
   stateTexts,
 } from "./segments.words.js";
 
@@ -29,15 +31,15 @@ const GAP_SIGN = { rise: 21, wide: { x: 44, size: 16 }, narrow: { x: 3, size: 11
 const SHORT_RUNWAY = 30; // for a batch that is one of many
 
 // A box has its offsets, and its keys and values if they fit.
-const batchesOf = ({ offsets, places, records }, x) =>
-  offsets.slice(1).map((end, i) => {
+const batchesOf = ({ offsets, ends = offsets.slice(1), places, records }, x) =>
+  ends.map((end, i) => {
     const [first, sides] = [offsets[i], places.slice(i, i + 2).map(x)];
     const ways = records?.[i].length ? [recordText, valueOf] : [];
     const full = ways.map(textOf => `${range(first, end)} · ${records[i].map(textOf).join(", ")}`);
     const wide = sides[1] - sides[0];
     const needed = Math.max(textWidth(range(first, end), 11), textWidth(`${offsets.at(-1) - 1}`, 11));
     const words = fitting(full, wide - LABEL.padding, 11) || range(first, end);
-    return { first, end, sides, words: needed > wide - LABEL.tightPadding ? "" : words };
+    return { first, end, sides, words: end <= first || needed > wide - LABEL.tightPadding ? "" : words };
   });
 
 // The pins of an index. Each has a label if there is room before the next one.
@@ -96,15 +98,26 @@ function drawName(p, { base, places, deleted }, y, above, { left, isNarrow }) {
   return left;
 }
 
+// Recovery's damage is drawn only when the check has reached it.
+const damageIn = (file, { unnamed }) => file.base !== unnamed && file.damage;
+
 // What has happened to a file. Offsets are named only if its boxes lack the room.
 function fatesOf(file, before, x, frame) {
   const { base, offsets, deleted } = file;
+  const damage = damageIn(file, frame);
+  if (damage)
+    return [
+      `byte ${thousands(damage.bytes[0])}: ${damage.reason}`,
+      `damaged at byte ${thousands(damage.bytes[0])}`,
+      "damaged",
+    ];
+  if (frame.dropping && file.base > frame.recovery?.cut?.base) return ["deleted: it comes after the damage", "deleted"];
   const cut = cutIn(file, frame);
   if (cut) return [cutText(cut), `${cut.isLost ? "lost" : "gone"}: ${range(...cut.offsets)}`];
   const fates = stateTexts(file, before);
   const isEmpty = base === offsets.at(-1) && !frame.arrival;
   const held = heldText(deleted ? base : Math.max(base, frame.start), offsets.at(-1));
-  const isThin = batchesOf(file, x).some(({ words }) => !words);
+  const isThin = batchesOf(file, x).some(({ first, end, words }) => first < end && !words);
   return isThin || isEmpty ? [...fates.map(fate => `${held} · ${fate}`), ...fates] : fates;
 }
 
@@ -117,6 +130,7 @@ function drawContents(p, file, y, scale, frame, { hasIndex, search }) {
   const cut = cutIn(file, frame);
   drawOutline(p, file, y, scale, frame);
   drawBatches(p, file, y, scale.x, frame);
+  if (damageIn(file, frame)) drawDamage(p, file.damage, y, scale.x, frame);
   const entries = drawPassedPins(p, file, y, scale.x, search);
   if (cut) drawCut(p, cut, y + dropOf(file, frame), scale.x);
   if (!hasIndex) drawSafety(p, file, y, scale.x, frame);
@@ -128,7 +142,7 @@ function drawFate(p, frame, row, x, [left, y]) {
   const news = row === frame.files.length - 1 && ("checked" in frame ? CHECKING : REFUSALS[frame.refusal]);
   if (news) return p.text(left, y, fitting(news, p.width - left, 13, true), "ink", 13, { bold: 1 });
   const fate = fitting(fatesOf(file, frame.files[row - 1], x, frame), p.width - left, 12);
-  p.text(left, y, fate, cutIn(file, frame) ? "lost-text" : "ink-2", 12);
+  p.text(left, y, fate, cutIn(file, frame) || damageIn(file, frame) ? "lost-text" : "ink-2", 12);
 }
 
 function drawRow(p, frame, row, scale, { middles, hasIndex, extra }) {
@@ -137,7 +151,7 @@ function drawRow(p, frame, row, scale, { middles, hasIndex, extra }) {
   const search = isPicked && !file.deleted && !frame.search.whyNotDrawn && frame.search;
   const above = y - LABEL.rise - (isPicked ? extra : 0);
   drawContents(p, file, y, scale, frame, { hasIndex, search });
-  if (before?.offsets.at(-1) < file.base) drawGap(p, y, scale.isNarrow);
+  if (file.isAfterHidden ?? before?.offsets.at(-1) < file.base) drawGap(p, y, scale.isNarrow);
   const left = drawName(p, file, y, above, scale);
   if (search) drawSearch(p, batchesOf(file, scale.x), y, scale, search);
   else drawFate(p, frame, row, scale.x, [left, above]);
@@ -165,19 +179,21 @@ function drawHeading(p, { log, offset }, frame) {
   const { size, baseline, share, mostShare } = HEADING;
   const condition = conditionText(log, frame);
   const short = condition ? log.broker + condition : log.name;
-  const place = fitting([`${log.name} on ${log.broker}${condition}`], share * p.width, size) || short;
+  const place = (log.broker && fitting([`${log.name} on ${log.broker}${condition}`], share * p.width, size)) || short;
+  const question = log.timeSearch ? "Find a timestamp" : `Find offset ${offset}`;
   const isDead = ["crashed", "killed"].includes(frame.down) && !frame.search && !("compacted" in log);
-  const words = clipped(frame.search ? `Find offset ${offset}` : place, mostShare * p.width, size, true);
+  const words = clipped(frame.search ? question : place, mostShare * p.width, size, true);
   const colour = isDead ? "lost-text" : "ink";
   p.text(0, baseline, words, frame.search ? "read-text" : colour, size, { bold: 1 });
   if (isDead) cross(p, textWidth(words, size, true) + CROSS.gap, CROSS.y, CROSS.radius);
 }
 
 // The `search` of a frame, and the batch that is `marked` in the end: the one that was found, or just appended.
-function focusOf({ log, offset, is_built_in, last }, { step, part, index }, { steps }) {
+function focusOf({ log, offset, is_built_in, last }, { step, next, part, index }, { steps }) {
   const isLast = index === steps.length - 1;
+  if (log.recovery) return recoveryAt(log, between(step.stage, next.stage, part));
   if ("stage" in step && !("compacted" in log)) {
-    const search = { ...log.searches[offset], stage: step.stage + part };
+    const search = { ...searchIn(log, offset), stage: step.stage + part };
     return { search, marked: isLast ? { first: search.found, look: READ } : undefined };
   }
   return is_built_in && last === "append" ? { marked: { first: log.steps[0].end, look: GROUNDS.landing } } : {};
@@ -203,6 +219,7 @@ export function drawFrame(state, width, moment, film) {
   for (const row of frame.files.keys()) drawRow(p, frame, row, scale, layout);
   if (frame.arrival) drawArrival(p, frame, scale, layout.middles);
   if ("checked" in frame) drawCheck(p, frame, scale.x, layout.middles);
+  if (frame.recovery) drawRecovery(p, frame, scale.x, layout.middles);
   p.height = layout.height;
   return p;
 }

@@ -4,8 +4,9 @@
 import { aged, shareOf } from "./segments.ruler.js";
 import { activeRow, closedBy, isChecked } from "./segments.words.js";
 
-const MS = { batch: 550, allBatches: 9000, allWaits: 7000, longestWait: 4000, skip: 300 };
-const EVENT_MS = { approach: 350, refuse: 200, roll: 550, sudden: 900, other: 600 }; // without a sentence to wait for
+// How much moves; see view.director.js. All batches of a run share `allBatches`, and all its time shares `allWaits`.
+const MOVES = { batch: 0.6, allBatches: 10, allWaits: 8, longestWait: 4.5, skip: 0.3 };
+const EVENT_MOVES = { approach: 0.4, refuse: 0.25, roll: 0.6, sudden: 1.6, other: 0.7 };
 const CROSSING = { near: 0.85, far: 2 }; // as multiples of the retention limit
 const ARRIVALS = ["arrive", "approach", "refuse", "roll"];
 
@@ -37,38 +38,38 @@ function crossingTimes(ruler, now) {
 }
 
 // The clock runs from a step until a time. Only a ruler by age shows that time passes.
-function waitsFrom({ steps, rulers }, from, until, msPerUs) {
+function waitsFrom({ steps, rulers }, from, until, movesPerUs) {
   const { time: now, removed } = steps[from];
   const stops = removed ? [] : crossingTimes(rulers[from], now);
   const times = [now, ...stops.filter(time => now < time && time < until), until];
-  const msOf = us => Math.min(MS.longestWait, us * msPerUs);
-  return times.slice(1).map((time, i) => ({ motion: "wait", time, ms: msOf(time - times[i]) }));
+  const movesOf = us => Math.min(MOVES.longestWait, us * movesPerUs);
+  return times.slice(1).map((time, i) => ({ motion: "wait", time, moves: movesOf(time - times[i]) }));
 }
 
-function pointsFrom(log, from, { msPerUs, batchMs }) {
+function pointsFrom(log, from, { movesPerUs, batchMoves }) {
   const [before, step] = log.steps.slice(from);
   const batches = batchesBetween(before, step);
-  const waitsUntil = time => waitsFrom(log, from, time, msPerUs);
+  const waitsUntil = time => waitsFrom(log, from, time, movesPerUs);
   const event = eventMotions(before, step);
   if (event.length) {
-    const pointOf = motion => ({ motion, ms: EVENT_MS[motion] ?? EVENT_MS.other, isEvent: true });
+    const pointOf = motion => ({ motion, moves: EVENT_MOVES[motion] ?? EVENT_MOVES.other, isEvent: true });
     return [...waitsUntil(step.time), ...event.map(pointOf)];
   }
   if (!batches) return waitsUntil(step.time);
   const hasRow = step.files[activeRow(step)]?.base <= before.end;
-  if (!hasRow) return [{ motion: "skip", ms: MS.skip }];
-  const [arrivalMs, waitMs] = [batchMs * batches, msPerUs * (step.time - before.time)];
-  if (batches > 1 || waitMs <= arrivalMs) return [{ motion: "arrive", ms: Math.max(arrivalMs, waitMs) }];
+  if (!hasRow) return [{ motion: "skip", moves: MOVES.skip }];
+  const [arrivalMoves, waitMoves] = [batchMoves * batches, movesPerUs * (step.time - before.time)];
+  if (batches > 1 || waitMoves <= arrivalMoves) return [{ motion: "arrive", moves: Math.max(arrivalMoves, waitMoves) }];
   // The clock keeps its speed while a single batch arrives.
-  return [...waitsUntil(step.time - arrivalMs / msPerUs), { motion: "arrive", ms: arrivalMs }];
+  return [...waitsUntil(step.time - arrivalMoves / movesPerUs), { motion: "arrive", moves: arrivalMoves }];
 }
 
 export function pointsOf(log) {
   const [first, ...later] = log.steps;
   const last = later.at(-1);
   const pace = {
-    msPerUs: log.rulers[0]?.unit === "ms" ? MS.allWaits / Math.max(1, last.time - first.time) : 0,
-    batchMs: Math.min(MS.batch, MS.allBatches / batchesBetween(first, last)),
+    movesPerUs: log.rulers[0]?.unit === "ms" ? MOVES.allWaits / Math.max(1, last.time - first.time) : 0,
+    batchMoves: Math.min(MOVES.batch, MOVES.allBatches / batchesBetween(first, last)),
   };
   return later.flatMap(({ time }, from) => {
     const points = pointsFrom(log, from, pace);

@@ -190,10 +190,18 @@ export function appendSentence({ files, limit }) {
 
 // ---- a search ----------------------------------------------------------------------------------
 
-function errorSentence({ start, end }, offset, error) {
-  if (error === "COMPACTED") return `Compaction has rewritten these files. Press “more” to find offset ${offset}.`;
+export const searchIn = (log, offset) => log.timeSearch ?? log.searches[offset];
+
+function errorSentence({ start, end }, offset, { error, damage, timestamp }) {
+  if (damage)
+    return `The search stops at byte ${thousands(damage.bytes[0])} of ${fileName(damage.base)}: ${damage.reason}.`;
+  if (timestamp !== undefined)
+    return `No record has timestamp ${timestamp} or a later one, so the broker returns offset -1.`;
+  if (error === "COMPACTED")
+    return `Compaction has rewritten these files. SegmentBrowser can find offset ${offset} in them.`;
   const hasLast = offset >= start && end > start;
-  const edge = hasLast ? `The last record has offset ${end - 1}` : `The log starts at offset ${start}`;
+  const beginning = `The log ${end > start ? "" : "is empty, and "}starts at offset ${start}`;
+  const edge = hasLast ? `The last record has offset ${end - 1}` : beginning;
   return `${edge}. For offset ${offset}, the broker returns ${error === "NONE" ? "no record yet" : `the error ${error}`}.`;
 }
 
@@ -208,19 +216,44 @@ function jumpAndWalk({ start, entry, first, walked, found, end }) {
   ];
 }
 
+// What is unusual about a search in a directory.
+function remarksOn({ found, wrongEntry, damage }, offset) {
+  return [
+    wrongEntry !== undefined && `The index entry for offset ${wrongEntry} is wrong, so it is not used.`,
+    offset !== null && found > offset && `Offset ${offset} is gone, as after compaction, so this batch is the next.`,
+    damage && "Its CRC is wrong. The broker sends it unchecked, and a consumer rejects it.",
+  ];
+}
+
+function timeSentences(search) {
+  const { base, timestamp, timeEntry, record } = search;
+  const [jump, walk] = jumpAndWalk(search);
+  const hint =
+    timeEntry === null ? "The time index has no valid earlier entry" : `The time index gives offset ${timeEntry}`;
+  const result = `The broker ${walk}. Offset ${record[0]}, with timestamp ${record[1]}, is the first record from ${timestamp} on.`;
+  return [
+    `Which is the first record from timestamp ${timestamp} on?`,
+    `The broker picks ${fileName(base)}, the first file with such a record.`,
+    `${hint}. The broker ${jump}.`,
+    joined(result, ...remarksOn(search, null)),
+  ];
+}
+
 export function searchSentences(log, offset) {
-  const search = log.searches[offset];
-  if (search.error) return [errorSentence(log.steps.at(-1), offset, search.error)];
+  const search = searchIn(log, offset);
+  if (search.error) return [errorSentence(log.steps.at(-1), offset, search)];
+  if (log.timeSearch) return timeSentences(search);
   const name = fileName(search.base);
   if (search.whyNotDrawn)
     return [
       `For offset ${offset}, the broker finds record ${search.found} in ${name}. The picture cannot draw this search, because ${search.whyNotDrawn}.`,
     ];
   const [jump, walk] = jumpAndWalk(search);
+  const pick = "passed" in search ? `${name} because ${fileName(search.passed)} ends too early` : `${name} by its name`;
   return [
     `Where is offset ${offset}?`,
-    `The broker picks ${name} by its name.`,
+    `The broker picks ${pick}.`,
     `It ${jump}.`,
-    `For offset ${offset}, the broker picks ${name} by its name, ${jump}, and ${walk}.`,
+    joined(`For offset ${offset}, the broker picks ${pick}, ${jump}, and ${walk}.`, ...remarksOn(search, offset)),
   ];
 }

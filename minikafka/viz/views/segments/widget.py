@@ -15,19 +15,19 @@ from minikafka.simulator.account.history import Partition
 from minikafka.simulator.disk import MemoryFiles
 from minikafka.simulator.simulator import Simulator
 from minikafka.tiny.tasks import Tasks
-from minikafka.viz.instruments.segment_browser.widget import SegmentBrowser
 from minikafka.viz.views.run import Missing, Run, counted
 from minikafka.viz.views.segments.files import (
     MOST_BOXES,
     MOST_ENTRIES,
     File,
     Files,
-    Search,
+    ListedFile,
     Step,
-    walk,
 )
 from minikafka.viz.views.segments.moments import moments_of
+from minikafka.viz.views.segments.recovery import Outcome
 from minikafka.viz.views.segments.ruler import Ruler, Rulers
+from minikafka.viz.views.segments.search import Search, walk
 from minikafka.viz.views.view import ClickedView, Part
 from minikafka.viz.views.waiting import empty_text
 from minikafka.wire.errors import ErrorCode
@@ -47,7 +47,7 @@ class Scene(TypedDict):
     """What segments.js draws. files.py and ruler.py describe the parts."""
 
     name: str  # of the partition
-    broker: str
+    broker: str  # "" for a directory
     limit: int  # the size of a full file, in bytes
     files: list[File]  # in the last step
     steps: list[Step]
@@ -55,6 +55,8 @@ class Scene(TypedDict):
     searches: list[Search] | dict[str, Search]  # by offset
     compacted: NotRequired[int]  # how many records the cleaner has removed after the last step
     later: NotRequired[int]  # how many offsets the log has got since then
+    timeSearch: NotRequired[Search]  # only in a directory, as is the next one
+    recovery: NotRequired[Outcome]
 
 
 class Segments(ClickedView, files="segments"):
@@ -115,7 +117,6 @@ class Segments(ClickedView, files="segments"):
         with self.hold_sync():
             self._draw(Run(self.sim, since_ms=since_ms))
             self.last = "append"
-            self._renew_instrument()
 
     def __repr__(self) -> str:
         if not self.log:
@@ -141,11 +142,11 @@ class Segments(ClickedView, files="segments"):
     @traitlets.observe("offset")
     def _on_offset(self, _: object = None) -> None:
         self.last = "find"
-        if not self.is_built_in:
+        self._look_up()
+
+    def _look_up(self) -> None:
+        if not self.is_built_in:  # otherwise all searches are stored
             self._draw(self._drawn)
-        if self._made is not None and self.offset is not None:
-            self._made.by = "offset"
-            self._made.value = self.offset
 
     def _read(self, run: Run) -> dict[str, Any]:
         files = Files(run, _most_eventful(run))
@@ -186,17 +187,6 @@ class Segments(ClickedView, files="segments"):
             return {}
         return {str(self.offset): search(self.offset)}
 
-    def _make_instrument(self) -> SegmentBrowser:
-        if not self.log:
-            raise ValueError(self.missing)
-        partition = self._files.partition
-        host = self._files.host
-        browser = SegmentBrowser(partition.name, files=host.files.copy(), offset=self.offset)
-        if self._files.is_tiny:  # a tiny broker's index has an extra entry for byte 0
-            segments = host.node.partitions[partition.topic, partition.index].log.segments
-            browser._use_indexes({each.base_offset: each.index[1:] for each in segments})
-        return browser
-
     # --- the built-in story ---
     def _play_story(self, kafka: Any) -> None:
         sim = Simulator(seed=7)
@@ -222,7 +212,6 @@ class Segments(ClickedView, files="segments"):
         self.offset = 20
         self.last = "find"
         self._draw(Run(sim))
-        self._renew_instrument()
 
     def _append(self) -> None:
         if self._kafka is None:
@@ -276,9 +265,9 @@ class Segments(ClickedView, files="segments"):
         found = bases[0]
         file = self._files.file_with(found)
         if why := _why_no_walk(reads, file, found):
-            return walk(file, 0, found) | Search(whyNotDrawn=why)
+            return _walk_to(file, 0, found) | Search(whyNotDrawn=why)
         _, start = reads[0]
-        return walk(file, start, found)
+        return _walk_to(file, start, found)
 
 
 def _rulers(rulers: Rulers, moments: list[tuple[int, str]], steps: list[Step]) -> dict[str, Ruler]:
@@ -290,16 +279,29 @@ def _rulers(rulers: Rulers, moments: list[tuple[int, str]], steps: list[Step]) -
 
 
 def _notes(files: Files, drawn: list[File]) -> Iterator[str]:
-    if len(drawn) < len(files.segments):
-        yield f"{len(drawn)} of {len(files.segments)} files have a row."
+    yield from notes_on(drawn, len(files.segments))
     if len(files.run.partitions) > 1:
         yield f"1 of {len(files.run.partitions)} partitions is drawn; partition= chooses it."
     if len(files.partition.logs) > 1:
         yield "The followers’ files are left out."
+
+
+def notes_on(drawn: list[File], count: int) -> Iterator[str]:
+    """What the rows leave out of a log that has this many files."""
+    if len(drawn) < count:
+        yield f"{len(drawn)} of {count} files have a row."
     if any(file["batches"] >= MOST_BOXES for file in drawn):
         yield "A box may hold several batches."
     if any(file["entries"] >= MOST_ENTRIES for file in drawn):
         yield "Some index entries are left out."
+
+
+def _walk_to(file: File, start: int, offset: int) -> Search:
+    """The walk of a learner's broker, which may begin at any batch."""
+    entries = {place: indexed for indexed, place in file["index"]}
+    search = walk(ListedFile(file), start, entries.get(start), lambda batch: batch.end > offset)
+    assert search is not None
+    return search
 
 
 def _why_no_walk(reads: list[tuple[str, int]], file: File, offset: int) -> str:

@@ -1,1 +1,0 @@
-"""`LogStrip`: widget.py has its class, and log_strip.js draws it."""

@@ -1,1 +1,0 @@
-"""`SegmentBrowser`: widget.py has its class, and segment_browser.js draws it."""
