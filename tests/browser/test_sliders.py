@@ -76,8 +76,6 @@ def test_a_view_follows_its_slider_without_a_gap_and_is_freed(session, name):
         cell.locator(".mk-cover").first.wait_for(state="detached")
     assert len(seen := session.page.evaluate("[...seen]")) == 1, seen
     assert run(session, "# counted", COUNT).get_by_text("simulators live").inner_text() == alive
-    cell.get_by_role("button", name="more").first.click()
-    cell.locator(".mk-strip .mk-picture text").first.wait_for()
 
 
 def test_two_views_stand_side_by_side_and_are_saved(session):
@@ -85,8 +83,8 @@ def test_two_views_stand_side_by_side_and_are_saved(session):
     for words in "order 0", "order 2":
         cell.get_by_text(words).first.wait_for()
     assert_side_by_side(cell)
-    saved = cell.locator("img.mk-saved")
-    assert saved.is_hidden() and saved.get_attribute("alt").count("Offsets(") == 2
+    saved = cell.locator(".mk-saved")
+    assert saved.is_hidden() and saved.locator("img[alt^='Offsets(']").count() == 2
 
 
 @pytest.mark.sample(where=lambda number: number == "06")

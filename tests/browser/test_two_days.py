@@ -28,7 +28,7 @@ import weakref
 import minikafka as mk
 from minikafka.lab import predict
 from minikafka.viz import *
-from minikafka.viz.instruments.microscope.timeline import Arrivals
+from minikafka.viz.workload.arrivals import Arrivals
 
 def shop(sim):
     sim.broker()
@@ -43,8 +43,8 @@ THEATRE = "theatre = Theatre(shop, at_ms=1_000)\nruns.add(theatre.sim)\ntheatre"
 GROUP = 'GroupView([], seconds=3, protocols="eager")'
 MICROSCOPE = 'Microscope({"linger_ms": 0}, arrivals=Arrivals(window_ms=10))'
 QUESTION = 'predict("01.a", "Where?", ["left", "right"])'
-PLAYERS = ["mk-theatre", "mk-group-view", "mk-microscope", "mk-strip"]
-KINDS = [*PLAYERS, "mk-prediction"]
+VIEWS = [GROUP, MICROSCOPE, "LogStrip(sim.trace)"]
+WIDGETS = [THEATRE, *VIEWS, QUESTION]
 WIDGET_OUTPUTS = ".jp-OutputArea-output.lm-Panel"  # only ipywidgets draws an output as a panel
 NOT_FOUND = "model not found"
 HAVE_LOADED = f"""() => {{
@@ -106,19 +106,52 @@ def write(path: Path, *cells: str) -> None:
 
 
 @pytest.mark.soak
+def test_a_card_says_if_a_restart_has_kept_its_answer_from_being_saved(
+    browser: Any, tmp_path: Path
+) -> None:
+    progress = tmp_path / "progress.json"
+
+    def saved_answer(name: str) -> str:
+        return str(json.loads(progress.read_text())["predictions"][name].get("answer", ""))
+
+    cards = [f'ask("04.{name}")' for name in ("careful", "outage")]
+    write(tmp_path / "cards.ipynb", "from minikafka.lab import ask", *cards)
+    with jupyterlab(tmp_path, tmp_path, MINIKAFKA_PROGRESS=str(progress)) as address:
+        notebook = Notebook(browser, address.format(path="cards.ipynb"))
+        before, after = (notebook.page.locator(".mk-question").nth(n) for n in range(2))
+        notebook.command("notebook:run-all-cells")
+        before.get_by_role("button", name="6", exact=True).click()
+        wait_until(lambda: saved_answer("04.careful") == "6")
+
+        notebook.evaluate("await panel.sessionContext.restartKernel()")
+        after.get_by_role("button", name="0", exact=True).click()
+        after.get_by_text("Your answer is not saved").wait_for()
+        expect(after).to_contain_text("run the cells up to this one again")
+        expect(before.locator(".mk-unsaved")).to_be_empty()
+        assert saved_answer("04.outage") == ""
+
+        notebook.wait_for_kernel()
+        notebook.command("notebook:run-all-cells")
+        wait_until(lambda: saved_answer("04.outage") == "0")
+        expect(after).to_contain_text("That is right")
+        expect(after.locator(".mk-unsaved")).to_be_empty()
+        notebook.page.close()
+
+
+@pytest.mark.soak
 def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None:
     progress = tmp_path / "progress.json"
     own = {
         "JUPYTER_CONFIG_PATH": str(ROOT / "minikafka/lab/course/jupyter"),
         "MINIKAFKA_PROGRESS": str(progress),
     }
-    cells = [SETUP, THEATRE, GROUP, MICROSCOPE, QUESTION, "LogStrip(sim.trace)", "len(runs)"]
+    cells = [SETUP, *WIDGETS, "len(runs)"]
     write(tmp_path / "mine.ipynb", *cells)
     with jupyterlab(tmp_path, tmp_path, **own) as address:
         notebook = Notebook(browser, address.format(path="mine.ipynb"))
         page, theatre = notebook.page, notebook.page.locator(".mk-theatre")
         notebook.command("notebook:run-all-cells")
-        notebook.shows(".mk-widget", len(KINDS))
+        notebook.shows(".mk-widget", len(WIDGETS))
         notebook.shows(".mk-saved", 0)
 
         # Running a cell again releases its simulators. IPython keeps the last three results.
@@ -130,7 +163,7 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         # After a reload, the kernel still responds.
         notebook.command("docmanager:save")
         notebook.reload_with_kernel()
-        notebook.shows(".mk-widget", len(KINDS))
+        notebook.shows(".mk-widget", len(WIDGETS))
         notebook.shows(".mk-saved", 0)
         notebook.kill_the_broker()
         theatre.get_by_role("button", name="Fork 1: kill broker 1").wait_for()
@@ -143,15 +176,11 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         notebook.kill_the_broker()
         theatre.get_by_text("Simulating …").wait_for()
         notebook.evaluate("await panel.sessionContext.restartKernel()")
-        notebook.shows(".mk-ended", len(KINDS))
+        notebook.shows(".mk-ended", len(WIDGETS))
         theatre.get_by_text("This is a recording. Run this").wait_for()
-        page.get_by_text("Run this cell to add, kill or slow down members.").wait_for()
-        for kind in PLAYERS:
-            widget = page.locator(f".{kind}")
-            if kind == "mk-microscope":  # it opens without a track
-                widget.get_by_role("button", name="more").click()
+        for widget in [theatre, *page.locator(".mk-first").all()]:
             widget.press("Home")
-            widget.get_by_role("button", name="Play", exact=True).click()
+            widget.get_by_role("button", name=re.compile("^[Pp]lay$")).click()
             expect(widget.locator(".mk-track input")).not_to_have_value("0", timeout=WAIT_MS)
             widget.press("End")
         page.get_by_role("radio", name="left").press("Space")
@@ -173,8 +202,8 @@ def test_a_notebook_lives_through_two_days(browser: Any, tmp_path: Path) -> None
         for name in ("mine.ipynb", "theirs.ipynb"):
             notebook.command("docmanager:open", path=name)
             notebook.wait_for_kernel()
-            notebook.shows("img.mk-saved", len(KINDS))
-            for image in notebook.page.locator("img.mk-saved >> visible=true").all():
+            notebook.shows(".mk-saved img", len(WIDGETS))
+            for image in notebook.page.locator(".mk-saved img >> visible=true").all():
                 expect(image).to_have_js_property("naturalWidth", 720)
             assert not re.search("model not found|Loading widget", notebook.page.inner_text("body"))
         notebook.page.close()

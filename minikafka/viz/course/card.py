@@ -15,7 +15,8 @@ from ipywidgets import HTML, DOMWidget, VBox
 
 from minikafka.viz.course.widget import Question
 from minikafka.viz.widgets import cells
-from minikafka.viz.widgets.base import publish, saved_forms, saved_html
+from minikafka.viz.widgets.base import publish
+from minikafka.viz.widgets.saved import image_of, saved_forms
 
 
 class Card(VBox):  # type: ignore[misc]
@@ -57,9 +58,9 @@ def _as_widget(value: Any) -> Any:
 
 def _saved(value: object, widget: Any) -> str:
     if not isinstance(widget, HTML):
-        return saved_html(saved_forms(widget))
+        return str(saved_forms(widget, has_svg=False)["text/html"])
     if drawing := _svg_of(value):
-        return saved_html({"text/plain": str(value), "image/svg+xml": drawing})
+        return image_of(drawing, str(value))
     return str(widget.value)
 
 

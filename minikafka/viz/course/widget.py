@@ -47,8 +47,10 @@ class Prediction(CourseWidget):
     name = traitlets.Unicode().tag(sync=True)
     choices: traitlets.List[str] = traitlets.List().tag(sync=True)
     answer = traitlets.Unicode().tag(sync=True)
+    saved = traitlets.Unicode().tag(sync=True)
+    """The answer that the kernel has saved. The page says so if the reader's answer differs."""
     shown = ("choices", "answer")
-    invitation = "Run this cell to predict"
+    invitation = "Run this cell and the cells above it to predict"
 
     def __repr__(self) -> str:
         return f"Prediction({self.name}: {self.answer or 'nothing yet'})"
@@ -81,7 +83,7 @@ class Outcome(CourseWidget):
     within = traitlets.Float(0.0).tag(sync=True)
     answer = traitlets.Unicode().tag(sync=True)
     shown = ("answer", "actual", "within")
-    invitation = "Run this cell to see the answer"
+    invitation = "Run this cell and the cells above it to see the answer"
 
     def __repr__(self) -> str:
         return f"Outcome({self.name}: {self.actual if self.answer else 'hidden'})"
@@ -104,7 +106,7 @@ class ProgressView(CourseWidget):
     asked = traitlets.Int(0).tag(sync=True)
     more = traitlets.Bool(True).tag(sync=True)
     shown = ("chapters", "accepted", "predictions", "more")
-    invitation = "Run this cell to see your progress"
+    invitation = "Run this cell and the cells above it to see your progress"
 
     def __repr__(self) -> str:
         return f"Progress({len(self.accepted)} accepted)"

@@ -13,7 +13,7 @@ import { Motion } from "./view.motion.js";
 import { coverWhenReplaced } from "./view.replacing.js";
 import { canStartKernel, renderer } from "../widgets/frame.js";
 
-const NO_KERNEL = "This is a recording. Run this cell to make it live.";
+const NO_KERNEL = "This is a recording. To make it live, run this cell and the cells above it.";
 
 const WIDEST = 900; // of a picture, before a projector enlarges it
 const SENTENCE = { size: 14, line: 20 }; // below a still picture
@@ -28,7 +28,8 @@ const smallPrint = ({ settings, note }) => [settings, note].filter(Boolean).join
 
 export const lastSentence = (view, state) => momentOf(drawingOf(view, state).filmOf(state)).sentence;
 
-// The picture with its sentence, for viz/render/javascript.py. `state` also has the `width`, and may have a `position`.
+// The picture with its sentence, for viz/render/javascript.py. `state` also has the `width`, and may have a `position`,
+// or `hasNoWords` if the sentence is to be left out.
 export function stillOf(view, state) {
   const { filmOf, pictureOf } = drawingOf(view, state);
   const { width, position } = state;
@@ -40,8 +41,10 @@ export function stillOf(view, state) {
   function write(words, colour, { size, line }) {
     for (const each of wrapped(words, width, size)) if (each) p.text(0, (y += line), each, colour, size);
   }
-  write(moment.sentence, "ink", SENTENCE);
-  write(smallPrint(state), "ink-2", SMALL_PRINT);
+  if (!state.hasNoWords) {
+    write(moment.sentence, "ink", SENTENCE);
+    write(smallPrint(state), "ink-2", SMALL_PRINT);
+  }
   return { width, height: y + 6, shapes: [...flat(shapes), ...p.shapes], anchors: {}, label: moment.sentence };
 }
 

@@ -67,6 +67,10 @@ class View(Widget):
         sentence = javascript.run(self.files, "sentenceOf", **self._shown)
         return paragraph(sentence, self.note)
 
+    def _saved_parts(self, width: int) -> tuple[str, list[str]]:
+        drawing = still_svg(self.files, width=width, hasNoWords=True, **self._shown)
+        return drawing, [*self.text().splitlines(), *filter(None, [self.settings])]
+
     @property
     def _shown(self) -> dict[str, Any]:
         return {name: getattr(self, name) for name in (*self.shown, *FRAME)}

@@ -16,10 +16,8 @@ ours, so no test may lift that limit. It cannot reconnect plotly's `FigureWidget
 
 from __future__ import annotations
 
-import html
 import re
 import sys
-from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -33,10 +31,10 @@ from ipywidgets import DOMWidget, HBox, VBox
 
 from minikafka.simulator.listening.lock import exclusive, exclusively
 from minikafka.support.numeric import plain_scalar, with_plain_arguments
-from minikafka.viz.render.javascript import NoQuickJS, module, style_sheet
+from minikafka.viz.render.javascript import module, style_sheet
 from minikafka.viz.render.linker import WIDGETS
-from minikafka.viz.render.static import themed, with_line_below
 from minikafka.viz.widgets import boxes, cells
+from minikafka.viz.widgets.saved import INVITATION, saved_forms
 
 LookFor = tuple[str, str, str]
 """A "Look for" item: the anchor of its call-out, its first words, and the rest."""
@@ -93,7 +91,7 @@ class Widget(anywidget.AnyWidget, _Announced):
     _own_id = traitlets.Unicode().tag(sync=True)
     """With this id, loading.js finds the model that anywidget hides from it."""
     files: ClassVar[str]
-    invitation = "Run this cell to play"
+    invitation = INVITATION
     """The text below the static image that is shown when there is no notebook kernel."""
     _reads_runs = True
     """Whether a listening simulator stands still while this widget is made, or answers a click."""
@@ -153,40 +151,22 @@ class Widget(anywidget.AnyWidget, _Announced):
         """Return the current diagram as text."""
         raise NotImplementedError
 
+    def _saved_parts(self, width: int) -> tuple[str, list[str]]:
+        """The SVG that a saved notebook shows, and the paragraphs of text below it."""
+        return self.svg(width), []
+
     def _repr_mimebundle_(self, **options: Any) -> tuple[dict[str, Any], dict[str, Any]]:
-        """The live widget, with SVG and text fallbacks for viewers that cannot run it."""
+        """The live widget, with HTML, SVG and text fallbacks for viewers that cannot run it."""
         self.open()
         live, metadata = super()._repr_mimebundle_(**options) or ({}, {})
         if cells.running_interact():  # nothing saves its output
             return live, metadata
-        return live | saved_forms(self), metadata
+        return live | saved_forms(self, has_svg=not cells.is_jupyterlab()), metadata
 
     def _ipython_display_(self) -> None:
         if not cells.is_jupyterlab():
             raise NotImplementedError  # IPython then uses `_repr_mimebundle_`
         publish(*self._repr_mimebundle_())
-
-
-def saved_forms(widget: Any) -> dict[str, Any]:
-    """The picture and the text of a widget, or of a box with widgets, by MIME type."""
-    invitations = {each.invitation for each in boxes.pictures_in(widget)}
-    invitation = invitations.pop() if len(invitations) == 1 else Widget.invitation
-    is_own_run = not getattr(widget, "is_built_in", True)  # its title may state a result
-    try:
-        drawing = boxes.with_titles([widget]) if is_own_run else boxes.svg_of(widget)
-        still = themed(with_line_below(drawing, invitation) if invitation else drawing)
-        return {"image/svg+xml": still, "text/plain": boxes.text_of(widget)}
-    except NoQuickJS as error:
-        return {"text/plain": f"{widget!r}\n{invitation} ({error})."}
-
-
-def saved_html(forms: dict[str, Any]) -> str:
-    """Unlike an SVG output, an image in HTML is shown in an untrusted notebook too."""
-    text = html.escape(forms["text/plain"])
-    if still := forms.get("image/svg+xml"):
-        source = f"data:image/svg+xml;base64,{b64encode(still.encode()).decode()}"
-        return f'<img class="mk-saved" alt="{text}" src="{source}">'
-    return f'<pre class="mk-saved">{text}</pre>'
 
 
 def publish(forms: dict[str, Any], metadata: dict[str, Any]) -> None:
@@ -195,7 +175,7 @@ def publish(forms: dict[str, Any], metadata: dict[str, Any]) -> None:
 
     outputs = [forms]
     if cells.is_jupyterlab() and not cells.running_interact():
-        saved = forms.pop("text/html", "") or saved_html(forms)
+        saved = forms.pop("text/html", "")
         forms.pop("image/svg+xml", "")
         forms["text/plain"] = forms["text/plain"].partition("\n")[0]
         outputs.append({"text/html": saved + ONE_OF_TWO})
@@ -210,7 +190,7 @@ def _display_box(box: Any) -> None:
         box._ipython_display_()
     elif boxes.pictures_in(box) and not cells.running_interact():
         boxes.hide_still_on_change(box)
-        publish(box._repr_mimebundle_() | saved_forms(box), {})
+        publish(box._repr_mimebundle_() | saved_forms(box, has_svg=not cells.is_jupyterlab()), {})
     else:
         raise NotImplementedError  # IPython then displays it as usual
 

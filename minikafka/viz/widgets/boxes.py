@@ -11,6 +11,7 @@ from minikafka.viz.render.shapes import Picture
 from minikafka.viz.render.static import MARGIN, document, element
 from minikafka.viz.render.theme import LIGHT
 
+WIDTH = 720
 NARROWEST = 420
 TITLE_PX = 20
 NO_STILL = "mk-no-still"
@@ -36,7 +37,7 @@ def text_of(widget: Any) -> str:
     return "\n".join(f"{each!r}\n{each.text()}".rstrip() for each in pictures_in(widget))
 
 
-def svg_of(widget: Any, width: int = 720) -> str:
+def svg_of(widget: Any, width: int = WIDTH) -> str:
     """A widget's picture, or those of a box with their titles, in a row or a column."""
     if not isinstance(widget, Box):
         return str(widget.svg(width))
@@ -44,7 +45,7 @@ def svg_of(widget: Any, width: int = 720) -> str:
     return with_titles(children, width, is_row=not isinstance(widget, VBox))
 
 
-def with_titles(children: list[Any], width: int = 720, *, is_row: bool = False) -> str:
+def with_titles(children: list[Any], width: int = WIDTH, *, is_row: bool = False) -> str:
     whole = Picture(0, 0, "\n".join(map(text_of, children)))
     groups = []
     x = y = 0.0

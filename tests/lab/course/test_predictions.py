@@ -34,7 +34,7 @@ def test_the_answer_is_hidden_from_who_has_not_predicted() -> None:
     """This holds in every output format. The answer is only in the metadata, which viewers hide."""
     predict("01.a", "Where?", CHOICES)
     data, metadata = reveal("01.a", "forty-two")._repr_mimebundle_()
-    assert "Run this cell to see the answer" in data["image/svg+xml"]
+    assert "the cells above it to see the answer" in data["image/svg+xml"]
     assert "Hidden until you make a prediction." in data["text/plain"]
     assert "forty-two" not in str(data)
     assert metadata["minikafka"] == {"actual": "forty-two"}
@@ -50,6 +50,13 @@ def test_the_answer_stands_in_the_output_of_who_has_predicted() -> None:
 def test_an_answer_is_there_again_after_a_restart() -> None:
     predict("01.a", "Where?", CHOICES).answer = CHOICES[1]
     assert predict("01.a", "Where?", CHOICES).answer == CHOICES[1]
+
+
+def test_the_kernel_confirms_each_answer_that_it_has_saved() -> None:
+    asked = predict("01.a", "Where?", CHOICES)
+    assert asked.saved == ""
+    asked.answer = CHOICES[1]
+    assert asked.saved == predict("01.a", "Where?", CHOICES).saved == CHOICES[1]
 
 
 def test_an_answer_that_is_no_choice_any_more_is_none() -> None:

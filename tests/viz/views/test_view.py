@@ -10,7 +10,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 import minikafka as mk
 from minikafka import tiny, viz
 from minikafka.simulator.account.texts import text_of
-from minikafka.viz.render.linker import VIZ, files_in
+from minikafka.viz.render.linker import VIZ, files_in, modules_of
 from tests.viz.javascript import evaluated
 from tests.viz.views.helpers import show as show
 from tests.viz.views.helpers import steps_of
@@ -44,9 +44,7 @@ def test_drawing_a_run_does_not_change_what_it_does_next():
     drawn, untouched = eventful(), eventful()
     for view in VIEWS:
         widget = view(drawn)
-        assert not widget.missing and not widget.behind and steps_of(widget)
-        widget.more = True
-        assert "files" in widget.behind
+        assert not widget.missing and steps_of(widget)
     for sim in drawn, untouched:
         sim.producer().send("menu", b"tea").result()
     assert [*drawn.trace.lines()] == [*untouched.trace.lines()]
@@ -141,21 +139,27 @@ def test_a_reader_has_half_a_second_for_each_word(view):
 @pytest.mark.sample(every=2)
 @each_view
 @pytest.mark.parametrize("is_own", [False, True])
-def test_it_fits_a_laptop_and_more_opens_the_instrument(show, view, is_own):
-    """A built-in story needs no kernel for that."""
+def test_it_fits_a_laptop(show, view, is_own):
     page = show(view(shared_run()) if is_own else view(), is_live=is_own)
     assert page.locator(".mk-widget").bounding_box()["height"] <= (560 if is_own else 440)
     assert page.locator(".mk-controls :is(button, input)").count() <= 4
     assert not page.locator(".mk-widget :is(img, i, b)").count()
-    page.get_by_role("button", name="more").press("Enter")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
-    page.keyboard.press("Enter")
-    page.locator(".mk-first .mk-picture text").first.wait_for()
+    assert not page.locator(".mk-more").count()
+
+
+@each_view
+def test_it_needs_no_instrument(view):
+    folders = {
+        files_in()[f"{name}.js"].relative_to(VIZ).parts[0] for name in modules_of(view.files)
+    }
+    assert folders <= {"views", "scene", "widgets"}
 
 
 def test_a_saved_view_of_your_own_run_keeps_its_title():
     saved, _ = viz.Offsets(shared_run(), title="Billing got <a, c>")._repr_mimebundle_()
     assert ">Billing got &lt;a, c&gt;</text>" in saved["image/svg+xml"]
+    assert "<b>Billing got &lt;a, c&gt;</b>" in saved["text/html"]
+    assert not re.search("<(i|img src=x)>", saved["text/html"])
 
 
 @pytest.mark.slow
@@ -172,8 +176,7 @@ def test_a_host_that_reads_each_new_widget_hears_only_of_the_view(view, monkeypa
     for arguments in (), (shared_run(),):
         heard.clear()
         widget = view(*arguments)
-        widget.more = True
-        assert "files" in widget.behind and heard == [widget, widget.layout]
+        assert heard == [widget, widget.layout]
 
 
 def test_a_view_says_that_it_counts_one_of_two_clusters():

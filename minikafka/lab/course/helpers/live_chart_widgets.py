@@ -10,8 +10,9 @@ from typing import Any
 from minikafka.lab.course.helpers.live_chart import LiveChart
 from minikafka.support.extras import needs
 from minikafka.viz.widgets import boxes, cells
-from minikafka.viz.widgets.base import ONE_OF_TWO, Widget, publish, saved_forms, unopened
+from minikafka.viz.widgets.base import ONE_OF_TWO, Widget, publish, unopened
 from minikafka.viz.widgets.cells import is_jupyterlab
+from minikafka.viz.widgets.saved import saved_forms
 from minikafka.viz.widgets.sharing import share
 
 with needs("a live chart", "lab"):
@@ -45,7 +46,7 @@ def saved_of(chart: LiveChart, picture: Any) -> dict[str, Any]:
     if is_figure(picture):
         figure = json.loads(picture.to_json())
         return {"application/vnd.plotly.v1+json": figure, "text/plain": repr(chart)}
-    forms = saved_forms(picture)
+    forms = saved_forms(picture, has_svg=not is_jupyterlab())
     return forms | {"text/plain": f"{chart!r}\n{forms['text/plain']}"}
 
 

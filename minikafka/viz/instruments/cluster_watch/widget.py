@@ -44,7 +44,7 @@ class ClusterWatch(Widget, files="cluster_watch"):
 
     view = traitlets.Dict().tag(sync=True)
     query = traitlets.Dict().tag(sync=True)
-    invitation = "Run this cell to watch a cluster"
+    invitation = "Run this cell and the cells above it to watch a cluster"
     _watcher: Watcher | None = None
 
     _reads_runs = False  # it is a real client, which may be waiting for that simulator

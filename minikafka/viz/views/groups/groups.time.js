@@ -34,7 +34,7 @@ const LINE = 14;
 const LEAST_GAP = 7; // so that a pause of a millisecond is visible
 const LANES = { height: 104, mostPitch: 22, labelPitch: 12, namedFrom: 13, briefOwner: 5, margin: 6, gapAbove: 10 };
 const TICKS = { most: 4.9, mostOnPhone: 4, leastUs: 100, left: 36, reach: 30, length: 4, labelDrop: 17 };
-const TOTALS = { drop: 35, column: 195, line: 16, oneLineFrom: 570, height: 39, stackedHeight: 71 };
+const TOTALS = { drop: 35, column: 205, line: 16, oneLineFrom: 590, height: 39, stackedHeight: 71 };
 const GAP_WORDS = { hatch: 40, padding: 16 }; // the least hatching beside a gap's words, and the room around them
 
 // A rebalance has the shape of the generation that it begins. It is hollow with KIP-848, where the members do not wait

@@ -26,6 +26,7 @@ from minikafka.wire.messages.offset_commit import OffsetCommitRequest
 USUAL_WORDS = 54  # in all parts, unless the causes need more
 MOST_WORDS = 76
 OPENING_RANK = 100  # after all causes
+LAST_RANK = 1_000
 LEAST_WAIT_US = 1_000_000  # a shorter silence has no sentence
 LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
@@ -75,7 +76,10 @@ class Parts:
                 parts = [part for part in parts if part.kind != "join"]
             if not self._add([part for part in parts if part.end.moment < since]):
                 break
-        return self._completed(self.told)
+        parts = self._completed(self.told)
+        if self._has_spare_opening(parts):
+            self.ranks[parts[0]] = LAST_RANK
+        return parts
 
     def _tell_causes(self) -> int:
         """Tell the summary's rebalances and the faults before them. Returns their first moment.
@@ -116,7 +120,9 @@ class Parts:
         """Tell all these parts if there is room for them. Vital ones rank before the opening."""
         new = [part for part in parts if not any(map(part.overlaps, self.told))]
         trial = sorted(self.told + new)
-        words = sum(len(part.sentence.split()) for part in self._completed(trial))
+        completed = self._completed(trial)
+        needed = completed[1:] if self._has_spare_opening(completed) else completed
+        words = sum(len(part.sentence.split()) for part in needed)
         if new and words > (MOST_WORDS if is_vital else USUAL_WORDS):
             return False
         rank = len(self.told) + (0 if is_vital else OPENING_RANK + 1)
@@ -135,6 +141,11 @@ class Parts:
         parts.sort()
         opening = self._opening(told[0].begin if told else ways.end)
         return [opening, *parts] if opening else parts
+
+    @staticmethod
+    def _has_spare_opening(parts: list[Part]) -> bool:
+        """A replay can begin with a movement, but a sudden event needs a picture before it."""
+        return len(parts) > 1 and parts[0].kind == "opening" and not parts[1].is_sudden
 
     def _opening(self, end: Instant) -> Part | None:
         """The part that passes quickly through the time before the first one that is told."""

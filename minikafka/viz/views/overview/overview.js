@@ -207,7 +207,7 @@ function pictureOf({ scene }, width) {
 export const filmOf = ({ findings }) => ({ steps: [{ sentence: findings.map(([sentence]) => sentence).join(" ") }] });
 
 export function still(state) {
-  const { width, findings, note } = state;
+  const { width, findings, note } = state.hasNoWords ? { ...state, findings: [], note: "" } : state;
   const p = pictureOf(state, width);
   const write = (words, colour, size) =>
     wrapped(words, width, size).forEach(line => line && p.text(0, (p.height += 20), line, colour, size));

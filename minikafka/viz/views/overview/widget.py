@@ -1,4 +1,4 @@
-"""The `Overview` of a whole run. Unlike the other views, it has no steps and no **more**."""
+"""The `Overview` of a whole run. Unlike the other views, it has no steps."""
 
 from __future__ import annotations
 
