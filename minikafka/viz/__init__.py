@@ -1,9 +1,9 @@
 """Diagrams and notebook widgets that show what happened in a run.
 
 A view is a step-by-step diagram of one subject, such as `Batching` or `Failover`. Pass it a
-simulator to draw your own run, or call it without one to see a built-in scenario. Its "more" button
-opens a more detailed widget, such as `Theatre` or `LogStrip`. `Overview` summarizes a whole run,
-and `picture` draws logs as text.
+simulator to draw your own run, or call it without one to see a built-in scenario. A comparison,
+such as `Microscope`, replays several views together. `Theatre` and `SpaceTime` show more detail.
+`Overview` summarizes a whole run, and `picture` draws logs as text.
 
 The widgets need the `lab` extra. They are imported on first use, so importing this package is fast.
 They have these limitations:
@@ -20,7 +20,9 @@ They have these limitations:
 For contributors, the package is organized as follows:
 
     views/        the overview and the nine views, with one folder each
-    instruments/  the detailed widgets behind a view's "more" button, with one folder each
+    comparisons/  the widgets that are made of views
+    instruments/  the detailed widgets, such as the theatre, with one folder each
+    scene/        a cluster's state over time, for both views and instruments
     course/       the cards for predictions and progress
     widgets/      code common to all widgets: base classes, shapes, symbols and the play bar
     shared/       conventions that several diagrams share, such as labels and colours

@@ -63,8 +63,7 @@ def test_impatient_clicks_start_python_and_send_one_order(open_page):
     cell.locator(".mk-picture", has_text=after).wait_for()
 
     own_run = page.locator(".cell", has_text="def read(")
-    own_run.get_by_role("button", name="more").click()
-    own_run.locator(".mk-play").wait_for()
+    own_run.get_by_role("button", name="Run").click()
     wait_for_python(page)
     assert drawing(cell) == after  # no cell has run twice
 
@@ -128,21 +127,17 @@ def test_a_stored_slider_needs_no_python_and_keeps_its_value_when_python_starts(
     page = open_page(PRODUCER)
     first = page.locator(".cell").first
     before = drawing(first)
-    first.get_by_role("slider").first.press("End")
+    linger = first.locator(".mk-controls input").first
+    linger.press("End")
     chosen = drawing(first)
     assert chosen != before
-    linger_ms = first.get_by_role("slider").first.get_attribute("aria-valuetext").split()[-1]
-    first.get_by_role("button", name="more").click()
-    detailed = first.locator("[data-knob=linger_ms]")
-    assert detailed.get_attribute("aria-valuetext") == f"{linger_ms} ms"
-    detailed.press("Home")
-    first.get_by_role("button", name="less").click()
+    linger.press("Home")
     chosen = drawing(first)
     assert "linger.ms 0" in first.inner_text() and not page.workers
 
     chart = page.locator(".mk-live").first
     before = drawing(chart)
-    chart.get_by_role("slider").press("End")
+    chart.locator(".control input").press("End")
     wait_for_python(page)
     assert drawing(chart) != before and drawing(first) == chosen
 
@@ -166,19 +161,6 @@ def test_the_last_choice_in_a_menu_is_applied(open_page):
     )
     menu.select_option(index=0)
     chart.get_by_text("The eager protocol").wait_for()
-
-
-@pytest.mark.soak
-def test_the_last_act_behind_more_is_applied(open_page):
-    page = open_page(GROUPS)
-    cell = page.locator(".cell").first
-    cell.get_by_role("button", name="more").click()
-    assert not page.workers
-    for key in "Home", *"." * 12, "a", "1", "k":  # add a member, but then kill A instead
-        cell.locator(".mk-widget").press(key)
-    wait_for_python(page)
-    assert "kill" in drawing(cell)
-    assert not cell.get_by_role("button", name="D", exact=True).count()
 
 
 @pytest.mark.soak
@@ -207,7 +189,7 @@ def test_a_control_that_gets_no_answer_returns_to_its_picture(open_page, folder)
 def test_a_cell_that_needs_sockets_says_so_and_has_no_dead_button(open_page):
     cell = open_page(GAME).locator(".cell", has_text="sim.listen(")
     assert "run it in JupyterLab" in cell.inner_text()
-    assert cell.get_by_role("button").all_inner_texts() == ["replay", "step"]
+    assert cell.get_by_role("button").all_inner_texts() == ["replay", "back", "step"]
 
 
 @pytest.mark.sample(every=2)

@@ -135,22 +135,18 @@ RAN = """() => {
 
 
 @pytest.fixture
-def strip(session: Session) -> Any:
-    return log_strip(session)
+def view(session: Session) -> Any:
+    return first_view(session)
 
 
-def log_strip(session: Session) -> Any:
-    """The log strip behind the view of offsets, on the screen."""
-    strip = session.page.locator(".mk-strip")
-    if not strip.count():  # JupyterLab draws only the cells near the screen
-        session.page.evaluate(SHOW, "Offsets(")
-        session.page.locator(".mk-first .mk-more").first.click(timeout=20_000)
-    elif not strip.is_visible():  # JupyterLab 4.2 hides the others
-        session.page.evaluate(SHOW, "Offsets(")
-    strip.wait_for(timeout=20_000)
-    strip.scroll_into_view_if_needed()
-    strip.locator(".mk-picture text").first.wait_for(timeout=20_000)
-    return strip
+def first_view(session: Session) -> Any:
+    """The chapter's built-in view of offsets. JupyterLab draws only the cells near the screen."""
+    session.page.evaluate(SHOW, "Offsets(")
+    view = session.page.locator(".mk-first:has(.mk-send)")
+    view.wait_for(timeout=20_000)
+    view.scroll_into_view_if_needed()
+    view.locator(".mk-picture text").first.wait_for(timeout=20_000)
+    return view
 
 
 SHOW = """async widget => {
@@ -161,10 +157,10 @@ SHOW = """async widget => {
 }"""
 
 
-def moment(strip: Any) -> int:
-    """The displayed moment, after pending drawing has finished."""
-    strip.evaluate(DRAWN)
-    return int(strip.get_attribute("data-moment"))
+def progress(view: Any) -> float:
+    """How far the replay is, after pending drawing has finished."""
+    view.evaluate(DRAWN)
+    return float(view.get_attribute("data-progress"))
 
 
 DRAWN = """() => new Promise(drawn =>
@@ -229,38 +225,37 @@ def test_an_exercise_is_your_turn_until_its_cell_changes(session: Session) -> No
     page.locator(".mk-verdict", has_text="✗ not yet").wait_for()
 
 
-def test_keys_belong_to_the_strip_and_not_to_the_notebook(session: Session, strip: Any) -> None:
+def test_keys_belong_to_the_view_and_not_to_the_notebook(session: Session, view: Any) -> None:
     cells = session.page.evaluate(
         "() => window.jupyterapp.shell.currentWidget.content.model.cells.length"
     )
-    strip.focus()
-    strip.press("Home")
-    assert moment(strip) == 0
-    for _ in range(3):
-        strip.press("ArrowRight")
-    assert moment(strip) == 3
+    view.focus()
+    view.press("Home")
+    assert progress(view) == 0
+    view.press("ArrowRight")
+    assert progress(view) > 0
     for key in "adx":  # in a notebook: insert a cell, delete, cut
-        strip.press(key)
-    strip.press("End")
+        view.press(key)
+    view.press("End")
     after = session.page.evaluate(
         "() => window.jupyterapp.shell.currentWidget.content.model.cells.length"
     )
     assert after == cells
 
 
-def test_a_cell_is_run_and_left_from_its_widget(session: Session, strip: Any) -> None:
+def test_a_cell_is_run_and_left_from_its_widget(session: Session, view: Any) -> None:
     """Ctrl+Enter runs it; after Escape the notebook's keys work: b adds a cell, z undoes that."""
     count = "() => window.jupyterapp.shell.currentWidget.content.model.cells.length"
     times = (
         """() => window.jupyterapp.shell.currentWidget.content.activeCell.model.executionCount"""
     )
     cells = session.page.evaluate(count)
-    strip.locator(".mk-step").click()
+    view.get_by_role("button", name="step").click()
     before = session.page.evaluate(times)
     session.page.keyboard.press("Control+Enter")
     wait_until(lambda: (session.page.evaluate(times) or 0) > before)
     session.page.get_by_role("button", name="send an order").wait_for(timeout=20_000)
-    log_strip(session).locator(".mk-step").click()
+    first_view(session).get_by_role("button", name="step").click()
     session.page.keyboard.press("Escape")
     session.page.keyboard.press("b")
     assert session.page.evaluate(count) == cells + 1
@@ -288,13 +283,13 @@ def test_a_reader_breaks_a_cluster_and_the_run_forks(session: Session) -> None:
     theatre.get_by_text("No leader for the orders.").wait_for(state="detached")
 
 
-def test_light_and_dark_follow_jupyterlab(session: Session, strip: Any) -> None:
+def test_light_and_dark_follow_jupyterlab(session: Session, view: Any) -> None:
     grounds = {}
     for name in ("Light", "Dark"):
         session.command("apputils:change-theme", theme=f"JupyterLab {name}")
         light = str(name == "Light").lower()
         session.page.wait_for_selector(f"body[data-jp-theme-light={light}]", state="attached")
-        grounds[name] = strip.evaluate("node => getComputedStyle(node).backgroundColor")
+        grounds[name] = view.evaluate("node => getComputedStyle(node).backgroundColor")
     session.command("apputils:change-theme", theme="JupyterLab Light")
     assert grounds == {"Light": "rgb(255, 255, 255)", "Dark": "rgb(21, 24, 28)"}
 

@@ -109,8 +109,7 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     view.get_by_text("order 4").first.wait_for()
     card.get_by_role("button", name="this").click()
     for cell in card, verdict:
-        cell.locator(".mk-first .mk-more").click()
-        cell.locator(".mk-strip .mk-picture text").first.wait_for()
+        cell.locator(".mk-first .mk-picture text").first.wait_for()
     theatre.get_by_role("heading", name="A later title").wait_for()
     theatre.locator(".mk-theatre").press("3")
     theatre.locator(".mk-theatre").press("k")

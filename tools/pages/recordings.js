@@ -23,7 +23,6 @@ function drawStored(root) {
     node.send = changes => { node.unsent = withLatest(node.unsent, changes); };
     node.model = createModel(state, changes => node.send(changes));
     if (startKernel) node.model.startKernel = () => startKernel(node);
-    node.classList.toggle("without-more", !startKernel && Boolean(state.behind) && !state.behind.files);
     return node.view = mount(globalThis.modules[node.dataset.module], state, node, node.model);
   }));
 }

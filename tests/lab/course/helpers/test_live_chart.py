@@ -81,8 +81,7 @@ def test_the_browser_keeps_its_widgets_and_a_replaced_view_is_freed(draw):
     assert first() is None and len(open_widgets) == opened
     screen = shown if draw is orders else shown.children[0].children[1]
     assert screen.title == "<4> orders"
-    screen.set_state({"more": True})
-    assert screen.story["lanes"][0]["log_end"]["value"][-1] == 4
+    assert "4 records" in screen.film["steps"][-1]["sentence"]
     stage.close()
     assert {*open_widgets} == before
 
