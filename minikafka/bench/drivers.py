@@ -27,7 +27,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, cycle, islice
 from typing import Any, Protocol
 
-from minikafka.viz.instruments.microscope.timeline import Arrivals
+from minikafka.viz.workload.arrivals import Arrivals
 
 PARTITION = 0
 TIMEOUT_S = 120

@@ -31,7 +31,7 @@ from minikafka.engine.producer.producer import DeliveryFuture, Producer
 from minikafka.simulator.hardware import Hardware, Link
 from minikafka.simulator.machine import SimulatedHost
 from minikafka.simulator.simulator import Simulator
-from minikafka.viz.instruments.microscope.timeline import Arrivals
+from minikafka.viz.workload.arrivals import Arrivals
 
 if TYPE_CHECKING:
     from minikafka.files import Files

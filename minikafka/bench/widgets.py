@@ -5,9 +5,6 @@
     first         ms from the start of the page load until the picture is drawn, the best of three
     p50, p95      ms between frames while it plays; 16.7 matches a 60 Hz display
     work          ms of browser main-thread time per frame
-    rerun         median kernel time in ms after a slider is released (Microscope)
-    page_, lab_   ms from a slider's release until the new picture is painted, in a page and in
-                  JupyterLab, where the kernel reruns the simulation: median, p95 and maximum
 
 Frame times depend on the machine as much as on the widget, because an overloaded machine skips even
 cheap frames. The report therefore also shows the work per frame.
@@ -16,15 +13,13 @@ cheap frames. The report therefore also shows the work per frame.
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import cache, partial
 from pathlib import Path
 from statistics import median, quantiles
-from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 from minikafka.bench.chromium import chromium
-from minikafka.bench.lab import in_jupyterlab
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig
@@ -44,10 +39,6 @@ BROKERS = (1, 3, 5)
 PLAYS_MS = 3_000
 
 ROUNDS = 3
-KNOBS = (
-    "linger_ms A", "linger_ms B", "batch_size", "per_ms", "record_bytes", "compression_type",
-    "acks", "max_in_flight_requests_per_connection", "fetch_min_bytes", "latency_ms", "fsync_ms",
-)  # fmt: skip
 
 FIRST = """() => new Promise(done => {
   const look = () => document.querySelector(".mk-picture text") ? done(performance.now())
@@ -66,18 +57,6 @@ FRAMES = """ms => new Promise(done => {
 })"""
 
 
-# Wait for two frames: the second begins when the new picture has been painted.
-RELEASE = """(slider, stop) => new Promise(done => {
-  const began = performance.now();
-  new MutationObserver((_, watch) => {
-    watch.disconnect();
-    requestAnimationFrame(() => requestAnimationFrame(now => done(now - began)));
-  }).observe(slider.closest(".mk-widget"), { attributes: true, attributeFilter: ["data-redrawn"] });
-  slider.value = stop;
-  for (const name of ["input", "change"]) slider.dispatchEvent(new Event(name, { bubbles: true }));
-})"""
-
-
 def measure(
     events: tuple[int, ...] = EVENTS, plays_ms: int = PLAYS_MS, rounds: int = ROUNDS
 ) -> Iterator[dict[str, Any]]:
@@ -85,7 +64,8 @@ def measure(
     with chromium() as browser, tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "widget.html")
         for row, widget in _widgets(events):
-            widget.more = True
+            if isinstance(widget, SpaceTime):
+                widget.more = True
             file.write_text(page(widget), encoding="utf-8")
             row |= _measured(browser, file, plays_ms, rounds)
             yield {"widget": type(widget).__name__, **row}
@@ -98,59 +78,8 @@ def _widgets(events: tuple[int, ...]) -> Iterator[tuple[dict[str, float], Any]]:
             for widget in (LogStrip(trace), SpaceTime(trace)):
                 yield {"events": count, "brokers": brokers}, widget
     yield {"records": 5_000, "brokers": 1}, SegmentBrowser("orders-0", files=a_long_log().files)
-    view = a_microscope()
-    rerun = round(median(_reruns(view)), 1)
-    yield {"records": view.result.a.records, "brokers": 1, "rerun": rerun}, view
-
-
-def a_microscope() -> Microscope:
-    return Microscope(a={"linger_ms": 0}, b={"linger_ms": 20})
-
-
-# ---- a slider's release ---------------------------------------------------------------
-
-
-def releases(rounds: int = ROUNDS, knobs: Sequence[str] = KNOBS) -> Iterator[dict[str, Any]]:
-    """Time the redraw after a slider release, alternating between a page and JupyterLab."""
-    view = a_microscope()
-    source = "from minikafka.bench.widgets import a_microscope as m\nv = m(); v.more = True; v"
-    with chromium() as browser, tempfile.TemporaryDirectory() as folder:
-        file = Path(folder, "widget.html")
-        file.write_text(page(view), encoding="utf-8")
-        with in_jupyterlab(browser, source) as lab:
-            alone = browser.new_page(viewport={"width": 1280, "height": 900})
-            alone.goto(file.as_uri())
-            alone.locator(".mk-picture text").first.wait_for()
-            lab.get_by_text("More settings").click()
-            lab.locator(f"[data-knob={KNOBS[-1]}]").wait_for()
-            took: dict[str, list[float]] = {"page": [], "lab": []}
-            for _ in range(rounds):
-                took["page"] += _released(alone, ["linger_ms A", "linger_ms B", "batch_size"])
-                took["lab"] += _released(lab, knobs)
-    row: dict[str, Any] = {"widget": "Microscope", "releases": len(took["lab"])}
-    for where, every in took.items():
-        figures = {"p50": median(every), "p95": quantiles(every, n=20)[-1], "worst": max(every)}
-        row |= {f"{where}_{name}": round(ms, 1) for name, ms in figures.items()}
-    yield row
-
-
-def _released(tab: Page, knobs: Sequence[str]) -> Iterator[float]:
-    """Move each slider to each of its other stops, then back. Yields the redraw times."""
-    for knob in knobs:
-        slider = tab.locator(f"[data-knob='{knob}']")
-        was, stops = int(slider.input_value()), int(slider.get_attribute("max") or 0) + 1
-        for stop in [*(stop for stop in range(stops) if stop != was), was]:
-            yield float(slider.evaluate(RELEASE, stop))
-
-
-def _reruns(view: Microscope) -> Iterator[float]:
-    """The kernel time in ms after a slider is released, for each slider position."""
-    for name in ("linger_ms", "batch_size", "fetch_min_bytes", "latency_ms"):
-        for stop in view.stops[name]:
-            sides = {side: {**view.knobs[side], name: stop} for side in ("a", "b")}
-            began = perf_counter()
-            view.knobs = {**view.knobs, **sides}
-            yield (perf_counter() - began) * 1_000
+    view = Microscope(a={"linger_ms": 0}, b={"linger_ms": 20})
+    yield {"records": view.result.a.records, "brokers": 1}, view
 
 
 def _measured(browser: Browser, file: Path, plays_ms: int, rounds: int) -> dict[str, float]:
@@ -173,7 +102,7 @@ def _played(tab: Page, plays_ms: int) -> tuple[list[float], float]:
     session = tab.context.new_cdp_session(tab)
     session.send("Performance.enable")
     tab.locator(".mk-widget").press("Home")
-    tab.locator(".mk-play").click()
+    tab.locator(".mk-play, .mk-motion button").first.click()
     before = _busy_s(session)
     times = tab.evaluate(FRAMES, plays_ms)
     return times, 1_000 * (_busy_s(session) - before) / len(times)

@@ -11,7 +11,6 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
-from itertools import chain
 from typing import IO, Any
 
 import click
@@ -162,12 +161,12 @@ def print_rows(name: str, json_: bool) -> None:
 
 
 def run_widgets(name: str, json_: bool) -> None:
-    needed = ("anywidget", "quickjs", "playwright", "jupyterlab")
+    needed = ("anywidget", "quickjs", "playwright")
     fail_if_missing([each for each in needed if find_spec(each) is None], "lab,test")
-    from minikafka.bench.widgets import measure, releases
+    from minikafka.bench.widgets import measure
 
     try:
-        for row in chain(measure(), releases()):
+        for row in measure():
             show([row], json_)
     except FileNotFoundError as error:
         raise click.ClickException(str(error)) from error
@@ -361,8 +360,7 @@ BENCHMARKS = [
     Benchmark(
         "widgets",
         "Measure how fast the notebook widgets draw.\n\n"
-        "Reports frame times, the time to first render and the delay after a slider is "
-        "released, in ms, in headless Chromium.",
+        "Reports frame times and the time to first render, in ms, in headless Chromium.",
         [as_json],
         run=run_widgets,
     ),

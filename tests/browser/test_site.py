@@ -103,8 +103,6 @@ def test_every_page_lives(browser: Any, server: str, folder: Path, name: str) ->
     assert not re.search(r"manual's\s+page\s+[^<\s]", page.inner_html("main"))
 
     page.evaluate("document.querySelectorAll('details').forEach(node => { node.open = true; })")
-    for more in page.locator(".mk-microscope .mk-more").all():  # it opens without a track
-        more.click()
     page.evaluate(TWO_FRAMES)
     for strip in page.locator(PLAYED).all():
         strip.press("End")

@@ -14,8 +14,8 @@ from minikafka.ruleset import RuleSet
 from minikafka.streams import JoinWindows, SessionWindows, TimeWindows
 from minikafka.support.numeric import plain
 from minikafka.testing import run_broker
-from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.twins import twins
+from minikafka.viz.workload.arrivals import Arrivals
 
 INTEGERS = [np.int8, np.int16, np.int32, np.int64, np.uint8, np.uint16, np.uint32, np.uint64]
 

@@ -1,133 +1,141 @@
 """What `Batching` and `Fetching` share: both draw a *scene* on a time axis, in µs.
 
-Their built-in story is a run of the instrument `Microscope`. Each such run carries its scene, so
-the runs that the microscope stores also answer a view's sliders without a kernel.
+Their built-in story is a run of the workload (viz/workload/) with the sliders' values.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Mapping
+from itertools import product
 from typing import Any, ClassVar, TypedDict
 
 import traitlets
 
+from minikafka.engine.config import ConfigError
 from minikafka.node import MS
 from minikafka.record.records import Record
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import short_names
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.simulator import Simulator
 from minikafka.support.escaping import escaped
 from minikafka.trace import Call
-from minikafka.viz.instruments.microscope.timeline import Arrivals
-from minikafka.viz.instruments.microscope.widget import Compared, Microscope
-from minikafka.viz.instruments.space_time.widget import SpaceTime
-from minikafka.viz.shared.trace_index import IN_TRANSIT
 from minikafka.viz.views.run import Missing, Run, Texts, check_choice, id_of, left_out, texts_of
-from minikafka.viz.views.view import StoryView
+from minikafka.viz.views.view import ONLY_BUILT_IN, Part, StoryView, refuse
+from minikafka.viz.workload.measurements import Compared, measure
+from minikafka.viz.workload.trial import Trial
+from minikafka.wire.errors import KafkaError
 
 TIMES_MS = (1, 4, 9, 18, 20, 22, 24, 26, 33, 49, 53, 57)  # when the built-in story's records arrive
+WHOLE_RUN = Part(None, None, None, None)
 MOST_NAMES = 2  # of clients that are left out
 MOST_PILES = 100
 MOST_DOTS = 300
+FAILURES = (ConfigError, KafkaError, ValueError)  # of a run with a learner's own clients
 DEATHS = ("crashed", "killed", "stopped")
 PADDING = re.compile(r"(?<=.)(\D)\1*…\1+$")
-
-
-@dataclass(frozen=True, slots=True)
-class ChosenArrivals(Arrivals):
-    """The arrivals of a built-in story's records, at the times that the user has chosen."""
-
-    at_ms: tuple[int, ...] = TIMES_MS
-
-    def times(self, seed: int) -> list[int]:
-        return [ms * MS for ms in sorted(self.at_ms)]
-
-
-class _Story(Microscope):
-    """The `Microscope` that runs a built-in story, and calls `read` for the scene of each run."""
-
-    def __init__(self, read: Any, lesson: str, producer: Any, kafka: Any, **options: Any) -> None:
-        self._read = read
-        self._lesson = lesson
-        self._producer = producer
-        self._kafka = kafka
-        super().__init__(**options)
 
 
 class TimedView(StoryView):
     """The base class of `Batching` and `Fetching`, which draw a `scene` on a time axis.
 
-    A subclass's built-in story calls `_play`.
+    A subclass has `_traits_of`. For its built-in story, it has `_run_trial` and calls `_start`.
     """
 
     shown = ("scene",)
     scene: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
-    """What the JavaScript draws. The time axis goes from "since" to "until", in µs. Only the
-    built-in story has an "origin", which is the time that the axis labels as 0."""
+    """What the JavaScript draws. The time axis goes from "since" to "until", in µs. Only the scene
+    of a workload has an "origin", which is the time that the axis labels as 0."""
+    stops: traitlets.Dict[str, list[int]] = traitlets.Dict().tag(sync=True)
+    """The values that each slider of the built-in scenario offers."""
+    knobs: traitlets.Dict[str, dict[str, int]] = traitlets.Dict().tag(sync=True)
+    """`knobs["a"]` holds the current value of each slider."""
+    stored: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """What answers the sliders without a kernel: the traits of all distinct "runs", and their
+    "places" by the sliders' values, such as "10/561"."""
     _axis_ms: ClassVar[int]  # the least length of the built-in story's time axis
 
     @property
     def result(self) -> Compared:
-        """The measurements of the built-in story, as in `Microscope.result`."""
-        microscope: Microscope = self._open_instrument()
-        return microscope.result
+        """The measurements of the built-in scenario, as in `Microscope.result`."""
+        if not self.is_built_in:
+            raise AttributeError("only the built-in scenario has a result; use sim.records()")
+        return Compared(measure(self._run_trial(self.knobs["a"])))
 
-    def _play(self, producer: Any, kafka: Any, **options: Any) -> None:
-        self._story = {"producer": producer, "kafka": kafka, **options}
-        self._open_instrument().observe(self._show_story, "story")
-        self._show_story()
+    def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
+        """Return the widget's state, with the runs that the sliders need without a kernel."""
+        if key is None and self.is_built_in:
+            self._store()
+        return super().get_state(key, drop_defaults)
 
-    def _read_story(self, sim: Simulator, begun: int) -> dict[str, Any]:
-        """The traits that show one run of the built-in story, which has `begun` at a time in µs."""
+    @classmethod
+    def _traits_of(cls, run: Run, part: Part, *, is_workload: bool) -> dict[str, Any]:
+        """The traits that show a run. A workload is drawn whole, and without its values."""
+        raise NotImplementedError
+
+    def _read(self, run: Run) -> dict[str, Any]:
+        return self._traits_of(run, self._part, is_workload=False)
+
+    @classmethod
+    def _read_trial(
+        cls, trial: Trial, least_ms: float = 0, until_ms: float | None = None
+    ) -> dict[str, Any]:
+        """The traits that show a workload after its warm-up, on an axis of at least `least_ms`."""
+        run = Run(trial.sim, since_ms=trial.begun / MS, until_ms=until_ms)
         try:
-            traits = self._read(Run(sim, since_ms=begun / MS))
+            traits = cls._traits_of(run, WHOLE_RUN, is_workload=True)
         except Missing as why:
             return {"missing": str(why)}
         scene = traits["scene"]
-        until = max(scene["until"], begun + self._axis_ms * MS)
-        scene.update(origin=begun, since=begun, until=until)
+        until = max(scene["until"], trial.begun + least_ms * MS)
+        scene.update(origin=trial.begun, since=trial.begun, until=until)
         return {"scene": scene, "note": traits["note"], "missing": ""}
 
-    def _show_story(self, _: object = None) -> None:
-        run = self._made.runs["a"]
-        self.sim = run.sim
-        for name, value in run.drawn.items():
-            setattr(self, name, value)
+    # --- the built-in story ---
+    def _run_trial(self, values: Mapping[str, int]) -> Trial:
+        raise NotImplementedError
 
-    def _make_instrument(self) -> Microscope | SpaceTime:
-        if self.is_built_in:
-            return _Story(self._read_story, self.files, **self._story)
-        return _messages_of(self._drawn, self.scene)
+    def _start(self, stops: dict[str, list[int]], **values: int) -> None:
+        self.stops = stops
+        self.knobs = {"a": values}
+        self._show_trial(self._run_trial(values))
+        self.observe(self._play_again, "knobs")
+
+    @traitlets.validate("knobs")
+    def _check_knobs(self, proposal: Any) -> Any:
+        if not self.is_built_in:
+            refuse(ONLY_BUILT_IN, knobs=proposal.value)
+        if proposal.value.get("a", {}).keys() != self.stops.keys():
+            raise ValueError(f'knobs["a"] must have the keys {" and ".join(self.stops)}')
+        return proposal.value
+
+    def _play_again(self, _: object = None) -> None:
+        try:
+            self._show_trial(self._run_trial(self.knobs["a"]))
+        except FAILURES as error:
+            self.missing = str(error)
+
+    def _show_trial(self, trial: Trial) -> None:
+        self.sim = trial.sim
+        with self.hold_sync():
+            for name, value in self._read_trial(trial, self._axis_ms).items():
+                setattr(self, name, value)
 
     def _store(self) -> None:
-        self._made.store()
-
-
-def _messages_of(run: Run, scene: dict[str, Any]) -> SpaceTime:
-    """The space-time diagram of the messages during a scene, on the clock of the whole run.
-
-    A consumer sends its next fetch as soon as it has an answer. `Fetching` ends with that answer,
-    so its diagram ends there too, and leaves out a fetch that has not reached the broker.
-    """
-    first = run.trace.events[0].time if run.trace else 0
-    since = scene.get("since", run.since) - first
-    until = scene.get("until", run.until) - first
-    since_ms = max(0, since // MS - 1)
-    has_fetches = "fetches" in scene
-    until += 1 if has_fetches else MS
-    made = SpaceTime(run.trace, since_ms=since_ms, until_ms=until / MS)
-    story = made._story
-    if has_fetches:
-        story.messages = [
-            message
-            for message in story.messages
-            if message.api != "Fetch" or message.is_answer or message.arrived != IN_TRANSIT
-        ]
-    made.story = {**story.to_json(), "origin": first + since_ms * MS}
-    return made
+        if self.stored:
+            return
+        runs: list[dict[str, Any]] = []
+        places = {}
+        for values in product(*self.stops.values()):
+            try:
+                trial = self._run_trial(dict(zip(self.stops, values, strict=True)))
+                traits = self._read_trial(trial, self._axis_ms)
+            except FAILURES as error:
+                traits = {"missing": str(error)}
+            if traits not in runs:
+                runs.append(traits)
+            places["/".join(map(str, values))] = runs.index(traits)
+        self.stored = {"runs": runs, "places": places}
 
 
 def starts_of(run: Run, setting: str, names: Container[str] | None = None) -> dict[str, list[Call]]:

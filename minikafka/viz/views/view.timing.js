@@ -1,4 +1,4 @@
-// What Batching and Fetching share: a time axis in µs, captions, the strip of a large run, and the microscope's sliders.
+// What Batching and Fetching share: a time axis in µs, captions, the strip of a large run, and sliders with stored runs.
 
 import { sizeText, textWidth, thousands, whole } from "../widgets/drawing.js";
 import { DEAD } from "../widgets/glyphs.js";
@@ -13,12 +13,15 @@ const MOST_CAPTIONS = 6;
 const READABLE = 26; // the least width of a span that needs no break in the axis
 const ROOMY = 120; // the width that breaks try to give it
 const BREAKS = { roomPerSpan: 1.5, shrinking: 0.7, leastGain: 2 }; // how far pauses shrink at a time, and when it pays
-const NAMES = { least: 100, leastOnPhone: 84, gap: 18 }; // the room on the left of the axis
+const NAMES = { least: 100, leastOnPhone: 84, gap: 18, widestInWorkload: "enough: 8,888 B" }; // left of the axis
 const TICK = { tall: 4, labelDrop: 17, pitch: 56 };
 export const CAPTION_ROWS = [16, 31]; // below the brackets
 const CAPTION_OVERHANG = 30; // to the left of the axis
 const STRIP = { titleY: 14, top: 22, floor: 56, margin: 3, flare: 6, bricks: 140, brickTall: 5 };
 const OUTAGE = { leastWide: 4, labelRoom: 48, labelInset: 26, labelDrop: 13 };
+
+// A workload (viz/workload/) has fixed sizes, so that sliders never move, and so that several scenes share one axis.
+export const isWorkload = scene => "origin" in scene;
 
 const pluralOf = noun => `${noun}${noun.endsWith("ch") ? "es" : "s"}`;
 export const counted = (count, noun) => `${thousands(count)} ${count === 1 ? noun : pluralOf(noun)}`;
@@ -29,7 +32,8 @@ export const listed = parts => parts.map((part, i) => (i && i === parts.length -
 export const joined = (...parts) => parts.filter(Boolean).join(" · ");
 
 // Where the time axis begins. The `names` on its left get the room that they need, up to a quarter of the picture.
-export function leftOf(width, names) {
+export function leftOf(scene, width, names) {
+  if (isWorkload(scene)) names = [NAMES.widestInWorkload];
   const needed = Math.max(NAMES.least, ...names.map(name => textWidth(name, 12) + NAMES.gap));
   return Math.min(needed, Math.max(NAMES.leastOnPhone, width / 4));
 }
@@ -49,7 +53,8 @@ function scaleWith(most, pauses, wait, { since, until, length, left, right }) {
 
 // The place of each time. If one of the `spans` would be too narrow to read, the longest pauses between the `times`
 // are drawn shorter. These are its `breaks`. A pause of up to `keptUs` is never one.
-export function scaleOf({ since, until, origin }, [left, right], { times, spans, keptUs, wait = [0, 0] }) {
+export function scaleOf(scene, [left, right], { times, spans, keptUs, wait = [0, 0] }) {
+  const { since, until } = scene;
   const length = Math.max(until - since, 1e3);
   const sorted = [since, ...times.filter(time => time > since && time < until), until].sort((a, b) => a - b);
   const pauses = sorted.slice(1).map((to, i) => ({ from: sorted[i], to, us: to - sorted[i] }));
@@ -62,7 +67,7 @@ export function scaleOf({ since, until, origin }, [left, right], { times, spans,
     ...lengths.filter((us, i) => us <= keptUs || i >= MOST_BREAKS),
   );
   const even = shortenedTo(length);
-  if (origin !== undefined || narrowest(even) >= Math.min(READABLE, wanted / 2)) return even;
+  if (isWorkload(scene) || narrowest(even) >= Math.min(READABLE, wanted / 2)) return even;
   let x = even;
   for (let most = length; most > least && narrowest(x) < wanted; most *= BREAKS.shrinking) x = shortenedTo(most);
   return narrowest(x) > BREAKS.leastGain * narrowest(even) ? x : even;
@@ -176,27 +181,17 @@ export function drawOutages({ p, x, put, scene, now }, rowOf) {
 }
 
 export class TimedView extends View {
-  constructor(model, el, view) {
-    super(model, el, ["scene", "knobs", "trouble"], view);
+  constructor(model, el, view, traits = []) {
+    super(model, el, ["scene", "knobs", ...traits], view);
   }
 
   // A stored run answers a slider at once, and without a kernel.
   get state() {
     const state = super.state;
-    if (!state.is_built_in) return state;
-    const { names, cells, runs } = this.model.get("stored");
-    const cellOf = knobs => names.map(name => knobs.a[name]).join("/");
-    const isAhead = runs && cellOf(state.knobs) !== cellOf(this.model.get("story").knobs);
-    return { ...state, ...(isAhead && runs[cells.a[cellOf(state.knobs)]]?.drawn) };
-  }
-
-  paint() {
-    super.paint();
-    if (this.model.get("trouble")) this.say(this.model.get("trouble"));
-  }
-
-  handOver({ time, index }) {
-    return index === this.motion.end ? Infinity : time - (this.state.scene.origin ?? 0);
+    const { runs, places } = this.model.get("stored");
+    if (!runs) return state;
+    const values = Object.keys(this.model.get("stops")).map(name => state.knobs.a[name]);
+    return { ...state, ...runs[places[values.join("/")]] };
   }
 
   sliderOf(name, wordsOf = value => `${name.replaceAll("_", ".")} ${thousands(value)}`) {
@@ -205,7 +200,7 @@ export class TimedView extends View {
       stops: this.model.get("stops")[name],
       wordsOf,
       value: () => knobs().a[name],
-      choose: value => this.save({ knobs: { ...knobs(), a: { ...knobs().a, [name]: value } } }),
+      choose: value => this.save({ knobs: { a: { ...knobs().a, [name]: value } } }),
     });
   }
 }

@@ -21,7 +21,7 @@ from minikafka.viz import Batching
 from minikafka.wire.topics import partitions_of
 
 from ..javascript import evaluated
-from .helpers import click, says, steps_of
+from .helpers import says, steps_of
 from .helpers import show as show
 from .timed_runs import RandomStory, broker_down, lost_answer, messages, shop
 
@@ -50,8 +50,8 @@ def labels_of(view):
 def test_batches_are_those_of_the_producer(linger_ms, batch_size, counts):
     view = Batching()
     chosen = {"linger_ms": linger_ms, "batch_size": batch_size}
-    view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
-    assert [batch.count for batch in view._made.runs["a"].batches] == counts
+    view.knobs = {"a": view.knobs["a"] | chosen}
+    assert [batch["count"] for batch in view.scene["batches"]] == counts
     assert view.text().startswith(f"12 records were sent in {len(counts)} batches")
 
 
@@ -72,14 +72,14 @@ def test_a_reader_moves_a_slider_and_drags_a_record(show):
     says(page, "were sent in 3 batches")
     assert view.times_ms[:3] == [1, 1, 4]
     page.keyboard.press("ArrowRight")
-    page.get_by_role("slider").first.press("Home")
+    page.locator(".mk-controls input").first.press("Home")
     says(page, "No record waited")
     assert view.times_ms[:3] == [1, 2, 4] and view.result.a.requests == 12
 
 
 def test_without_a_kernel_sliders_work_and_dragging_says_why_not(show):
     page = show(Batching(), is_live=False)
-    page.get_by_role("slider").first.press("Home")
+    page.locator(".mk-controls input").first.press("Home")
     says(page, "were sent in 12 batches")
     page.locator(".mk-picture svg").press("ArrowRight")
     says(page, "This is a recording")
@@ -110,7 +110,7 @@ def progress_of(page):
 @pytest.mark.slow
 def test_close_batches_still_show_each_wait():
     view = Batching()
-    view.knobs = {**view.knobs, "a": view.knobs["a"] | {"linger_ms": 15}}
+    view.knobs = {"a": view.knobs["a"] | {"linger_ms": 15}}
     assert all(f">{ms} ms<" in view.svg(810) for ms in (15, 12, 7))
 
 
@@ -128,7 +128,7 @@ def test_random_sliders_and_drags(kafka, seed):
     for _ in range(15):
         if name := random.choice(["linger_ms", "batch_size", None, None]):
             chosen = {name: random.choice(view.stops[name])}
-            view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
+            view.knobs = {"a": view.knobs["a"] | chosen}
         else:
             times = random.sample(view.times_ms, 11)
             view.times_ms = sorted([*times, random.choice([*times, *range(0, 60, 5)])])
@@ -166,26 +166,21 @@ def test_random_sliders_and_drags(kafka, seed):
 
 
 @on_both
-def test_the_story_fits_a_laptop_and_more_opens_the_microscope(show, kafka):
+def test_the_story_fits_a_laptop(show, kafka):
     page = show(Batching(kafka=kafka))
     assert page.locator(".mk-widget").bounding_box()["height"] <= 440
     assert page.locator(".mk-controls :is(button, input)").count() <= 4
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
 
 
 # --- a reader's run ---
 @on_both
-def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
+def test_a_run_fits_and_stays_as_it_is(show, kafka):
     sim = RandomStory(5, kafka).sim
     before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim._recording.calls)
     view = Batching(sim)
     page = show(view)
-    assert view.sim is sim and not view.behind
+    assert view.sim is sim
     assert page.locator(".mk-widget").bounding_box()["height"] <= 560
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
-    assert view.behind == {"files": "space_time"}
     assert before == (
         sim.now,
         [*sim.trace.lines()],

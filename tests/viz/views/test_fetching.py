@@ -43,7 +43,7 @@ def test_fetching_counts_the_fetches_of_the_trace(kafka):
     pairs = [(a, b) for a in STOPS["fetch_min_bytes"] for b in STOPS["fetch_max_wait_ms"]]
     for least, wait_ms in Random(1).sample(pairs, len(pairs)):
         chosen = dict(zip(STOPS, (least, wait_ms), strict=True))
-        view.knobs = {**view.knobs, "a": view.knobs["a"] | chosen}
+        view.knobs = {"a": view.knobs["a"] | chosen}
         trace, counts, waits, sizes = view.sim.trace, Counter(), [], set()
         appends = [e.time for e in trace.of("append") if e.what["topic"] == "records"][1:]
         asked = messages(trace, "delivered", "FetchRequest")
@@ -69,9 +69,9 @@ def test_fetching_counts_the_fetches_of_the_trace(kafka):
 
 def test_without_a_kernel_a_reader_moves_the_sliders_of_a_fetch(show):
     page = show(Fetching(), is_live=False)
-    page.get_by_role("slider").first.press("Home")
+    page.locator(".mk-controls input").first.press("Home")
     says(page, "12 had enough bytes")
-    page.get_by_role("slider").last.click(position={"x": 2, "y": 5})
+    page.locator(".mk-controls input").last.click(position={"x": 2, "y": 5})
     says(page, "came back empty")
 
 
@@ -84,26 +84,21 @@ def test_the_story_opens_with_all_its_records(show):
 
 
 @on_both
-def test_the_story_fits_a_laptop_and_more_opens_the_microscope(show, kafka):
+def test_the_story_fits_a_laptop(show, kafka):
     page = show(Fetching(kafka=kafka))
     assert page.locator(".mk-widget").bounding_box()["height"] <= 440
     assert page.locator(".mk-controls :is(button, input)").count() <= 4
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
 
 
 # --- a reader's run ---
 @on_both
-def test_more_opens_space_time_and_the_run_stays_as_it_is(show, kafka):
+def test_a_run_fits_and_stays_as_it_is(show, kafka):
     sim = RandomStory(5, kafka).sim
     before = sim.now, [*sim.trace.lines()], len(sim.trace.calls), len(sim._recording.calls)
     view = Fetching(sim)
     page = show(view)
-    assert view.sim is sim and not view.behind
+    assert view.sim is sim
     assert page.locator(".mk-widget").bounding_box()["height"] <= 560
-    click(page, "more")
-    page.locator(".mk-widget:not(.mk-first) .mk-picture text").first.wait_for()
-    assert view.behind == {"files": "space_time"}
     assert before == (
         sim.now,
         [*sim.trace.lines()],

@@ -103,3 +103,38 @@ def test_batches_leave_in_the_order_of_the_trace(seed):
             it for it in frame["shapes"] if it.get("stroke-width") == 1.3 and it["y1"] != it["y2"]
         ]
         assert len(arrows) == sum(left + 0.25 < frame["time"] for left in lefts)
+
+
+@pytest.mark.slow
+def test_a_full_batch_that_was_held_back_has_one_reason_in_its_label_and_its_sentence():
+    sim = mk.Simulator(seed=4)
+    sim.cluster(brokers=2, controllers=1)
+    producer = sim.producer(batch_size=1_000, buffer_memory=3_000)
+    producer.send("orders", b"tea").result()
+    broker = sim.leader_of("orders")
+    broker.kill()
+    sim.call_later(300, broker.restart)
+    for _ in range(8):
+        sim.run(20)
+        producer.send("orders", bytes(400))
+    producer.flush()
+    view = Batching(sim)
+    assert [batch["reason"] for batch in view.scene["batches"]].count("full") == 3
+    frames = frames_of(view)
+    told = [it for it in frames if "3 batches leave, now that a leader is" in it["sentence"]]
+    assert texts_in(told[-1], "3 batches leave once a leader is reachable")
+    assert not any(texts_in(frame, "(.*leaves? )?full") for frame in frames)
+
+
+@pytest.mark.slow
+def test_full_batches_that_wait_for_a_request_slot_are_not_said_to_leave_for_being_full():
+    sim = mk.Simulator(seed=4, network=mk.Link(latency_us=10_000))
+    sim.broker()
+    producer = sim.producer(batch_size=100, max_in_flight_requests_per_connection=1)
+    producer.send("orders", b"tea").result()
+    for _ in range(12):
+        producer.send("orders", b"tea")
+    sim.run(500)
+    frames = frames_of(Batching(sim))
+    assert texts_in(frames[-1], r"\d batches leave once a request ends")
+    assert not any("batches leave full" in frame["sentence"] for frame in frames)

@@ -15,7 +15,7 @@ from minikafka.simulator.account.history import records_of
 from minikafka.viz import Fetching
 from minikafka.wire.topics import partitions_of
 
-from .frames import frames_of, seconds_of, texts_in
+from .frames import frames_of, texts_in
 from .helpers import steps_of
 from .test_fetching import failover
 from .timed_runs import RandomStory, billing, messages, shop
@@ -100,7 +100,7 @@ def test_records_enter_and_return_in_the_order_of_the_trace(seed):
     frames = frames_of(view, every_ms=EVERY_MS)
     appends = [event.time for event in sim.trace.of("append") if event.what["topic"] == "orders"]
     responses = list(responses_in(sim))
-    assert len(frames) * EVERY_MS <= 30_000
+    assert (len(frames) - 1) * EVERY_MS <= 30_000
     for before, frame in pairwise(frames):
         time = frame["time"]
         assert before["time"] <= time and len(bars_in(before)) <= len(bars_in(frame))
@@ -156,7 +156,7 @@ def test_no_sentence_of_the_story_quotes_the_bytes_of_a_fetch_that_still_fills()
     waiting = [frame for frame in frames if "too few bytes" in frame["sentence"]]
     assert {len(bars_in(frame)) for frame in waiting} >= {0, 1, 2, 3}
     assert not any(re.search(r"\d+ bytes", sentence) for sentence in sentences_of(frames))
-    assert any("waits until fetch.max.wait.ms is over" in each for each in sentences_of(frames))
+    assert any("fetch.max.wait.ms is over" in each for each in sentences_of(frames))
 
 
 def test_records_go_from_the_log_through_the_fetch_and_the_memory_to_the_program():
@@ -361,9 +361,9 @@ def test_a_much_longer_wait_gets_the_most_time():
     for _ in range(4):
         consumer.poll(1_000)
     frames = frames_of(Fetching(sim, client="audit"))
-    longest = max(seconds_of(frames, sentence) for sentence in sentences_of(frames))
-    assert longest == seconds_of(
-        frames, "The next fetch has too few bytes, so it waits much longer."
+    stretches = [[*same] for _, same in groupby(frame["sentence"] for frame in frames)]
+    assert (
+        max(stretches, key=len)[0] == "The next fetch has too few bytes, so it waits much longer."
     )
 
 

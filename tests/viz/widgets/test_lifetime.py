@@ -18,9 +18,9 @@ from IPython.core.interactiveshell import InteractiveShell
 from minikafka.lab import has_package
 from minikafka.trace import Trace
 from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre
-from minikafka.viz.instruments.microscope.timeline import Arrivals
 from minikafka.viz.instruments.space_time import messages
 from minikafka.viz.render import javascript
+from minikafka.viz.workload.arrivals import Arrivals
 from tests.viz.instruments.test_space_time import a_world
 from tests.viz.opened import Opened
 
@@ -155,7 +155,6 @@ def test_a_widget_stops_waiting_for_a_silent_kernel(
     ("make", "recorded"),
     [
         (lambda: Theatre("failover"), "This is a recording"),
-        (lambda: Microscope({}, arrivals=Arrivals(window_ms=5)), "Fixed here"),
     ],
 )
 def test_a_view_is_live_when_the_kernel_responds_to_another_view(

@@ -23,7 +23,9 @@ MAX_REQUESTS, MAX_P99_MS, MAX_SENDS = 10, 20, 5_000
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """04.2: few requests and a low p99."""
-    from minikafka.viz.instruments.microscope.timeline import MACHINES, Arrivals, look, settings_of
+    from minikafka.viz.workload.arrivals import Arrivals
+    from minikafka.viz.workload.measurements import measure
+    from minikafka.viz.workload.trial import MACHINES, run_trial
 
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}. Which setting closes the batches?")
@@ -32,15 +34,14 @@ def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     if str(answer.get("acks")) == "0":
         return not_yet("with acks = 0 nothing is acknowledged.")
     try:
-        settings = settings_of({"latency_ms": 2, **answer})
         arrivals = Arrivals(per_ms=10, record_bytes=100)
-        played = look(settings, arrivals, 7, read=lambda _, began: {"since_ms": began / MS})
-        run = played.measured()
+        trial = run_trial({"latency_ms": 2, **answer}, arrivals)
+        run = measure(trial)
     except (ConfigError, ValueError) as error:
         return not_yet(f"{error}.")
 
     def draw() -> object:
-        return viz.Batching(played.sim, title="What your settings did", **played.drawn or {})
+        return viz.Batching(trial.sim, title="What your settings did", since_ms=trial.begun / MS)
 
     p99 = run.acknowledged.p99
     found = f"{run.requests} requests, p99 {p99:.1f} ms"

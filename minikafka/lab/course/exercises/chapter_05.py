@@ -59,18 +59,21 @@ def read_all(answer: Callable[[Consumer], list[Any]]) -> Verdict:
 
 def meet_goal(answer: Mapping[str, Any]) -> Verdict:
     """05.3: few fetches and a low p99."""
-    from minikafka.viz.instruments.microscope.timeline import Arrivals, look, settings_of
+    from minikafka.viz.workload.arrivals import Arrivals
+    from minikafka.viz.workload.measurements import measure
+    from minikafka.viz.workload.trial import run_trial
 
     if still_open := [name for name, value in answer.items() if value is ...]:
         return not_yet(f"fill in {' and '.join(still_open)}. Which setting ends the wait?")
     try:
-        settings = settings_of({"linger_ms": 0, **answer})
         arrivals = Arrivals(per_ms=0.5, record_bytes=400)
-        played = look(settings, arrivals, 7, read=lambda _, began: {"since_ms": began / MS})
-        run = played.measured()
+        trial = run_trial({"linger_ms": 0, **answer}, arrivals)
+        run = measure(trial)
     except (ConfigError, ValueError) as error:
         return not_yet(f"{error}.")
-    draw = partial(viz.Fetching, played.sim, title="What your settings did", **played.drawn or {})
+    draw = partial(
+        viz.Fetching, trial.sim, title="What your settings did", since_ms=trial.begun / MS
+    )
     p99 = run.polled.p99
     fetches = sum(run.fetches_because.values())  # those that have returned, as in the picture
     found = f"{fetches} fetch{'es' * (fetches != 1)}, p99 {p99:.1f} ms"

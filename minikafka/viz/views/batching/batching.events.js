@@ -1,21 +1,17 @@
-// The events that a replay of Batching may tell. Each has a `kind`, a `sentence`, and the least `ms` for its movement.
+// The events that a replay of Batching may tell. Each has a `kind`, a `sentence`, and its `moves` (view.director.js).
 //
 // An *outcome*, such as a departure, has its `time`, and its sentence also tells the wait for it `since` then.
 // A *state*, such as a blocked `send`, has no `time`. It lasts from `since` up to `until`, or for ever.
 
 import { nameOf } from "../view.shapes.js";
 import { counted, outagesIn, waitText } from "../view.timing.js";
-import { endOfWait, flightOf, isUsual, LONG_US, PHASE, readyAt, SLACK_US } from "./batching.places.js";
+import { causeOf, endOfWait, flightOf, isHeld, isUsual, LONG_US, PHASE, readyAt, SLACK_US } from "./batching.places.js";
 import { BLOCKS, obstacleText, SLOW_US, wordsFor } from "./batching.words.js";
 
-const MS = { wait: 6000, event: 1200 };
-const LONG_WAIT = { isTrouble: true, isWait: true, ms: MS.wait };
+const MOVES = { wait: 7, event: 1.5 };
+const LONG_WAIT = { isTrouble: true, isWait: true, moves: MOVES.wait };
 
 export const isState = event => event.time === undefined;
-
-const isHeld = (scene, batch) =>
-  endOfWait(batch) > readyAt(scene, batch) + SLACK_US &&
-  (obstacleText(scene, batch.obstacle) || batch.reason === "full");
 
 // How a batch gets its records.
 function gatherText({ is_outside }, batch) {
@@ -29,17 +25,19 @@ function gatherText({ is_outside }, batch) {
 // The batches that leave in one µs. The sentence is about the one that has made the others leave.
 function departureOf(scene, batches) {
   const batch = batches.find(({ reason }) => reason !== "request") ?? batches[0];
-  const { times, tries, reason, obstacle } = batch;
+  const { times, tries } = batch;
+  const cause = causeOf(scene, batch);
   const { left } = tries[0];
-  const event = { time: left + PHASE.left, isDeparture: true, batches, ms: MS.event };
+  const event = { time: left + PHASE.left, isDeparture: true, batches, moves: MOVES.event };
   if (isHeld(scene, batch)) {
-    const who = batches.length > 1 ? `${batches.length} batches leave` : "The batch leaves";
-    const sentence = `${who}${wordsFor(obstacle).because}.`;
-    return { ...event, since: left, kind: `freed ${obstacle}`, sentence, isTrouble: !isUsual(obstacle) };
+    const freed = batches.filter(each => [cause, "request"].includes(causeOf(scene, each)));
+    const who = freed.length > 1 ? `${freed.length} batches leave` : "The batch leaves";
+    const sentence = `${who}${wordsFor(cause).because}.`;
+    return { ...event, since: left, kind: `freed ${cause}`, sentence, isTrouble: !isUsual(cause) };
   }
   const others = batches.length > 1 ? `, with ${counted(batches.length - 1, "other batch")}` : "";
-  const sentence = `${gatherText(scene, batch)} It leaves${others}${wordsFor(reason).because}.`;
-  return { ...event, since: times[0], kind: reason, sentence };
+  const sentence = `${gatherText(scene, batch)} It leaves${others}${wordsFor(cause).because}.`;
+  return { ...event, since: times[0], kind: cause, sentence };
 }
 
 function departuresOf(scene) {
@@ -59,7 +57,7 @@ function waitsOf(scene, batch) {
   const [ready, until] = [readyAt(scene, batch), endOfWait(batch)];
   const isKept = isHeld(scene, batch) && ready < scene.until;
   const isTrouble = !isUsual(obstacle);
-  const open = { kind: "open", since: times[0], until, sentence: gatherText(scene, batch), ms: MS.event };
+  const open = { kind: "open", since: times[0], until, sentence: gatherText(scene, batch), moves: MOVES.event };
   if (!isKept) return tries.length ? [] : [{ ...open, isNeeded: true }];
   const why = obstacleText(scene, obstacle);
   const sentence = why ? `A batch has to wait, because ${why}.` : "A batch is full, but cannot leave yet.";
@@ -68,7 +66,7 @@ function waitsOf(scene, batch) {
     since: ready,
     until,
     sentence,
-    ...(isTrouble ? LONG_WAIT : { ms: MS.event }),
+    ...(isTrouble ? LONG_WAIT : { moves: MOVES.event }),
   };
   return batch === scene.batches[0] && times[0] < ready ? [{ ...open, isNeeded: isTrouble }, held] : [held];
 }
@@ -80,7 +78,7 @@ function* answersOf(scene, batch, attempt) {
   const wait = waitText(until - since);
   const waits =
     ended && !error ? `A request waits ${wait} for its acknowledgement.` : "A request waits for its answer.";
-  const outcome = { since, time: until, ms: MS.event };
+  const outcome = { since, time: until, moves: MOVES.event };
   if (until - since >= LONG_US) yield { kind: "flight", since, until, sentence: waits, ...LONG_WAIT };
   else if (until - since >= SLOW_US) yield { ...outcome, kind: "answer", sentence: waits, isOptional: true };
   if (!error) return;
@@ -93,7 +91,7 @@ function* answersOf(scene, batch, attempt) {
 function* fatesOf(scene, batch) {
   const { times, count, tries, outcome, ended } = batch;
   const some = counted(count, "record");
-  const trouble = { isTrouble: true, ms: MS.event };
+  const trouble = { isTrouble: true, moves: MOVES.event };
   for (const [i, attempt] of tries.entries()) {
     const sentence = `A batch of ${some} is sent again, to ${attempt.broker}.`;
     const time = attempt.left + PHASE.left;
@@ -109,7 +107,7 @@ function* fatesOf(scene, batch) {
 
 // Blocked calls of `send`, and brokers that do not run.
 function* troublesOf(scene) {
-  const trouble = { isTrouble: true, ms: MS.event };
+  const trouble = { isTrouble: true, moves: MOVES.event };
   for (const { since, until, reason, error } of scene.blocks) {
     const sentence = `send() blocks, because ${BLOCKS[reason]}.`;
     if (until !== since) yield { kind: "block", since, until, sentence, ...LONG_WAIT };

@@ -2,16 +2,18 @@
 //
 //     events (batching.events.js) ─► the first of each kind, with the other departures counted between them ─► steps
 
+import { direct, fittingSteps } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { counted } from "../view.timing.js";
 import { eventsOf, isState } from "./batching.events.js";
-import { PHASE, timesOf } from "./batching.places.js";
+import { causeOf, PHASE, timesOf } from "./batching.places.js";
 import { SLOW_US, summaryOf, wordsFor } from "./batching.words.js";
 
-const MOST_TOLD = { troubles: 7, usual: 3 }; // kinds of event
+const MOST_USUAL = 3; // kinds of event that a run without trouble tells
+const RANK = { trouble: 0, first: 1, later: 3, counted: 4 }; // comparable with those of Fetching
 const MOST_BEFORE_ANSWER = 4; // steps of a film that has room to tell a slow acknowledgement
 const MOST_TIMED_RECORDS = 30; // in a larger scene, the arrival of a record is no point on the way
-const MS = { repeat: 800, mostRepeats: 7000, gap: 600, ending: 1000 };
+const MOVES = { gap: 1.5, ending: 1 };
 // The time for the records of a burst, for a departure and for the shortest pause, compared with that for a whole wait.
 const SHARE = { burst: 1, leaving: 0.25, least: 0.06 };
 const WHOLE_WAIT_US = 3000; // a shorter stretch of time counts as a part of such a wait
@@ -19,11 +21,12 @@ const WHOLE_WAIT_US = 3000; // a shorter stretch of time counts as a part of suc
 // ---- what is told ------------------------------------------------------------------------------
 
 // One event for some `departures` that have no sentence of their own. `isFirst` says that no batch has left before.
-function countedOf(departures, isFirst) {
+function countedOf(scene, departures, isFirst) {
   const batches = departures.flatMap(departure => departure.batches ?? []);
   const count = batches.length;
   const retries = departures.filter(({ kind }) => kind === "retry").length;
-  const how = batches.every(({ reason }) => reason === batches[0].reason) ? wordsFor(batches[0]?.reason).label : "";
+  const [cause, ...otherCauses] = new Set(batches.map(batch => causeOf(scene, batch)));
+  const how = otherCauses.length ? "" : wordsFor(cause).label;
   const one = isFirst ? "A batch leaves" : "Another batch leaves";
   const some = `${counted(count, isFirst ? "batch" : "more batch")} leave`;
   const sentences = [
@@ -34,19 +37,20 @@ function countedOf(departures, isFirst) {
     since: departures[0].since,
     time: departures.at(-1).time,
     isDeparture: true,
+    rank: RANK.counted,
     batches: departures.at(-1).batches,
     sentence: sentences.filter(Boolean).join(" "),
-    ms: Math.min(MS.mostRepeats, MS.repeat * departures.length),
+    moves: departures.length,
   };
 }
 
 // The `chosen` events, and between them the other departures as one event. Those during a long wait do not end it.
-function withRepeats(events, chosen) {
+function withRepeats(scene, events, chosen) {
   const told = [];
   let untold = [];
   const isDuringWait = ({ time }) => told.at(-1)?.isWait && time < (told.at(-1).until ?? Infinity);
   function countUntold() {
-    if (untold.length) told.push(countedOf(untold, !told.some(({ isDeparture }) => isDeparture)));
+    if (untold.length) told.push(countedOf(scene, untold, !told.some(({ isDeparture }) => isDeparture)));
     untold = [];
   }
   for (const event of events) {
@@ -59,16 +63,16 @@ function withRepeats(events, chosen) {
   return told;
 }
 
-// A run with trouble is about that trouble, so its usual departures are only counted.
-function toldOf(events) {
+// The first event of each kind, the most important ones first. A run with trouble is about that trouble, so its usual
+// departures are only counted.
+function candidatesOf(scene, events) {
   const firsts = events.filter(event => event === events.find(({ kind }) => kind === event.kind));
-  const troubles = firsts.filter(({ isTrouble }) => isTrouble).slice(0, MOST_TOLD.troubles);
-  const usual = firsts.filter(({ isOptional }) => !isOptional).slice(0, MOST_TOLD.usual);
+  const troubles = firsts.filter(({ isTrouble }) => isTrouble);
+  const usual = firsts.filter(({ isOptional }) => !isOptional).slice(0, MOST_USUAL);
   const chosen = [...(troubles.length ? troubles : usual), ...firsts.filter(({ isNeeded }) => isNeeded)];
-  const told = withRepeats(events, chosen);
-  if (told.length > MOST_BEFORE_ANSWER) return told;
+  if (withRepeats(scene, events, chosen).length > MOST_BEFORE_ANSWER) return chosen;
   // The last slow answer has the fewest other events in its wait.
-  return withRepeats(events, [...chosen, events.findLast(({ isOptional }) => isOptional)]);
+  return [...chosen, ...events.filter(({ isOptional }) => isOptional).slice(-1)];
 }
 
 // ---- steps -------------------------------------------------------------------------------------
@@ -113,8 +117,8 @@ function pointsOf({ batches }) {
   return [...shares].map(([time, share]) => ({ time, share })).sort((a, b) => a.time - b.time);
 }
 
-// The steps from one time to another, which take `ms` together. The time passes evenly, apart from SHARE.
-function wayOf(points, from, to, ms) {
+// The steps from one time to another, which share some `moves`. The time passes evenly, apart from SHARE.
+function wayOf(points, from, to, moves) {
   const way = points.filter(({ time }) => from < time && time <= to);
   if (way.at(-1)?.time !== to) way.push({ time: to });
   const crowding = Math.sqrt(way.filter(({ share }) => share === SHARE.leaving).length) || 1;
@@ -122,23 +126,32 @@ function wayOf(points, from, to, ms) {
     const us = time - (way[i - 1]?.time ?? from);
     return share === undefined ? Math.max(SHARE.least, us / Math.max(WHOLE_WAIT_US, to - from)) : share / crowding;
   });
-  return way.map(({ time }, i) => ({ time, ms: (ms * shares[i]) / (sum(shares) || 1) }));
+  return way.map(({ time }, i) => ({ time, moves: (moves * shares[i]) / (sum(shares) || 1) }));
+}
+
+function stepsOf(scene, points, told) {
+  const steps = [{ time: scene.since }];
+  function tell({ sentence, moves, rank }, until) {
+    const way = wayOf(points, steps.at(-1).time, until, moves).map(step => ({ ...step, isEarly: true }));
+    Object.assign(way.at(-1), { sentence, rank });
+    steps.push(...way);
+  }
+  told.forEach((event, i) => {
+    // Nothing leaves in the time before an event begins, so that passes quickly.
+    if (i && event.since >= steps.at(-1).time + 1)
+      steps.push(...wayOf(points, steps.at(-1).time, event.since, MOVES.gap));
+    const endOf = isState(event) ? endOfState : endOfOutcome;
+    const usualRank = event.rank ?? (i ? RANK.later : RANK.first);
+    const rank = event.isTrouble ? RANK.trouble : usualRank;
+    tell({ ...event, rank }, endOf(event, steps.at(-1).time, told[i + 1] ?? { since: scene.until }));
+  });
+  const moves = steps.at(-1).time < scene.until ? MOVES.ending : 0;
+  tell({ sentence: summaryOf(scene), moves }, scene.until + PHASE.left);
+  return steps;
 }
 
 export function filmOfScene(scene) {
-  const points = pointsOf(scene);
-  const steps = [{ time: scene.since }];
-  function tell(sentence, until, ms) {
-    const way = wayOf(points, steps.at(-1).time, until, ms).map(step => ({ ...step, isEarly: true }));
-    way.at(-1).sentence = sentence;
-    steps.push(...way);
-  }
-  toldOf(eventsOf(scene)).forEach((event, i, told) => {
-    // Nothing leaves in the time before an event begins, so that passes quickly.
-    if (i && event.since >= steps.at(-1).time + 1) steps.push(...wayOf(points, steps.at(-1).time, event.since, MS.gap));
-    const endOf = isState(event) ? endOfState : endOfOutcome;
-    tell(event.sentence, endOf(event, steps.at(-1).time, told[i + 1] ?? { since: scene.until }), event.ms);
-  });
-  tell(summaryOf(scene), scene.until + PHASE.left, steps.at(-1).time < scene.until ? MS.ending : 0);
-  return { key: "", steps };
+  const [points, events] = [pointsOf(scene), eventsOf(scene)];
+  const stepsWith = chosen => stepsOf(scene, points, withRepeats(scene, events, chosen));
+  return { key: "", steps: direct(fittingSteps(candidatesOf(scene, events), stepsWith)) };
 }

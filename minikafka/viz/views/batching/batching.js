@@ -6,13 +6,13 @@ import { lastSentence, moduleOf, stillOf } from "../view.js";
 import { labelsOn } from "../view.labels.js";
 import { between, duration, partOf, recordText, shortNames, straightArrow, sum, valueOf } from "../view.shapes.js";
 import { bytesText, CAPTION_ROWS, counted, drawAxis, drawCaptions, drawOutages, drawStrip } from "../view.timing.js";
-import { joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
+import { isWorkload, joined, STRIP_TALL, TimedView, waitText } from "../view.timing.js";
 import { filmOfScene } from "./batching.film.js";
 import { timerAt } from "./batching.timer.js";
 import {
+  causeOf,
   endOfWait,
   holdsOf,
-  isBuiltIn,
   LABELLED_ROW,
   longestOf,
   PHASE,
@@ -25,8 +25,8 @@ import { BLOCKS, SLOW_US, wordsFor } from "./batching.words.js";
 const LAST_MS = 59; // as in widget.py
 const HEADER_BYTES = 61;
 const RECORD_BYTES = 100;
-// From the top down. The built-in story has fixed heights, so that its sliders never move.
-const BUILT_IN = { dotsY: 34, lanesTall: 112, brokerGap: 18 };
+// From the top down. A workload has fixed heights.
+const WORKLOAD = { dotsY: 34, lanesTall: 112, brokerGap: 18 };
 const LEGEND = { y: 8, belowStrip: 10, line: 17, markWide: 10, entryPadding: 30, wideFrom: 500, leftOnPhone: 6 };
 const DOTS = { gap: 24, gapWithBlocks: 38, radius: 7, smallRadius: 3, mostLarge: 24, reach: 20 };
 const LANES = { gap: 18, gapWithWords: 38, leastTall: 56, leastEach: 21, mostTall: 180, nameY: 14, onlyNameY: 31 };
@@ -106,7 +106,7 @@ function labelRecords({ put, tone, last, scene }, batch, lines, { left, right, u
     const textOf = tone === NEUTRAL && colours[i] ? valueOf : recordText; // the legend has a key with a colour
     const name = records[i] && textOf(records[i]);
     const wait = waitOf(batch, times[i], until);
-    const newWait = (wait !== last.wait || isBuiltIn(scene)) && wait;
+    const newWait = (wait !== last.wait || isWorkload(scene)) && wait;
     const newName = name !== last.name && name;
     if (label(line, joined(newName, newWait))) Object.assign(last, { name, wait });
     else if (label(line, newWait)) last.wait = wait;
@@ -226,8 +226,9 @@ function drawReasons(frame, y) {
   }
   if (said.size) return;
   const departures = scene.batches
-    .filter(({ tries, reason }) => tries[0]?.left <= now && reason !== "request")
-    .map(({ tries, reason }) => ({ time: tries[0].left, kind: reason }))
+    .filter(({ tries }) => tries[0]?.left <= now)
+    .map(batch => ({ time: batch.tries[0].left, kind: causeOf(scene, batch) }))
+    .filter(({ kind }) => kind !== "request")
     .sort((a, b) => a.time - b.time);
   drawCaptions(frame, departures, y, ([{ kind }, ...others]) => {
     const how = wordsFor(kind).label;
@@ -279,8 +280,8 @@ function drawLegend(frame, top) {
   let [at, y] = [left, top];
   for (const [words, drawMark, since = 0] of entries) {
     if (at + textWidth(words, 12) + LEGEND.markWide > p.width) [at, y] = [left, y + LEGEND.line];
-    // A later entry keeps its line, so that the picture does not move. The built-in story has only one line.
-    if (since > now || (isBuiltIn(scene) && y > top)) break;
+    // A later entry keeps its line, so that the picture does not move. A workload has only one line.
+    if (since > now || (isWorkload(scene) && y > top)) break;
     drawMark(at, y);
     put(at + LEGEND.markWide, y + 4, [words], "ink-2", { size: 12 });
     at += textWidth(words, 12) + LEGEND.entryPadding;
@@ -309,7 +310,7 @@ function drawOmitted({ p, x, put, now }, { count, since, until }, boxes, top) {
 // The lanes share the height `tall`, but each takes only what it needs. Returns their batches, and their lower end.
 function drawLanes(frame, top, tall) {
   const { p, x, put, scene } = frame;
-  if (isBuiltIn(scene)) return [piled(frame, 0, top, tall - 3), top + tall];
+  if (isWorkload(scene)) return [piled(frame, 0, top, tall - 3), top + tall];
   let bottom = top;
   const boxes = shortNames(scene.lanes, x.left - 10).flatMap((name, i) => {
     const lane = piled(frame, i, bottom, tall / scene.lanes.length - 3);
@@ -388,23 +389,23 @@ function drawProducer(frame, holds) {
   const { scene, rows } = frame;
   const legendY = drawLegend(frame, scene.strip ? STRIP_TALL + LEGEND.belowStrip : LEGEND.y);
   const dotsGap = scene.blocks.length ? DOTS.gapWithBlocks : DOTS.gap;
-  frame.dotsY = isBuiltIn(scene) ? BUILT_IN.dotsY : legendY + dotsGap;
+  frame.dotsY = isWorkload(scene) ? WORKLOAD.dotsY : legendY + dotsGap;
   const hasLanes = scene.lanes.length > 1;
   const top = frame.dotsY + (holds.length || hasLanes ? LANES.gapWithWords : LANES.gap);
   drawAmounts(frame, hasLanes ? top - 6 : top + 16);
   const free = MOST_TALL - top - sum(rows.map(({ tall }) => tall)) - BELOW_LANES;
   const tall = Math.min(LANES.mostTall, Math.max(LANES.leastTall, LANES.leastEach * scene.lanes.length, free));
-  const [boxes, bottom] = drawLanes(frame, top, isBuiltIn(scene) ? BUILT_IN.lanesTall : tall);
+  const [boxes, bottom] = drawLanes(frame, top, isWorkload(scene) ? WORKLOAD.lanesTall : tall);
   return { boxes, top, bottom };
 }
 
 // A line for each broker, and the time axis. Gives each row its `y`, and returns the height below the last row.
 function drawBrokers(frame, top) {
   const { p, x, scene, rows, heading } = frame;
-  let y = top + (isBuiltIn(scene) ? BUILT_IN.brokerGap : BROKER.gap);
+  let y = top + (isWorkload(scene) ? WORKLOAD.brokerGap : BROKER.gap);
   for (const row of rows) {
     row.y = y;
-    heading(y + 5, isBuiltIn(scene) ? "broker" : row.broker);
+    heading(y + 5, isWorkload(scene) ? "broker" : row.broker);
     p.line(x.left - BOX.padding, y, p.width, y, { stroke: "line" });
     y += row.tall;
   }
@@ -416,7 +417,7 @@ function drawBrokers(frame, top) {
 export function pictureOf(state, width, { time, step, next }) {
   const layout = frameOf(state.scene, width, time);
   const { p, now, rows } = layout;
-  const holds = isBuiltIn(state.scene) ? [] : holdsOf(state.scene);
+  const holds = isWorkload(state.scene) ? [] : holdsOf(state.scene);
   const { boxes, top, bottom } = drawProducer(layout, holds);
   const captionsY = drawBrokers(layout, bottom) - BROKER.bracketRise;
 
@@ -448,7 +449,7 @@ export const sentenceOf = state => lastSentence(VIEW, state);
 // the reader has the record, and `sent_ms` the place for which the kernel has not answered yet.
 class Batching extends TimedView {
   constructor(model, el) {
-    super(model, el, VIEW);
+    super(model, el, VIEW, ["drawn_ms"]);
     if (!this.isBuiltIn) return;
     this.svg.addEventListener("pointermove", event => {
       if (this.svg.hasPointerCapture(event.pointerId))
@@ -470,7 +471,7 @@ class Batching extends TimedView {
   }
 
   get times() {
-    return this.model.get("story").arrivals.map(us => us / 1000);
+    return this.model.get("drawn_ms");
   }
 
   keys() {
@@ -485,7 +486,7 @@ class Batching extends TimedView {
   }
 
   onPointer(x, y, event) {
-    const distances = this.times.map(ms => Math.hypot(this.placeOf(ms) - x, BUILT_IN.dotsY - y));
+    const distances = this.times.map(ms => Math.hypot(this.placeOf(ms) - x, WORKLOAD.dotsY - y));
     const nearest = Math.min(...distances);
     if (nearest > DOTS.reach) return;
     this.svg.setPointerCapture(event.pointerId);

@@ -1,6 +1,6 @@
 // Where Batching draws things: the time axis, the batches in their lanes, and the requests in the brokers' rows.
 
-import { leftOf, scaleOf } from "../view.timing.js";
+import { isWorkload, leftOf, scaleOf } from "../view.timing.js";
 import { obstacleText } from "./batching.words.js";
 
 export const LONG_US = 50e3; // as in scene.py
@@ -15,16 +15,23 @@ export const LABELLED_ROW = 12; // and the least with a label
 const BOX = { padding: 9, mostMargin: 3, leastWide: 8, gap: 2, labelGap: 6 };
 const LABEL_ROOM = { wanted: [120, 60], crowdedBelow: 100 }; // between batches, for the names of their records
 const BAR = { thick: 14, share: 0.7, gapUs: 100, belowOutage: 20 }; // two bars that touch would look like one
-const BARS_TALL = { builtIn: 10, withStrip: 48, usual: 72 }; // for all brokers
-const BROKER_TALL = { builtIn: 26, least: 23 };
+const BARS_TALL = { workload: 10, withStrip: 48, usual: 72 }; // for all brokers
+const BROKER_TALL = { workload: 26, least: 23 };
 
-export const isBuiltIn = scene => "origin" in scene;
 export const isUsual = obstacle => ["id", "connection"].includes(obstacle); // every new producer waits for these
 export const longestOf = spans => [...spans].sort((a, b) => b.until - b.since - (a.until - a.since))[0];
 
 // When a batch could leave, and when it has stopped waiting in the producer.
 export const readyAt = ({ linger }, { closed, times }) => Math.min(closed ?? Infinity, times[0] + linger);
 export const endOfWait = ({ tries, ended }) => tries[0]?.left ?? ended ?? Infinity;
+
+export const isHeld = (scene, batch) =>
+  endOfWait(batch) > readyAt(scene, batch) + SLACK_US &&
+  (obstacleText(scene, batch.obstacle) || batch.reason === "full");
+
+// Why a batch leaves when it does, for both its label and its sentence. If it was ready but held back, that is the end of
+// its obstacle, even if it has become full meanwhile.
+export const causeOf = (scene, batch) => (isHeld(scene, batch) ? batch.obstacle : batch.reason);
 
 // From when until when a request has no answer.
 export const flightOf = (scene, batch, { left, ended }) => ({
@@ -50,7 +57,7 @@ export function scaleFor(scene, width) {
   const spans = batches.map(({ times: [at], closed, tries }) => [at, closed > at ? closed : tries[0]?.ended]);
   const slowest = longestOf(batches.map(({ times, ended }) => ({ since: times[0], until: ended ?? scene.until })));
   const wait = slowest && [slowest.since, slowest.until];
-  return scaleOf(scene, [leftOf(width, lanes), width - RIGHT_MARGIN], { times, spans, keptUs: LONG_US, wait });
+  return scaleOf(scene, [leftOf(scene, width, lanes), width - RIGHT_MARGIN], { times, spans, keptUs: LONG_US, wait });
 }
 
 // Boxes that are closer than `gap` go to different levels.
@@ -105,7 +112,7 @@ function barsOf(scene, broker) {
 }
 
 function barsTallIn(scene) {
-  if (isBuiltIn(scene)) return BARS_TALL.builtIn;
+  if (isWorkload(scene)) return BARS_TALL.workload;
   return scene.strip ? BARS_TALL.withStrip : BARS_TALL.usual;
 }
 
@@ -120,7 +127,7 @@ export function rowOf(scene, broker) {
   const depths = new Map(levels.flatMap((level, i) => level.map(({ request }) => [request, first + pitch * i])));
   const needed = BROKER_TALL.least + first + pitch * Math.max(0, levels.length - 1);
   const thick = levels.length > 1 ? BAR.share * pitch : BAR.thick;
-  return { broker, depths, thick, tall: isBuiltIn(scene) ? BROKER_TALL.builtIn : needed };
+  return { broker, depths, thick, tall: isWorkload(scene) ? BROKER_TALL.workload : needed };
 }
 
 // For each obstacle, the longest time for which it has kept a batch that was ready.

@@ -7,8 +7,8 @@ import { counted, listed, outageText, waitText, were } from "../view.timing.js";
 export const SLOW_US = 10e3; // a shorter wait for an answer is not mentioned
 const MOST_CLAUSES = 5; // of reasons in the summary, where a trouble counts twice
 
-// Why a batch leaves: its label, its words in the summary, and the end of a sentence in the replay. An obstacle
-// needs no label here, because it is written above its batch.
+// Why a batch leaves: its label, its words in the summary, and the end of a sentence in the replay. The
+// obstacles that every new producer meets have no label.
 const REASONS = {
   full: ["full", "became full", ", because it is full"],
   linger: ["after linger.ms", "waited for linger.ms", ", because linger.ms is over"],
@@ -19,11 +19,11 @@ const REASONS = {
   memory: ["to free memory", "left to free memory", " to free memory"],
   split: ["after a split", "came from a split batch", " as part of a larger one"],
   id: ["", "waited for a producer id", ", now that the producer has its id"],
-  down: ["", "waited for a broker", ", now that a leader is reachable"],
+  down: ["once a leader is reachable", "waited for a broker", ", now that a leader is reachable"],
   connection: ["", "waited for a connection", ", now that the producer is connected"],
-  flight: ["", "waited for an earlier request", ", now that an earlier request has ended"],
-  order: ["", "waited for an earlier batch", " after its wait for an earlier batch"],
-  quota: ["", "waited for the quota", ", now that the quota allows it"],
+  flight: ["once a request ends", "waited for an earlier request", ", now that an earlier request has ended"],
+  order: ["after an earlier batch", "waited for an earlier batch", " after its wait for an earlier batch"],
+  quota: ["once the quota allows", "waited for the quota", ", now that the quota allows it"],
   late: ["late", "waited longer than linger.ms", " later than linger.ms"],
   early: ["early", "left before linger.ms was over", " before linger.ms is over"],
 };

@@ -60,7 +60,7 @@ class DrawnBatch(TypedDict):
     count: int  # of all its records
     size: int  # bytes in its last request; 0 if it has not left
     times: list[int | None]  # when each drawn record joined it
-    records: list[Texts]  # the key and value of each drawn record; empty in the built-in story
+    records: list[Texts]  # the key and value of each drawn record; empty in a workload
     colours: list[int]  # of each drawn record's key; 0 is neutral
     tries: list[Try]
     is_written_twice: NotRequired[bool]
@@ -117,13 +117,13 @@ class Scene(TypedDict):
     is_outside: NotRequired[bool]  # a real client's waits count from its records' timestamps
 
 
-def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool) -> Scene:
+def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_workload: bool) -> Scene:
     """The scene that shows the batches `drawn` of one producer.
 
-    The values of the built-in story only fill the batches, so they are not shown.
+    The values of a workload only fill the batches, so they are not shown.
     """
     lanes = lanes_of(drawn)
-    batches = [_batch(run, write, lanes, is_named=not is_built_in) for write in drawn]
+    batches = [_batch(run, write, lanes, is_named=not is_workload) for write in drawn]
 
     # The time axis covers these batches, and the first `send` that has blocked or failed.
     starts = [opened_us(run, write) for write in drawn]
@@ -140,7 +140,7 @@ def scene_of(run: Run, sender: Sender, drawn: list[Write], *, is_built_in: bool)
     omitted = list(_omitted(run, sender.writes, drawn, since, until))
     undrawn = [write for writes in omitted for write in writes]
     scene = Scene(
-        has_sizes=(sender.is_compressed or has_filled) and not is_built_in,
+        has_sizes=(sender.is_compressed or has_filled) and not is_workload,
         since=since,
         until=until,
         linger=sender.settings.get("linger_ms", 0) * MS,

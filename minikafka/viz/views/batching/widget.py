@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
-from dataclasses import replace
+from collections.abc import Iterator, Mapping
 from statistics import median
 from typing import Any
 
@@ -30,8 +29,10 @@ from minikafka.viz.views.batching.scene import (
 )
 from minikafka.viz.views.batching.senders import Sender, is_in_trouble, senders_of
 from minikafka.viz.views.run import Run, counted, duration, first_few, paragraph, settings_text
-from minikafka.viz.views.timing import TIMES_MS, Choice, ChosenArrivals, TimedView
+from minikafka.viz.views.timing import TIMES_MS, Choice, TimedView
 from minikafka.viz.views.view import ONLY_BUILT_IN, Part, refuse
+from minikafka.viz.workload.arrivals import ChosenArrivals
+from minikafka.viz.workload.trial import Trial, run_trial
 
 VALUE_BYTES = 91
 RECORD_BYTES = 100
@@ -66,6 +67,8 @@ class Batching(TimedView, files="batching"):
 
     times_ms: traitlets.List[int] = traitlets.List(list(TIMES_MS)).tag(sync=True)
     """When each record of the built-in scenario arrives, in ms from the start of the axis."""
+    drawn_ms: traitlets.List[int] = traitlets.List(list(TIMES_MS)).tag(sync=True)
+    """The `times_ms` of the current diagram, which tell the browser that a drag was answered."""
     _axis_ms = 80
 
     def __init__(
@@ -87,11 +90,15 @@ class Batching(TimedView, files="batching"):
     def _play_story(self, producer: Any, kafka: Any) -> None:
         if producer is not None and kafka is not None:
             raise TypeError("pass either producer= or kafka=, not both")
+        self._producer = producer if kafka is None else kafka.Producer
         sizes = {count: HEADER_BYTES + count * RECORD_BYTES for count in (2, 3, 4, 5, 8)}
-        arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=81)
-        knobs = {"linger_ms": 10, "batch_size": sizes[5]}
-        self._play(producer if kafka is None else kafka.Producer, None, a=knobs, arrivals=arrivals)
-        self.stops = {"linger_ms": [0, 2, 5, 10, 15, 20], "batch_size": [*sizes.values()]}
+        stops = {"linger_ms": [0, 2, 5, 10, 15, 20], "batch_size": [*sizes.values()]}
+        self._start(stops, linger_ms=10, batch_size=sizes[5])
+
+    def _run_trial(self, values: Mapping[str, int]) -> Trial:
+        at_ms = tuple(self.times_ms)
+        arrivals = ChosenArrivals(record_bytes=VALUE_BYTES, window_ms=81, at_ms=at_ms)
+        return run_trial(values, arrivals, tiny_producer=self._producer)
 
     def __repr__(self) -> str:
         total = self.scene.get("total", Counter())
@@ -107,19 +114,19 @@ class Batching(TimedView, files="batching"):
 
     @traitlets.observe("times_ms")
     def _on_times(self, _: object = None) -> None:
-        made = self._made
-        made._arrivals = replace(made._arrivals, at_ms=tuple(self.times_ms))
         with self.hold_sync():
-            made.stored = {}  # those runs had the old times
-            made._on_knobs()
+            self.stored = {}  # those runs had the old times
+            self._play_again()
+            self.drawn_ms = sorted(self.times_ms)
 
-    def _read(self, run: Run) -> dict[str, Any]:
+    @classmethod
+    def _traits_of(cls, run: Run, part: Part, *, is_workload: bool) -> dict[str, Any]:
         producers = {send.producer for send in run.account.writes.sends}
-        choice = Choice(run, self._part.client, "linger_ms", producers)
-        senders = senders_of(run, self._part.topic, choice.nodes)
+        choice = Choice(run, part.client, "linger_ms", producers)
+        senders = senders_of(run, part.topic, choice.nodes)
         sender = max((each for each in senders if each.node in choice.nodes), key=Sender.interest)
-        drawn = _worth_drawing(run, sender)
-        scene = scene_of(run, sender, drawn, is_built_in=self.is_built_in)
+        drawn = sender.writes if is_workload else _worth_drawing(run, sender)
+        scene = scene_of(run, sender, drawn, is_workload=is_workload)
         others = choice.note("producer", sender.node, [each.node for each in senders])
         note = paragraph(*_notes(run, sender, drawn, scene), others)
         return {"scene": scene, "settings": _settings(sender), "note": note}

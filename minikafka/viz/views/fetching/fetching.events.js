@@ -1,5 +1,5 @@
 // The events that a replay of Fetching may tell. Each has a `kind`, a `sentence`, and a `rank`, which is 0 for the most
-// important ones. Its sentence is true `from` one time `to` another, and the time that passes there takes `waitMs`.
+// important ones. Its sentence is true `from` one time `to` another, and the time that passes there counts as `waitMoves`.
 //
 // A *state*, such as an outage, begins suddenly. It is told until the next event, and at most up to its `to`.
 // An *outcome* is the end of a `fetch`, a `poll`, or a state that `isFault`. A film counts those that it does not tell.
@@ -10,7 +10,7 @@ import { bytesIn, hasMemory, isHeld, killsIn, turnsOf } from "./fetching.moves.j
 import { SLACK_US } from "./fetching.words.js";
 
 export const RANK = { trouble: 0, main: 1, notable: 2, usual: 3, wait: 4, plain: 5 };
-const WAIT_MS = { long: 7000, usual: 4500, joint: 3000, memory: 3000, outage: 4500, state: 1000 };
+const WAIT_MOVES = { long: 8, usual: 5, joint: 3, memory: 3, outage: 5, state: 1 };
 const MUCH_LONGER = 3; // times as long as the first wait of its kind
 
 const stateOf = (kind, from, sentence, to = Infinity) => ({
@@ -21,7 +21,7 @@ const stateOf = (kind, from, sentence, to = Infinity) => ({
   isState: true,
   isFault: !["back", "restart", "jump"].includes(kind),
   rank: RANK.trouble,
-  waitMs: WAIT_MS[kind] ?? WAIT_MS.state,
+  waitMoves: WAIT_MOVES[kind] ?? WAIT_MOVES.state,
 });
 
 // ---- a fetch at the broker ---------------------------------------------------------------------
@@ -55,7 +55,7 @@ function waitOf(scene, fetch) {
   const hasRecords = fetch.bars.some(({ time }) => time < to);
   const kind = `wait ${kindOf(scene, fetch)}`;
   const rank = fetch.error || fetch.back === null ? RANK.main : RANK.wait;
-  return { kind, from: fetch.ask.end, to, sentence, rank, waitMs: WAIT_MS.usual, hasRecords };
+  return { kind, from: fetch.ask.end, to, sentence, rank, waitMoves: WAIT_MOVES.usual, hasRecords };
 }
 
 // A later wait is told too if it keeps records much longer than the first wait of its kind.
@@ -64,7 +64,7 @@ function markLongest(waits) {
   const [longest] = waits.filter(wait => wait.hasRecords).sort((a, b) => lengthOf(b) - lengthOf(a));
   if (!longest || lengthOf(longest) < MUCH_LONGER * lengthOf(waits.find(({ kind }) => kind === longest.kind))) return;
   const sentence = longest.sentence.replace(/\.$/, " much longer.");
-  Object.assign(longest, { kind: "long wait", sentence, rank: RANK.main, waitMs: WAIT_MS.long });
+  Object.assign(longest, { kind: "long wait", sentence, rank: RANK.main, waitMoves: WAIT_MOVES.long });
 }
 
 function cargoOf({ records, bars }) {
@@ -113,7 +113,7 @@ const GOALS = { bytes: "it has enough bytes", limit: "it reaches the byte limit"
 function jointOf(scene, fetch, wait) {
   const goal = GOALS[fetch.reason];
   const sentence = `${subjectOf(scene, fetch)} waits until ${goal}, and returns ${cargoOf(fetch)}.`;
-  return wait && goal && { from: wait.from, sentence, waitMs: WAIT_MS.joint };
+  return wait && goal && { from: wait.from, sentence, waitMoves: WAIT_MOVES.joint };
 }
 
 function rankOf(scene, fetch) {
@@ -156,7 +156,7 @@ const isShared = ({ fetches }, { time }) =>
   fetches.filter(({ polls }) => polls?.some(it => it.time === time)).length > 1;
 
 function* pollsOf(scene, { answer, polls, records, done }) {
-  const common = { rank: RANK.usual, waitMs: WAIT_MS.memory };
+  const common = { rank: RANK.usual, waitMoves: WAIT_MOVES.memory };
   let from = answer.end;
   for (const [i, poll] of polls.entries()) {
     const hasWait = poll.time - from >= SLACK_US / 2;

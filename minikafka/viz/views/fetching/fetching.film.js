@@ -2,14 +2,14 @@
 //
 //     events (fetching.events.js) ─► the first of each kind, with the other outcomes counted between them ─► steps
 
-import { lengthOf, LONGEST_FILM_MS } from "../view.director.js";
-import { sum } from "../view.shapes.js";
+import { direct, fittingSteps } from "../view.director.js";
 import { eventsOf, RANK, repeatsText } from "./fetching.events.js";
 import { timetableOf, WITHIN_US } from "./fetching.moves.js";
 import { SLACK_US, summaryOf } from "./fetching.words.js";
 
-const MOVE_MS = { ask: 300, entry: 600, refusal: 1800, answer: 900, poll: 900 };
-const MS = { mostForSentence: 7000, mostForRepeats: 4000, repeat: 1000, gap: 600, least: 40, instant: 1 };
+// What each kind of move counts for the director, and the same for the time that passes between moves.
+const MOVES = { ask: 1 / 3, entry: 2 / 3, refusal: 2, answer: 1, poll: 1 };
+const PASSING = { mostForRepeats: 4, gap: 1, least: 0.05 };
 const WHOLE_WAIT_US = 3000; // a shorter stretch of time counts as a part of such a wait
 const MOST_MOVES = 32; // that get a time of their own under one sentence
 const BLINK_US = WITHIN_US.first / 2; // shows a sudden event, but no move of its µs
@@ -23,20 +23,18 @@ function movesBetween(moves, from, to) {
   return [all, answers, []].find(some => some.length <= MOST_MOVES);
 }
 
-// The steps from one time to another. Each move has its own time, and the µs that pass take `waitMs` together.
-function wayOf(moves, from, to, waitMs) {
+// The steps from one time to another. Each move counts by itself, and the µs that pass share `waitMoves`.
+function wayOf(moves, from, to, waitMoves) {
   const some = movesBetween(moves, from, to);
   const inner = some.flatMap(({ start, end }) => [start, end]).filter(time => from < time && time < to);
   const times = [...new Set([...inner, to])].sort((a, b) => a - b);
-  const way = times.map((time, i) => {
+  return times.map((time, i) => {
     const before = times[i - 1] ?? from;
     const move = some.findLast(({ start, end }) => start <= before && time <= end);
-    const passingMs = (waitMs * (time - before)) / Math.max(WHOLE_WAIT_US, to - from);
-    const leastMs = time - before < 1 ? MS.instant : MS.least;
-    return { time, ms: Math.max(passingMs, move ? MOVE_MS[move.kind] : leastMs) };
+    const passing = (waitMoves * (time - before)) / Math.max(WHOLE_WAIT_US, to - from);
+    if (move) return { time, moves: Math.max(passing, MOVES[move.kind]) };
+    return { time, moves: time - before < 1 ? 0 : Math.max(passing, PASSING.least) };
   });
-  const faster = Math.max(1, sum(way.map(({ ms }) => ms)) / Math.max(MS.mostForSentence, waitMs));
-  return way.map(({ time, ms }) => ({ time, ms: ms / faster }));
 }
 
 // ---- what is told ------------------------------------------------------------------------------
@@ -54,8 +52,8 @@ function endOfState(scene, state, later) {
 function repeatsOf(scene, outcomes, before) {
   const areFirst = !before.some(event => event.fetch && !outcomes.includes(event));
   const sentence = repeatsText(scene, outcomes, areFirst);
-  const waitMs = Math.min(MS.mostForRepeats, MS.repeat * outcomes.length);
-  return sentence ? [{ from: 0, to: outcomes.at(-1).to, sentence, waitMs }] : [];
+  const waitMoves = Math.min(PASSING.mostForRepeats, outcomes.length);
+  return sentence ? [{ from: 0, to: outcomes.at(-1).to, sentence, waitMoves }] : [];
 }
 
 // The `chosen` events as stretches of time, with a stretch for the other outcomes between them. A wait is never told
@@ -82,23 +80,23 @@ function stretchesOf(scene, events, chosen) {
 
 function stepsOf(scene, moves, stretches) {
   const steps = [{ time: scene.since }];
-  const wayTo = (time, waitMs) => wayOf(moves, steps.at(-1).time, Math.max(time, steps.at(-1).time), waitMs);
-  function tell(sentence, time, waitMs) {
-    steps.push(...wayTo(time, waitMs).map(step => ({ ...step, isEarly: true })));
-    steps.at(-1).sentence = sentence;
+  const wayTo = (time, waitMoves) => wayOf(moves, steps.at(-1).time, Math.max(time, steps.at(-1).time), waitMoves);
+  function tell(sentence, time, waitMoves, rank = RANK.plain) {
+    steps.push(...wayTo(time, waitMoves).map(step => ({ ...step, isEarly: true })));
+    Object.assign(steps.at(-1), { sentence, rank });
   }
   // The time before an event passes quickly, and the sentence before it stays.
   function pass(time) {
-    if (steps.length > 1) steps.push(...wayTo(time, MS.gap));
-    else tell("A fetch asks the broker for records.", time, MS.gap);
+    if (steps.length > 1) steps.push(...wayTo(time, PASSING.gap));
+    else tell("A fetch asks the broker for records.", time, PASSING.gap);
   }
-  for (const { from, to, sentence, waitMs = 0, isState } of stretches) {
+  for (const { from, to, sentence, waitMoves = 0, rank, isState } of stretches) {
     if (from - steps.at(-1).time >= (isState ? BLINK_US : SLACK_US)) pass(from);
-    tell(sentence, to, waitMs);
+    tell(sentence, to, waitMoves, rank);
   }
   const end = scene.until + 1 - BLINK_US;
   if (!stretches.length) pass(end);
-  steps.push(...wayTo(end, MS.gap));
+  steps.push(...wayTo(end, PASSING.gap));
   steps.at(-1).sentence = summaryOf(scene);
   return steps;
 }
@@ -110,13 +108,10 @@ function candidatesOf(events) {
   return firsts.filter(({ rank }) => !hasTrouble || rank <= RANK.main).sort((a, b) => a.rank - b.rank);
 }
 
-// Besides its steps, the film has the `fetches` with their moves. It tells every trouble, and whatever else fits.
+// Besides its steps, the film has the `fetches` with their moves.
 export function filmOfScene(scene) {
   const { fetches, moves } = timetableOf(scene);
   const events = eventsOf(scene, fetches);
   const stepsWith = some => stepsOf(scene, moves, stretchesOf(scene, events, some));
-  const chosen = [];
-  for (const event of candidatesOf(events))
-    if (event.rank === RANK.trouble || lengthOf(stepsWith([...chosen, event])) <= LONGEST_FILM_MS) chosen.push(event);
-  return { key: "", steps: stepsWith(chosen), fetches };
+  return { key: "", steps: direct(fittingSteps(candidatesOf(events), stepsWith)), fetches };
 }

@@ -11,12 +11,11 @@ export const HELD_US = 1e3; // a shorter wait for poll is not drawn
 export const WITHIN_US = { first: 0.02, last: 0.98 }; // the part of a µs that its moves share
 
 export const bytesIn = bars => sum(bars.map(({ size }) => size));
-export const isBuiltIn = scene => "origin" in scene;
 export const isEmpty = ({ bars, error, back }) => !bars.length && !error && back !== null;
 // Records are held in the consumer's memory if they wait there, or if a poll takes only some of them.
 export const isHeld = ({ records, polls, back, done }) =>
   records > 0 && polls !== null && (done - back >= HELD_US || polls[0]?.left > 0);
-export const hasMemory = scene => !isBuiltIn(scene) && scene.fetches.some(isHeld);
+export const hasMemory = scene => scene.fetches.some(isHeld);
 export const leavesBehind = scene => scene.fetches.some(fetch => fetch.left_behind);
 export const killsIn = ({ kills, since, until }) => kills.filter(({ time }) => since <= time && time <= until);
 

@@ -2,15 +2,15 @@
 
 import { textWidth } from "../../widgets/drawing.js";
 import { sum } from "../view.shapes.js";
-import { bytesText, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../view.timing.js";
-import { bytesIn, hasMemory, isBuiltIn, isEmpty, isHeld } from "./fetching.moves.js";
+import { bytesText, isWorkload, joined, leftOf, outagesIn, scaleOf, STRIP_TALL } from "../view.timing.js";
+import { bytesIn, hasMemory, isEmpty, isHeld } from "./fetching.moves.js";
 import { killsIn, leavingOf, turnsOf } from "./fetching.moves.js";
 import { SLACK_US } from "./fetching.words.js";
 
 const RIGHT_MARGIN = 14;
 const LOG = { y: 12, belowStrip: 14, gap: 27, gapWithPosts: 47 };
 const BYTES_TALL = { most: 110, mostIfCrowded: 60, ofBar: 26 };
-const FETCH_TALL = { builtIn: 116, least: 44, leastWithLine: 64, headroom: 6, leftBehind: 20 };
+const FETCH_TALL = { workload: 116, least: 44, leastWithLine: 64, headroom: 6, leftBehind: 20 };
 export const BELOW_FLOOR = { consumer: 22, captions: 27, memory: 102, axis: 66, axisWithMemory: 138 };
 export const PILL = { mostDots: 8, pitch: 10, padding: 3, tall: 16, radius: 3.5 };
 const BACKLOG = { gap: 4, labelGap: 8, endGap: 10, dots: 14, boldMargin: 1.08, leastWide: 16 };
@@ -32,7 +32,7 @@ function scaleFor(scene, width) {
   ]);
   const [wait] = outagesIn(scene).map(it => [it.since, Math.min(it.until ?? Infinity, leavingOf(scene, it))]);
   const times = [...busy.flatMap(timesOf), ...(wait ?? []), ...killsIn(scene).map(({ time }) => time)];
-  const left = leftOf(width, [scene.client, enoughText(scene), limitText(scene.limit || scene.partition_limit)]);
+  const left = leftOf(scene, width, [scene.client, enoughText(scene), limitText(scene.limit || scene.partition_limit)]);
   return scaleOf(scene, [left, width - RIGHT_MARGIN], { times, spans, keptUs: SLACK_US, wait });
 }
 
@@ -45,7 +45,7 @@ function heightsOf(scene) {
   const perByte = Math.min(room / most, BYTES_TALL.ofBar / Math.min(most, ...sizes));
   const needed = most * perByte + FETCH_TALL.headroom;
   const usual = Math.max(least > 1 ? FETCH_TALL.leastWithLine : FETCH_TALL.least, needed);
-  if (isBuiltIn(scene)) return { perByte, boxTall: FETCH_TALL.builtIn, tall: FETCH_TALL.builtIn };
+  if (isWorkload(scene)) return { perByte, boxTall: FETCH_TALL.workload, tall: FETCH_TALL.workload };
   const refused = Math.max(...fetches.map(({ left_behind }) => left_behind?.bars.length ?? 0));
   if (!refused) return { perByte, boxTall: usual, tall: usual };
   return { perByte, boxTall: most * perByte, tall: Math.max(usual, needed + refused * FETCH_TALL.leftBehind) };

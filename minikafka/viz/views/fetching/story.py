@@ -83,7 +83,7 @@ class DrawnFetch(TypedDict):
     refused: int | None  # the offset that was out of range, if any
     jump: Jump | None  # set if the next fetch does not continue at this one's end
     records: int  # how many it holds
-    offset: int | None  # that it asks for; None with several partitions, or in the built-in story
+    offset: int | None  # that it asks for; None with several partitions, or in a workload
     bars: list[Bar]
     polls: list[Poll] | None  # None if no response has come, or the consumer does not record polls
     done: int  # nothing happens to it after this time
@@ -141,9 +141,9 @@ class Scene(TypedDict):
 class Story:
     """The fetches of one consumer that the picture draws. Raises `Missing` if the run has none."""
 
-    def __init__(self, run: Run, client: str | None, *, is_built_in: bool) -> None:
+    def __init__(self, run: Run, client: str | None, *, is_workload: bool) -> None:
         self.run = run
-        self.is_built_in = is_built_in
+        self.is_workload = is_workload
         self.all_fetches = Fetches(run).found
         self.bar_numbers: dict[object, int] = {}  # by each bar's first batch
         consumers = {fetch.consumer for fetch in self.all_fetches}
@@ -162,7 +162,9 @@ class Story:
         self.outages = list(_outages_on(run, self.fetches))
         self.kills = self._kills_near(self._readers(), set(self.keys))
         self.own_kills = [self._draw_kill(kill) for kill in self.kills if self._has_ended(kill)]
-        self.drawn = _worth_drawing(self.fetches, self.outages, self.own_kills)
+        self.drawn = self.fetches
+        if not is_workload:
+            self.drawn = _worth_drawing(self.fetches, self.outages, self.own_kills)
         self.request = self.drawn[0].request
 
         self._note_left_out(senders, route, keys)
@@ -220,7 +222,7 @@ class Story:
             client=escaped(self.choice.names[self.first.consumer]),
             has_other_brokers=bool(self.other_keys),
             overall=_total(self.run, self.consumer_fetches)["records"] if self.other_keys else 0,
-            has_polls=bool(self.first.settings) or self.is_built_in,
+            has_polls=bool(self.first.settings) or self.is_workload,
             least=self.request.min_bytes,
             limit=limit,
             partition_limit=partition_limit,
@@ -234,7 +236,7 @@ class Story:
             kills=self.own_kills,
             killed=self._kills_text(self.kills, self.clients),
             total=_total(self.run, self.fetches),
-            waits="" if self.is_built_in else waits_text(self.run, "fetches", self.clients),
+            waits="" if self.is_workload else waits_text(self.run, "fetches", self.clients),
         )
 
     def settings(self) -> str:
@@ -270,7 +272,7 @@ class Story:
         drawn = self.drawn
         if len(drawn) < len(self.fetches):
             yield f"Enlarged: {len(drawn)} fetches. since_ms= chooses others."
-        if drawn[0].since < self.run.since and not self.is_built_in:
+        if drawn[0].since < self.run.since and not self.is_workload:
             yield "A fetch that began before that time is drawn whole."
         if any(len(fetch.pieces) > MOST_PIECES for fetch in drawn):
             yield "A bar may hold several batches."
@@ -279,7 +281,7 @@ class Story:
         is_outside = self.first.consumer in self.run.account.outside  # librdkafka's default level
         if self.request.isolation_level and (self.run.colours.transactional_ids or not is_outside):
             yield "Bytes count only after open transactions end."
-        if not self.first.settings and not self.is_built_in:
+        if not self.first.settings and not self.is_workload:
             yield "This consumer does not record its polls. Each fetched record counts once."
         if self.other_keys:
             yield self._other_route()
@@ -369,7 +371,7 @@ class Story:
             refused=fetch.refused,
             jump=fetch.jump,
             records=fetch.records,
-            offset=None if others or self.is_built_in else entry.fetch_offset,
+            offset=None if others or self.is_workload else entry.fetch_offset,
             bars=self._bars(fetch),
             polls=_polls(fetch) if has_polls else None,
             done=max(times),
@@ -402,7 +404,7 @@ class Story:
         bar = Bar(number=number, time=time, size=size_bytes, count=count)
         if not count and all(piece.label == label for piece in pieces):
             bar["label"] = label
-        if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_built_in:
+        if len(pieces) == 1 and batch and 0 < count <= 3 and not self.is_workload:
             records = [record for record in batch.records if record.offset in offsets]
             bar["records"] = list(map(unpadded_texts, records))
         return bar

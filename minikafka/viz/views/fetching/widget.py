@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import Any
 
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.shared.shortened_timeouts import SHORTENED
 from minikafka.viz.views.fetching.story import Story
 from minikafka.viz.views.run import Run, counted, paragraph
-from minikafka.viz.views.timing import ChosenArrivals, TimedView
+from minikafka.viz.views.timing import TIMES_MS, TimedView
 from minikafka.viz.views.view import Part
+from minikafka.viz.workload.arrivals import ChosenArrivals
+from minikafka.viz.workload.trial import Trial, run_trial
 
 VALUE_BYTES = 130
 """The size of a value in the built-in story, so that a batch of one record has 200 bytes."""
@@ -59,18 +62,21 @@ class Fetching(TimedView, files="fetching"):
         super().__init__(sim, part, title, kafka=kafka)
 
     def _play_story(self, kafka: Any) -> None:
-        arrivals = ChosenArrivals(per_ms=0.2, record_bytes=VALUE_BYTES, window_ms=60)
-        knobs = {"fetch_min_bytes": 800, "fetch_max_wait_ms": 20, "linger_ms": 0}
+        self._kafka = kafka
         self.settings = f"{SHORTENED} fetch.max.wait.ms (Kafka: 500 ms)."
-        self._play(None, kafka, a=knobs, arrivals=arrivals, sliders=[*STOPS])
-        self.stops = STOPS
+        self._start(STOPS, fetch_min_bytes=800, fetch_max_wait_ms=20)
+
+    def _run_trial(self, values: Mapping[str, int]) -> Trial:
+        arrivals = ChosenArrivals(record_bytes=VALUE_BYTES, window_ms=60, at_ms=TIMES_MS)
+        return run_trial({**values, "linger_ms": 0}, arrivals, kafka=self._kafka)
 
     def __repr__(self) -> str:
         total = self.scene.get("total", Counter())
         records = counted(total["records"], "record")
         return f"Fetching({records} in {counted(total['fetches'], 'fetch')})"
 
-    def _read(self, run: Run) -> dict[str, Any]:
-        story = Story(run, self._part.client, is_built_in=self.is_built_in)
+    @classmethod
+    def _traits_of(cls, run: Run, part: Part, *, is_workload: bool) -> dict[str, Any]:
+        story = Story(run, part.client, is_workload=is_workload)
         note = paragraph(*story.notes())
         return {"scene": story.scene(), "settings": story.settings(), "note": note}

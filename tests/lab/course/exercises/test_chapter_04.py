@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
         ({"linger_ms": 20, "batch_size": 1_024}, "fewer requests"),
         ({"linger_ms": 50, "batch_size": 65_536}, "too high"),
         ({"linger_ms": -1, "batch_size": 16_384}, "linger.ms"),
-        ({"linger": 5}, "unknown microscope setting"),
+        ({"linger": 5}, "unknown setting"),
         ({"linger_ms": 20, "batch_size": 65_536, "latency_ms": 0}, "hardware is fixed"),
         ({"linger_ms": 19, "batch_size": 65_536, "acks": "0"}, "nothing is acknowledged"),
     ],

@@ -1,1 +1,0 @@
-"""`Microscope`: widget.py has its class, and microscope.js draws it."""
