@@ -1,14 +1,7 @@
 """Shows why a log helps: the same systems, connected point to point and through one log.
 
-    Pipelines()                         # 4 systems that write, 5 that read
-    Pipelines(sources=2, targets=3)     # start with fewer systems
-    Pipelines(acts=[(8, "break", "search"), (20, "repair", "search")], seconds=30)
-
-The model runs in the browser. Sources produce records, buffers fill, and a team writes one program
-at a time. The reader adds, removes, breaks and repairs systems, and swaps their databases. The
-model is simpler than Kafka; pipelines.model.js lists its rules and the differences.
-
-The static picture and the text show two moments: the start and a later one.
+The model runs in the browser, so its buttons need no kernel. It is simpler than Kafka;
+pipelines.model.js lists its rules and the differences.
 """
 
 from __future__ import annotations
@@ -18,33 +11,36 @@ from typing import Any
 
 import traitlets
 
-from minikafka.viz.render.javascript import still
-from minikafka.viz.render.shapes import Picture
-from minikafka.viz.render.static import MARGIN, svg
-from minikafka.viz.widgets.base import Widget
+from minikafka.engine.client.arguments import whole_number
+from minikafka.viz.views.view import View
 
 Act = tuple[int, str, str]
-"""A time in seconds; "add", "remove", "break", "repair" or "swap"; and the name of a system."""
+"""A time in seconds; "add", "break" or "repair"; and the name of a system."""
 
-Moment = tuple[str, Sequence[Act], int]
-"""A caption, the actions so far, and a time in seconds."""
+SOURCES = ["shop", "payments", "sensors", "clicks", "support", "stock"]
+TARGETS = ["billing", "search", "reports", "mail", "fraud", "archive"]
+START_S = 8  # the widget opens at this time, so that the log is not empty
+OUTAGE_S = 12  # in the static diagram
+MOST_S = 600
 
-START = 8
-"""The widget opens at this time, so that the log is not empty."""
 
-
-class Pipelines(Widget, files="pipelines"):
+class Pipelines(View, files="pipelines"):
     """Compares N × M point-to-point pipelines with N + M programs connected through one log.
 
         Pipelines(sources=2, targets=3)
+        Pipelines(acts=[(8, "break", "search"), (20, "repair", "search")], seconds=30)
 
-    The widget shows what each design costs when a system is added, removed or changed, or fails.
+    The widget shows what each design costs when a system is added or fails. Without any action,
+    `svg` and `text` show the effect of a target that has been broken for 12 seconds.
 
-    `sources` and `targets` are the numbers of systems that write and read, at most 6 each. `acts`
+    `sources` and `targets` are the numbers of systems that write and read, from 1 to 6 each. `acts`
     lists the changes in order, as `(second, action, system)`, and includes those that you make in
-    the widget. The `tick` attribute is the current time in seconds.
+    the widget. An action is "add", "break" or "repair". The `tick` attribute is the time in seconds
+    at which the replay ends.
     """
 
+    shown = ("names", "start", "acts", "tick")
+    names: traitlets.Dict[str, list[str]] = traitlets.Dict().tag(sync=True)
     start: traitlets.Dict[str, int] = traitlets.Dict().tag(sync=True)
     acts: traitlets.List[Any] = traitlets.List().tag(sync=True)
     tick = traitlets.Int().tag(sync=True)
@@ -55,41 +51,52 @@ class Pipelines(Widget, files="pipelines"):
         sources: int = 4,
         targets: int = 5,
         acts: Sequence[Act] = (),
-        seconds: int = START,
+        seconds: int = START_S,
         title: str = "How many programs does it take?",
         settings: str = "",
         caption: str = "",
     ) -> None:
+        sources = whole_number("sources", sources, len(SOURCES), least=1)
+        targets = whole_number("targets", targets, len(TARGETS), least=1)
+        seconds = whole_number("seconds", seconds, MOST_S, least=1)
+        _check_acts(acts, [*SOURCES[:sources], *TARGETS[:targets]], seconds)
         super().__init__(
-            start={"sources": sources, "targets": targets},
+            is_built_in=True,
+            names={"sources": SOURCES, "targets": TARGETS},
+            start={"sources": sources, "targets": targets, "tick": START_S},
             acts=[list(act) for act in acts],
             tick=seconds,
             title=title,
             settings=settings,
-            caption=caption,
+            note=caption,
         )
 
     def __repr__(self) -> str:
         n, m = self.start["sources"], self.start["targets"]
         return f"Pipelines({n} × {m} versus {n} + {m})"
 
-    def svg(self, width: int = 720) -> str:
-        """Return a static SVG of the initial state, with a later state below it."""
-        return svg(self._still(width))
+    def _store(self) -> None:
+        """The browser runs the model, so there is nothing to prepare."""
 
-    def text(self) -> str:
-        """Return a text description of the initial state and a later one, with all counts."""
-        return self._still(720).label
-
-    def _still(self, width: int) -> Picture:
-        return still(
-            "pipelines", start=dict(self.start), frames=self._moments(), width=width - 2 * MARGIN
-        )
-
-    def _moments(self) -> list[Moment]:
-        """The start and the current moment. With no actions, show the effect of a failure."""
-        start: Moment = (f"At the start, after {START} s", [], START)
+    @property
+    def _shown(self) -> dict[str, Any]:
+        """A saved notebook has no buttons, so its diagram shows what the first one does."""
         if self.acts:
-            return [start, (f"After {self.tick} s", self.acts, self.tick)]
-        broken: Act = (START, "break", "search")
-        return [start, ("search breaks, and 12 s pass", [broken], START + 12)]
+            return super()._shown
+        name = TARGETS[: self.start["targets"]][:2][-1]
+        return super()._shown | {"acts": [[self.tick, "break", name]], "tick": self.tick + OUTAGE_S}
+
+
+def _check_acts(acts: Sequence[Act], present: list[str], seconds: int) -> None:
+    """Raise a ValueError for an action that is impossible, or that is out of order."""
+    earliest = 0
+    for second, action, name in acts:
+        earliest = whole_number("the second of an action", second, seconds, least=earliest)
+        if action not in ("add", "break", "repair"):
+            raise ValueError(f'an action is "add", "break" or "repair", not {action!r}')
+        absent = [each for each in (*SOURCES, *TARGETS) if each not in present]
+        possible = absent if action == "add" else present
+        if name not in possible:
+            raise ValueError(f"cannot {action} {name!r}; choose from {', '.join(possible)}")
+        if action == "add":
+            present = [*present, name]
