@@ -107,17 +107,20 @@ def test_an_act_that_cannot_be_done_changes_nothing() -> None:
     assert both.response["error"] == ""
 
 
+def y_of(text: ElementTree.Element) -> float:
+    shifts = re.findall(r"translate\(0 ([\d.]+)\)", text.get("transform", ""))
+    return float(text.get("y", 0)) + sum(map(float, shifts))
+
+
 @pytest.mark.parametrize("quorum", [False, True])
 def test_the_still_picture_has_both_above_each_other(both: TwoTheatres, quorum: bool) -> None:
     both.quorum = quorum
     root = ElementTree.fromstring(both.svg())
     drawn = [each for each in root.iter() if each.tag.removeprefix(SVG) == "text"]
-    places = {
-        (each.text or ""): float(each.get("y", 0)) for each in drawn if "acks = " in str(each.text)
-    }
+    places = {each.text: y_of(each) for each in drawn if "acks = " in str(each.text)}
     assert list(places) == ["A · acks = 1", "B · acks = all"]
     middle, height = places["B · acks = all"], float(root.get("height", 0))
-    brokers = [float(each.get("y", 0)) for each in drawn if each.text == "broker 1"]
+    brokers = [y_of(each) for each in drawn if each.text == "broker 1"]
     in_b = len(brokers) // 2  # a box and a lane on each side
     assert max(brokers[:in_b]) < middle < min(brokers[in_b:]) <= max(brokers) < height
     assert any("controllers" in str(each.text) for each in drawn) == quorum

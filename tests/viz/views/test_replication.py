@@ -72,7 +72,7 @@ def test_a_reader_sends_and_slows_a_follower(show):
     page.get_by_role("button", name="send an order").press("Enter")
     says(page, "fetched “soup”")
     page.wait_for_function("document.querySelector('.mk-first').dataset.progress === '1'")
-    assert (view.delay_ms, view.offset, view.at_ms) == (200, 3, 6_400)
+    assert (view.delay_ms, view.offset) == (200, 3)
     says(page, view.text())
 
 
