@@ -72,7 +72,7 @@ def ask(name: str, *shown: object, language: str = "en") -> Card:
         evidence = rf"(?<!\w){re.escape(words['evidence'])}(?!\w)"
         if not re.search(evidence, "\n".join(map(_described, shown))):
             question.caption = DIFFERS
-    question.observe(lambda change: progress.note(name, answer=change["new"]), "answer")
+    _save_answers(question)
     progress.note(name, actual=question.actual, within=question.within)
     return Card(question, shown)
 
@@ -108,7 +108,7 @@ def predict(name: str, question: str, choices: Iterable[object] = ()) -> Predict
     if offered and answer not in offered:
         answer = ""
     asked = Prediction(name=name, title=question, choices=offered, answer=answer)
-    asked.observe(lambda change: progress.note(name, answer=change["new"]), "answer")
+    _save_answers(asked)
     return asked
 
 
@@ -130,6 +130,17 @@ def reveal(name: str, actual: object, *, within: float = 0) -> Outcome:
     )
     progress.note(name, actual=result, within=within)
     return outcome
+
+
+def _save_answers(asked: Prediction) -> None:
+    """Save each new answer, and then confirm it to the page."""
+
+    def save(_: object) -> None:
+        progress.note(asked.name, answer=asked.answer)
+        asked.saved = asked.answer
+
+    asked.saved = asked.answer
+    asked.observe(save, "answer")
 
 
 def _answer(name: str) -> str:

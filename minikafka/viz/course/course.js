@@ -160,7 +160,13 @@ function progressText(chapters, accepted) {
 
 const STORE = "minikafka.predictions";
 const ANSWERED = "minikafka:answered";
-const WATCHED = ["answer", "accepted", "predictions"];
+const WATCHED = ["answer", "saved", "accepted", "predictions"];
+const PATIENCE_MS = 2000; // until the kernel has confirmed an answer
+const NOT_SAVED = {
+  ended: "Your answer is not saved, because the kernel has stopped or restarted.",
+  silent: "Your answer is not saved yet, because the kernel has not responded. It may be busy, or it has restarted.",
+  advice: "After a restart, run the cells up to this one again before you close this page. That saves the answer.",
+};
 
 // The exercises that the site's kernel has accepted (tools/pages/live.js).
 function acceptedInBrowser() {
@@ -241,9 +247,9 @@ class Part {
   saveAnswer(answer) {
     this.pageAnswers[this.name] = answer;
     this.note({ answer });
+    window.dispatchEvent(new Event(ANSWERED));
     this.model.set("answer", answer);
     this.model.save_changes();
-    window.dispatchEvent(new Event(ANSWERED));
   }
 }
 
@@ -256,9 +262,38 @@ class Prediction extends Part {
     this.choices = model.get("choices");
     const body = this.choices.length ? this.buildChoices() : this.buildField();
     this.root = card(model, "mk-prediction", "Predict", [this.said], body);
+    this.warning = element("p", { class: "mk-unsaved", role: "status" });
+    this.root.append(this.warning);
     root.append(this.root);
     if (this.hasKernel && this.answer !== model.get("answer")) this.saveAnswer(this.answer); // given while there was no kernel
     this.show();
+  }
+
+  remove() {
+    super.remove();
+    clearTimeout(this.patience);
+  }
+
+  get isSaved() {
+    return !this.hasKernel || this.answer === this.model.get("saved");
+  }
+
+  saveAnswer(answer) {
+    clearTimeout(this.patience);
+    this.patience = setTimeout(() => {
+      this.patience = undefined;
+      this.warnIfUnsaved();
+    }, PATIENCE_MS);
+    super.saveAnswer(answer);
+  }
+
+  onKernelEnd() {
+    this.warnIfUnsaved();
+  }
+
+  warnIfUnsaved() {
+    const why = hasKernelEnded(this.model) ? NOT_SAVED.ended : !this.patience && NOT_SAVED.silent;
+    this.warning.textContent = why && this.answer && !this.isSaved ? `${why} ${NOT_SAVED.advice}` : "";
   }
 
   buildChoices() {
@@ -302,10 +337,11 @@ class Prediction extends Part {
     if (this.field && document.activeElement !== this.field) this.field.value = answer;
     this.said.replaceChildren(
       ...(answer
-        ? [kbd(hasKernelEnded(this.model) ? "saved when you run this cell: " : "saved: "), ...withCode(answer)]
+        ? [kbd(this.isSaved ? "saved: " : "not saved yet: "), ...withCode(answer)]
         : [`No prediction yet. ${this.field ? "Press Enter to save yours." : "Choose an answer, then continue."}`]),
     );
     this.root.dataset.answer = answer;
+    this.warnIfUnsaved();
   }
 }
 
@@ -378,6 +414,7 @@ class Question extends Prediction {
   show() {
     const { answer, root, model } = this;
     const form = root.querySelector(".mk-field");
+    this.warnIfUnsaved();
     if (!form.querySelector(".mk-skip")) {
       form.append(button("Skip, and show the answer", () => this.saveAnswer(""), { class: "mk-skip", type: "button" }));
       const again = button("Ask again", () => this.forget());
