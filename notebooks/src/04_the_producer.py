@@ -27,7 +27,7 @@ Batching()
 #
 # The producer works like a bus, and not like a taxi. It collects records in a
 # [batch](glossary.ipynb#batch), which leaves when it is full, or when its first passenger has
-# waited long enough. Later, press **more** to follow each batch on to the consumer.
+# waited long enough.
 #
 # ## Why does one order take so long?
 #
@@ -125,6 +125,34 @@ LiveChart(faster, gap_ms=IntSlider(3, min=1, max=12, description="ms between ord
 #
 # With several partitions, each has its own batches. If they are on the same broker, their batches
 # travel in one request.
+#
+# ## Where does a batch go next?
+#
+# The broker appends a batch to its log in one piece, and passes it on to a consumer in one piece
+# too. `SpaceTime` draws that journey. Each machine has a row, time runs to the right, and each
+# arrow is a message. Follow the three teas from `shop` to `billing`.
+
+# %%
+from minikafka.viz import SpaceTime
+
+sim = mk.Simulator(seed=4, network=mk.Link(latency_us=2_000))  # 2 ms each way
+sim.broker()
+producer = sim.producer(client_id="shop", linger_ms=10)
+producer.partitions_for("orders")  # connect before the first order
+billing = sim.consumer(client_id="billing", auto_offset_reset="earliest")
+billing.assign([("orders", 0)])
+billing.position(("orders", 0))  # connect too
+start_ms = sim.now / 1_000
+for _ in range(3):
+    producer.send("orders", b"tea")
+billing.poll(timeout_ms=100)
+SpaceTime(sim, since_ms=start_ms, title="One batch, from the shop to billing")
+
+# %% [markdown]
+# Billing asks before the batch has left, so the broker lets its fetch wait. Then one request brings
+# all three teas, the broker acknowledges them, and the same 91 bytes go on to billing. So billing
+# waits for the shop's `linger.ms` too. [Chapter 05](05_the_fetcher.ipynb) is about that fetch, and
+# [chapter 06](06_replication.ipynb) explains the marks `LEO` and `HW`.
 #
 # ## Can waiting be faster?
 #

@@ -166,14 +166,12 @@ def test_a_stored_exercise_says_your_turn(path: Path) -> None:
 
 
 @pytest.mark.parametrize("chapter", COURSE, ids=lambda it: it.number)
-def test_the_course_keeps_its_instruments_behind_more(chapter: Chapter) -> None:
-    allowed = VIEWS | {
-        "Chart",
-        {"00": "Pipelines", "03": "WireExplorer", "07": "Theatre"}.get(chapter.number),
-    }
+def test_the_course_draws_with_views(chapter: Chapter) -> None:
+    others = {"00": "Pipelines", "03": "WireExplorer", "04": "SpaceTime", "07": "Theatre"}
+    allowed = VIEWS | {"Chart", others.get(chapter.number)}
     text = (ROOT / "notebooks" / chapter.file).read_text(encoding="utf-8")
     assert {*re.findall(r"\b([A-Z]\w+)\(", text)} & {*viz.__all__} <= allowed, (
-        "use a view here, because its button `more` opens the instrument. Add a new view to VIEWS"
+        "use a view here, because it is simpler than an instrument. Add a new view to VIEWS"
     )
 
 

@@ -423,6 +423,15 @@ def test_of_many_messages_those_of_one_moment_become_one(large: Opened) -> None:
     assert large.page.locator(".mk-look li").count() >= 1
 
 
+def test_call_outs_appear_only_with_their_list(browser: Any, tmp_path: Path) -> None:
+    opened = Opened.of(browser, SpaceTime(a_world(100)), tmp_path, more=False)
+    discs = opened.page.locator("circle[r='8.5']")
+    assert not discs.count()
+    opened.page.get_by_role("button", name="more").click()
+    discs.first.wait_for()
+    opened.close()
+
+
 def test_a_trace_of_nothing_is_a_picture_too(browser: Any, tmp_path: Path) -> None:
     opened = Opened.of(browser, SpaceTime(Trace()), tmp_path)
     assert "nobody" in opened.page.locator(".mk-now").text_content()

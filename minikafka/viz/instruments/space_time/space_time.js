@@ -6,7 +6,7 @@
 // it in the overview, or with the keys.
 
 import { BytesAndFields, pieceSentence } from "../../widgets/bytes.js";
-import { button, chrome, ease, element, kbd, pointIn, sizeText, thousands } from "../../widgets/drawing.js";
+import { button, chrome, ease, element, isBrief, kbd, pointIn, sizeText, thousands } from "../../widgets/drawing.js";
 import { foldingSection, frameBody, LookForSection, pictureRoom, renderer } from "../../widgets/frame.js";
 import { Player } from "../../widgets/player.js";
 import { arrowsIn, draw } from "./space_time.picture.js";
@@ -433,7 +433,7 @@ class SpaceTime extends Player {
     this.keepInView();
     this.shownFrom = this.glided(now, jump);
     const picture = draw(this.layout, this.view(this.shownFrom));
-    if (!this.focus) this.looks.show(this.sentences, picture);
+    if (!this.focus && !isBrief(this.root)) this.looks.show(this.sentences, picture);
     this.show(picture);
     this.root.dataset.selected = selected;
     this.root.dataset.from = Math.round(this.from);
