@@ -1,7 +1,7 @@
 """Measures the widgets' frame times during playback, and the time to their first render.
 
     for each      LogStrip, SpaceTime, SegmentBrowser, Microscope
-    with          20, 500 and 5,000 events, from 1, 3 and 5 brokers
+    with          200, 500 and 5,000 events, from 1, 3 and 5 brokers
     first         ms from the start of the page load until the picture is drawn, the best of three
     p50, p95      ms between frames while it plays; 16.7 matches a 60 Hz display
     work          ms of browser main-thread time per frame
@@ -34,7 +34,7 @@ from minikafka.viz.render.page import page
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, CDPSession, Page
 
-EVENTS = (20, 500, 5_000)
+EVENTS = (200, 500, 5_000)
 BROKERS = (1, 3, 5)
 PLAYS_MS = 3_000
 

@@ -27,7 +27,7 @@ def test_each_widget_has_a_row() -> None:
         pytest.skip("needs Chromium (apt-get install chromium)")
     from minikafka.bench.widgets import measure
 
-    rows = in_a_thread(measure(events=(20,), plays_ms=200, rounds=1))
+    rows = in_a_thread(measure(events=(200,), plays_ms=200, rounds=1))
     assert [row["widget"] for row in rows] == [
         *["LogStrip", "SpaceTime"] * 3,
         "SegmentBrowser",

@@ -92,8 +92,7 @@ class Microscope(Comparison):
 def _settings_text(settings: Mapping[str, Any], names: list[str]) -> str:
     """Kafka's settings get their dotted names. Those of the machines are not Kafka's."""
     return ", ".join(
-        f"{name if name in MACHINES else name.replace('_', '.')} = {settings[name]}"
-        for name in names
+        f"{name if name in MACHINES else name.replace('_', '.')}={settings[name]}" for name in names
     )
 
 

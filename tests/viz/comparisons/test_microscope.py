@@ -33,7 +33,7 @@ def test_waiting_trades_latency_for_requests():
     assert b.acknowledged.p99 > 3 * a.acknowledged.p99 and b.sent_bytes < a.sent_bytes
     assert repr(view) == "Microscope(50 records: A 50 requests, B 5 requests)"
     assert view.text().startswith("A needs 50 produce requests and 47 fetches, and B needs 5 ")
-    labels = {"50 batches", "5 batches", "47 fetches", "5 fetches", "Producer B (linger.ms = 20)"}
+    labels = {"50 batches", "5 batches", "47 fetches", "5 fetches", "Producer B (linger.ms=20)"}
     assert labels <= {*labels_of(view)}
 
 
@@ -53,8 +53,8 @@ def test_all_panels_have_one_axis_and_the_replay_is_short(a, b, width):
 @pytest.mark.parametrize(
     ("a", "b", "told"),
     [
-        (*PAIRS[0], ["A (linger.ms = 0): The producer puts", "B (linger.ms = 20): 12 records"]),
-        (*PAIRS[1], ["Producer: 6 records", "(fetch.min.bytes = 1): 6", "gets enough bytes"]),
+        (*PAIRS[0], ["A (linger.ms=0): The producer puts", "B (linger.ms=20): 12 records"]),
+        (*PAIRS[1], ["Producer: 6 records", "(fetch.min.bytes=1): 6", "gets enough bytes"]),
     ],
 )
 def test_the_replay_tells_how_the_sides_differ(a, b, told):
@@ -66,7 +66,7 @@ def test_a_configuration_may_stand_alone():
     alone = Microscope({"linger_ms": 5}, arrivals=SHORT, latency_ms=2)
     assert alone.result.b is None and alone.text().startswith("The run needs")
     assert [panel["name"] for panel in alone.panels] == ["Producer", "Consumer"]
-    assert alone.settings == "latency_ms = 2"
+    assert alone.settings == "latency_ms=2"
 
 
 def test_a_large_run_is_drawn_in_part_and_counted_whole():
@@ -94,4 +94,4 @@ def test_it_replays_without_a_kernel(show):
     page = show(Microscope(*PAIRS[0]), is_live=False)
     says(page, "The median record reaches poll()")
     click(page, "step")
-    says(page, "Producer")
+    says(page, "A (linger.ms=0): ")

@@ -17,7 +17,8 @@ from ipywidgets.widgets.widget import _instances as open_widgets
 import minikafka as mk
 from minikafka.lab import LiveChart
 from minikafka.lab.course.helpers.live_chart_widgets import Stage
-from minikafka.viz import Offsets, Pipelines
+from minikafka.viz import Offsets
+from minikafka.viz.course.widget import Prediction
 from minikafka.viz.widgets import cells
 
 
@@ -90,9 +91,9 @@ def test_a_slider_closes_what_its_function_has_made_but_nothing_of_another_threa
     own, others = [], []
 
     def draw(count):
-        own.append(Pipelines())
+        own.append(Prediction())
         with ThreadPoolExecutor(1) as cell:
-            others.extend(cell.submit(kind).result() for kind in (IntSlider, Pipelines))
+            others.extend(cell.submit(kind).result() for kind in (IntSlider, Prediction))
         return Label(str(count))
 
     count = IntSlider(2)
