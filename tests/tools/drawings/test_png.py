@@ -25,7 +25,7 @@ DIFFERENCE = """async pngs => {
 
 
 def test_a_palette_changes_what_nobody_sees(browser: Any) -> None:
-    svg = (FIGURES / "log-strip.svg").read_text(encoding="utf-8")
+    svg = (FIGURES / "theatre-still.svg").read_text(encoding="utf-8")
     page = browser.new_page()
     page.set_content(f"<body style='margin:0'>{svg}")
     whole = page.locator("svg").first.screenshot()

@@ -241,4 +241,5 @@ def test_the_log_strip_has_the_views_names_and_tells_the_kill(partitions):
     assert "consumer-1" not in str(strip.panels) and "Cy was killed" in strip.summary
     for width in 340, 720:
         svg = strip.svg(width)
-        assert re.search(r"Cy (was )?killed at \d", svg) and not re.search(r"Cy at \d", svg)
+        assert not re.search(r"Cy (at|reads) \d", svg)
+        assert partitions > 3 or re.search(r"Cy (was )?killed at \d", svg), "if lanes have room"

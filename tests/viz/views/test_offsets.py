@@ -44,7 +44,7 @@ def test_offsets_are_those_of_the_broker_and_the_consumers():
         view.act(act)
     (log,) = view.sim.broker_hosts()[0].statistics().partitions
     assert log.log_end_offset == len(view.log["orders"]) == 15
-    assert [row["value"] for row in view.sim.records()] == view.log["orders"]
+    assert [row["value"].decode() for row in view.sim.records()] == view.log["orders"]
     assert view.log["positions"] == {"billing": 14, "audit": 1}
     assert view.text().startswith("audit has read “tea” at offset 0.")
     with pytest.raises(ValueError, match="choose send"):
@@ -138,7 +138,7 @@ def test_the_newest_orders_stay_readable_until_the_story_starts_again(kafka):
         first["orders"],
         first["positions"],
     ]
-    assert len(view.sim.trace.of("append")) == 6
+    assert [it.what["topic"] for it in view.sim.trace.of("append")].count("orders") == 6
 
 
 def test_a_click_that_changes_nothing_still_plays_its_answer():

@@ -344,9 +344,8 @@ def test_the_deletions_of_one_check_are_one_step():
     sim.run(60 * minute)
     broker.restart()
     sim.run(10 * minute)
-    assert sentences_of(frames_of(Segments(sim)))[-5:-1] == [
+    assert sentences_of(frames_of(Segments(sim)))[-4:-1] == [
         "broker-1 is killed.",
-        "The clock advances by 60 minutes.",
         "broker-1 restarts, and checks the log for damage.",
         "Retention deletes 2 whole files.",
     ]

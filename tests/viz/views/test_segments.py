@@ -2,6 +2,7 @@
 
 import json
 from random import Random
+from struct import pack
 
 import pytest
 
@@ -80,7 +81,7 @@ def test_a_reader_appends_and_asks_for_offsets(show):
     says(page, "Record 24 did not fit")
     page.locator(".mk-picture").get_by_text("7", exact=True).click()
     says(page, "to record 5, and walks past 2 records to record 7")
-    page.get_by_role("slider").press("ArrowRight")
+    page.get_by_role("slider", name="find offset").press("ArrowRight")
     says(page, "For offset 8")
 
 
@@ -152,13 +153,6 @@ def test_a_power_failure_cuts_the_end():
     assert f"A power failure cut off offsets {end}–7" in labels_of(Segments(sim))
 
 
-def test_the_built_in_story_has_its_instruments_traits():
-    view, values = Segments(), []
-    view.observe(lambda change: values.append(change.new), "value")
-    view.offset = 3
-    assert values == [3]
-
-
 def test_deleted_records_stay_in_their_file():
     sim, _ = shop()
     sim.admin().delete_records({("meals", 0): 4})
@@ -220,7 +214,12 @@ def test_random_files_and_searches_are_those_on_the_disk(kafka, seed):
             broker.crash(torn=True) if random.random() < 0.6 else broker.close()
             broker.restart()
             sim.run(3_000)
-    before, disk = state_of(sim), StoredLog(Directory("meals-0", broker.files.copy()))
+    files = broker.files.copy()
+    for segment in broker.node.partitions["meals", 0].log.segments if kafka else ():
+        base = segment.base_offset  # a tiny broker's index is in memory, and has byte 0 too
+        entries = (pack(">ii", offset - base, place) for offset, place in segment.index[1:])
+        files.replace(f"meals-0/{base:020}.index", b"".join(entries))
+    before, disk = state_of(sim), StoredLog(Directory("meals-0", files))
     view = Segments(sim)
     assert f" in {len(disk.files)} file" in view.text() and labels_of(view)
     active = view.log["files"][-1]

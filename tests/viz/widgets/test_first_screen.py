@@ -17,7 +17,7 @@ from minikafka.lab import predict
 from minikafka.simulator.simulator import Simulator
 from minikafka.viz.widgets.base import Widget
 from tests.networks import DISTANT
-from tests.viz.conftest import told
+from tests.viz.instruments.test_compaction import prices
 from tests.viz.opened import Opened
 
 SCRIPTS = Path(__file__).parents[3] / "notebooks/src"
@@ -112,12 +112,13 @@ def test_a_widget_of_the_course_fits_with_four_controls(
 
 
 def test_more_shows_the_rest_and_less_hides_it(browser: Any, tmp_path: Path) -> None:
-    opened = brief(browser, viz.SpaceTime(told()), tmp_path)
+    opened = brief(browser, viz.Compaction(prices(), "prices"), tmp_path)
     before, discs = words_of(opened), opened.page.locator("circle[r='8.5']")
-    assert not re.search("Look for", before) and not discs.count()
+    assert "look for" not in before.lower() and not discs.count()
     assert opened.barriers() == []
     opened.page.get_by_role("button", name="more").click()
-    assert "Look for" in words_of(opened) and discs.count()
+    discs.first.wait_for()
+    assert "look for" in words_of(opened).lower() and discs.count()
     opened.page.get_by_role("button", name="less").click()
     assert words_of(opened) == before
     opened.close()

@@ -11,10 +11,10 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
-from minikafka import viz
-from minikafka.bench.widgets import a_world
+from minikafka import Simulator, viz
 from minikafka.viz.render import plots, theme
 from tests.viz.conftest import told
+from tests.viz.instruments.test_compaction import prices
 from tests.viz.opened import Opened
 from tests.viz.render.test_theme import GROUNDS
 
@@ -74,8 +74,11 @@ def test_picture_and_play_bar_fit_a_screen(
 
 
 def test_the_play_bar_of_a_tall_picture_stays_in_the_window(browser: Any, tmp_path: Path) -> None:
-    many_lanes = a_world(500, brokers=5, producers=5, consumers=5)
-    opened = Opened.of(browser, viz.SpaceTime(many_lanes), tmp_path)
+    sim = Simulator(seed=7)
+    sim.broker()
+    for _ in range(14):
+        sim.producer().send("orders", b"tea").result()
+    opened = Opened.of(browser, viz.SpaceTime(sim), tmp_path)
     opened.page.set_viewport_size({"width": 1280, "height": 500})
     picture, bar = (opened.page.locator(name).bounding_box() for name in (".mk-picture", ".mk-bar"))
     assert bar["y"] + bar["height"] <= 501 < picture["height"]
@@ -91,7 +94,7 @@ def test_high_contrast_shows_which_button_is_selected(browser: Any, tmp_path: Pa
 
 
 def test_legend_and_call_outs_fold(browser: Any, tmp_path: Path) -> None:
-    opened = Opened.of(browser, viz.SpaceTime(told()), tmp_path)
+    opened = Opened.of(browser, viz.Compaction(prices(), "prices"), tmp_path)
     legend, discs = (opened.page.locator(name) for name in (".mk-legend", "circle[r='8.5']"))
     assert discs.count() and not legend.is_visible()
     opened.page.locator("summary", has_text="Legend").press("Space")

@@ -25,7 +25,7 @@ function incidentsIn(steps) {
 
 // What may get its own sentences: the crossing, a step by its index, or a list of steps that are told together.
 // The most important come first: what explains the still picture, what else was done to the log, the first roll for each
-// reason, the copying to the disk before a power failure, and the repeated deletions.
+// reason, the copying to the disk before a power failure, the long waits, and the repeated deletions.
 function topicsOf({ steps, rulers }, points) {
   const indexesOf = kind => [...steps.keys()].filter(to => steps[to].kind === kind);
   const incidents = incidentsIn(steps);
@@ -36,7 +36,7 @@ function topicsOf({ steps, rulers }, points) {
   const firstRolls = ["size", "time", "other"].map(why => rolls.find(to => closedBy(steps[to]).closed === why));
   const emptying = laterDeletions.findLast(to => steps[to].start === steps[to].end);
   const causes = [lastLoss, "crossing", firstDeletion, emptying, incidents.at(-1), ...indexesOf("trim"), ...limits];
-  return [...causes, ...incidents, ...firstRolls, "copy", ...laterDeletions].filter(Boolean);
+  return [...causes, ...incidents, ...firstRolls, "copy", "wait", ...laterDeletions].filter(Boolean);
 }
 
 // Counts what happens from one point to a later one.
@@ -69,11 +69,13 @@ function underNews(sentence, points) {
   return [...points.slice(0, from), ...under(sentence, points.slice(from, to)), ...points.slice(to)];
 }
 
-function stretchOf(log, { subject, points }, film) {
+const isToldWait = (moves, told) => moves >= LONG_WAIT_MOVES && told.includes("wait");
+
+function stretchOf(log, { subject, points }, film, told) {
   const tally = tallyOf(log, film.at(-1), points.at(-1));
   const crossedUnit = subject === "crossing" && log.rulers[0].unit;
   const isIdle = !crossedUnit && !tally.removed && points.every(({ motion }) => motion === "wait");
-  if (isIdle && sum(points.map(({ moves }) => moves)) < LONG_WAIT_MOVES) return points;
+  if (isIdle && !isToldWait(sum(points.map(({ moves }) => moves)), told)) return points;
   const isFirst = !film.some(({ motion }) => motion === "arrive");
   const sentence = stretchSentence(log, tally, { isFirst, crossedUnit });
   return crossedUnit || tally.batches > 1 ? under(sentence, points) : underNews(sentence, points);
@@ -101,7 +103,7 @@ function partsOf(log, points, told) {
   function subjectOf(point) {
     if (crossing.includes(point)) return "crossing";
     if (isTold(point)) return point.to;
-    return point.motion === "wait" && point.moves >= LONG_WAIT_MOVES ? "wait" : "other";
+    return point.motion === "wait" && isToldWait(point.moves, told) ? "wait" : "other";
   }
   const parts = [];
   for (const point of points) {
@@ -127,9 +129,10 @@ function rankOf({ steps }, { subject }) {
 
 function filmTelling(log, points, topics) {
   const film = [stillAt(log, 0)];
-  for (const part of partsOf(log, points, topics.flat())) {
-    const told = (Number.isInteger(part.subject) ? eventOf : stretchOf)(log, part, film);
-    film.push(...told.map(point => ({ ...point, rank: rankOf(log, part) })));
+  const told = topics.flat();
+  for (const part of partsOf(log, points, told)) {
+    const added = (Number.isInteger(part.subject) ? eventOf : stretchOf)(log, part, film, told);
+    film.push(...added.map(point => ({ ...point, rank: rankOf(log, part) })));
   }
   if (!film[1]?.isEarly) film[0].sentence = holdsSentence(log, log.steps[0]);
   return ended(log, film, endSentence(log));

@@ -1,4 +1,4 @@
-// Files fill and roll, and a search jumps by the index and then walks.
+// Files fill and roll, a search jumps by the index and then walks, and recovery cuts off what is damaged.
 
 import { button, element } from "../../widgets/drawing.js";
 import { slider } from "../view.controls.js";
