@@ -1,4 +1,4 @@
-"""The facts about a trace that the log strip, the space-time diagram and the theatre all need.
+"""The facts about a trace that `picture`, the space-time diagram and the theatre all need.
 
 An event knows only its own moment. A message names its server by address and its topics by id, and
 does not know whether it will arrive. An `Index` looks these things up in the whole trace.

@@ -1,4 +1,4 @@
-// What the log strip and the theatre share in order to show transactions. The signs are in glyphs.js.
+// What the theatre needs in order to show transactions. The signs are in glyphs.js.
 
 import { textWidth } from "./drawing.js";
 import { stablePost, transactionBox } from "./glyphs.js";
