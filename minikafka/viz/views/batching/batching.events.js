@@ -5,7 +5,7 @@
 
 import { nameOf } from "../view.shapes.js";
 import { counted, outagesIn, waitText } from "../view.timing.js";
-import { causeOf, endOfWait, flightOf, isHeld, isUsual, LONG_US, PHASE, readyAt, SLACK_US } from "./batching.places.js";
+import { causeOf, endOfWait, flightOf, isHeld, isUsual, LONG_US, PHASE, readyAt } from "./batching.places.js";
 import { BLOCKS, obstacleText, SLOW_US, wordsFor } from "./batching.words.js";
 
 const MOVES = { wait: 7, event: 1.5 };
