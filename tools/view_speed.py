@@ -14,7 +14,6 @@ from statistics import median
 from minikafka import viz
 from minikafka.bench.chromium import chromium
 from minikafka.bench.lab import in_jupyterlab
-from minikafka.viz.views.view import View
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"
@@ -78,7 +77,11 @@ SLIDE = """slider => new Promise(done => {
 
 def is_view(name: str) -> bool:
     view = getattr(viz, name)
-    return isinstance(view, type) and issubclass(view, View) and view is not viz.Overview
+    return (
+        isinstance(view, type)
+        and view.__module__.startswith(f"{viz.__name__}.views")
+        and name != "Overview"
+    )
 
 
 def main(names: list[str]) -> None:
@@ -108,7 +111,7 @@ def main(names: list[str]) -> None:
                 times = []
                 for _ in range(3 * ROUNDS):
                     tab.wait_for_timeout(1_000)
-                    times.append(tab.get_by_role("slider").evaluate(SLIDE))
+                    times.append(tab.locator(".noUi-handle").evaluate(SLIDE))
                 print(f"{way}: median {median(times):.0f} ms, worst {max(times):.0f}")
 
 

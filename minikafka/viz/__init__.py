@@ -25,6 +25,7 @@ For contributors, the package is organized as follows:
     scene/        a cluster's state over time, for both views and instruments
     course/       the cards for predictions and progress
     widgets/      code common to all widgets: base classes, shapes, symbols and the play bar
+    workload/     a producer and a consumer under chosen settings, and their measurements
     shared/       conventions that several diagrams share, such as labels and colours
     render/       rendering to SVG, HTML or a chart, and the theme
     picture.py    text diagrams: `picture(trace)`, `picture(statistics)`

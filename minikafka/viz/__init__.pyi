@@ -1,13 +1,12 @@
 """The public names, for type checkers and for `lazy_loader`."""
 
 from .comparisons.group_view import GroupView as GroupView
+from .comparisons.log_strip import LogStrip as LogStrip
+from .comparisons.microscope import Microscope as Microscope
+from .comparisons.segment_browser import SegmentBrowser as SegmentBrowser
 from .instruments.cluster_watch.widget import ClusterWatch as ClusterWatch
 from .instruments.compaction.widget import Compaction as Compaction
 from .instruments.event_time.widget import EventTime as EventTime
-from .comparisons.log_strip import LogStrip as LogStrip
-from .comparisons.microscope import Microscope as Microscope
-from .instruments.pipelines.widget import Pipelines as Pipelines
-from .comparisons.segment_browser import SegmentBrowser as SegmentBrowser
 from .instruments.space_time.widget import SpaceTime as SpaceTime
 from .instruments.theatre.widget import Theatre as Theatre
 from .instruments.two_theatres.widget import TwoTheatres as TwoTheatres
@@ -22,6 +21,7 @@ from .views.fetching.widget import Fetching as Fetching
 from .views.groups.widget import Groups as Groups
 from .views.offsets.widget import Offsets as Offsets
 from .views.overview.widget import Overview as Overview
+from .views.pipelines.widget import Pipelines as Pipelines
 from .views.replication.widget import Replication as Replication
 from .views.segments.widget import Segments as Segments
 

@@ -492,7 +492,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
     for code in UNDER_SLIDERS.values():
         run(SHOP + code)
         cell.get_by_text("order 2").first.wait_for()
-        cell.get_by_role("slider").press("ArrowRight")
+        cell.get_by_role("slider", name="count").press("ArrowRight")
         cell.get_by_text("order 3").first.wait_for()
     assert_side_by_side(cell)
     assert_accessible(page)

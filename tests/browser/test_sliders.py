@@ -71,7 +71,7 @@ def test_a_view_follows_its_slider_without_a_gap_and_is_freed(session, name):
     alive = run(session, "# counted", COUNT).get_by_text("simulators live").inner_text()
     cell.evaluate(WATCH)
     for key, state in [("ArrowRight", "visible"), ("ArrowLeft", "detached")] * 2:
-        cell.get_by_role("slider").press(key)
+        cell.get_by_role("slider", name="count").press(key)
         cell.get_by_text("order 3").first.wait_for(state=state)
         cell.locator(".mk-cover").first.wait_for(state="detached")
     assert len(seen := session.page.evaluate("[...seen]")) == 1, seen

@@ -98,7 +98,7 @@ def test_a_late_widget_keeps_its_still_picture_and_then_follows_the_kernel(opene
     if Version(version("anywidget")) >= Version("0.9.18"):  # 0.9.16 still waits without a limit
         assert notebook.late, "anywidget has given up"
     notebook.shows(".bars .point", 3)
-    view.get_by_role("slider").press("ArrowRight")
+    view.locator(".noUi-handle").press("ArrowRight")
     chart.get_by_role("slider").press("ArrowRight")
     notebook.shows(".bars .point", 4)
 

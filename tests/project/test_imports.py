@@ -87,6 +87,14 @@ def test_a_folder_imports_only_the_folders_before_it(imports):
     assert not upwards, "\n".join(upwards)
 
 
+@pytest.mark.slow
+def test_no_view_needs_an_instrument_or_a_comparison(imports):
+    reached = {name for name in imports if name.startswith("minikafka.viz.views.")}
+    while new := {other for name in reached for other in imports[name]} - reached:
+        reached |= new
+    assert not [name for name in reached if re.match(r".*viz\.(instruments|comparisons)", name)]
+
+
 def test_only_the_listed_files_import_by_name():
     found = {
         path.relative_to(PACKAGE).as_posix()

@@ -10,11 +10,8 @@ import {
   ballot,
   batchBox,
   bracket,
-  brokerBox,
   callOut,
-  closedBecause,
   controllerRing,
-  controlPill,
   crack,
   cross,
   crown,
@@ -26,7 +23,6 @@ import {
   freeSlot,
   hexagon,
   inFlight,
-  keyShape,
   notched,
   parked,
   pin,
@@ -58,7 +54,6 @@ function cells(p, x, y, count, last = "committed") {
 
 // Each entry has a title, a description, and a function that draws it around (x, y).
 const SIGNS = [
-  ["Broker", "a square with a heartbeat", (p, x, y) => brokerBox(p, x - 35, y - 21, 70, 42, "broker 1")],
   [
     "Controller",
     "a circle; the active one is bold",
@@ -150,18 +145,12 @@ const SIGNS = [
   ],
   [
     "Record",
-    "its offset, its key’s shape and name",
+    "a cell with its offset and its key",
     (p, x, y) => {
       p.rect(x - 23, y - 23, 46, 46, { rx: 3, fill: "cell", stroke: "edge" });
       p.text(x, y - 4, "243", "ink", 14, { bold: 1, text_anchor: "middle" });
-      keyShape(p, 0, x - 12, y + 12);
-      p.text(x - 4, y + 16, "bob", "ink-2", 11);
+      p.text(x, y + 16, "bob", "ink-2", 11, { text_anchor: "middle" });
     },
-  ],
-  [
-    "Key",
-    "one shape per key, or text if there are many",
-    (p, x, y) => [0, 1, 2, 3].forEach(i => keyShape(p, i, x - 30 + i * 20, y)),
   ],
   [
     "Who",
@@ -172,7 +161,6 @@ const SIGNS = [
         p.text(x - 50.5 + i * 20, y + 4, name, "ink", 11, { text_anchor: "middle" });
       }),
   ],
-  ["Control record", "a pill: C commit, A abort", (p, x, y) => controlPill(p, x - 31, y - 14, 62, 28, "251", "C")],
   [
     "Offset",
     "a position in the log, counted from 0",
@@ -254,14 +242,6 @@ const SIGNS = [
     },
   ],
   ["Parked request", "a hatched bar that says why it ended", (p, x, y) => parked(p, x - 44, y - 9, 88, 17, "")],
-  [
-    "Close reason",
-    "full, linger, slot free, flush, memory, close",
-    (p, x, y) =>
-      ["full", "linger", "slot", "flush", "memory", "close"].forEach((why, i) =>
-        closedBecause(p, x - 50 + i * 20, y, why, 0.85),
-      ),
-  ],
   [
     "Acknowledged",
     "a tick: the record is safe",

@@ -18,10 +18,10 @@ import traitlets
 from minikafka.viz.render.javascript import still
 from minikafka.viz.render.shapes import Picture
 from minikafka.viz.render.static import MARGIN, svg
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.widgets.base import Instrument
 
 
-class CourseWidget(Widget, files="course"):
+class CourseWidget(Instrument, files="course"):
     """The base class for these widgets. `shown` names the traits that the picture needs."""
 
     kind = traitlets.Unicode().tag(sync=True)

@@ -1,7 +1,7 @@
 """The nine views. Each shows one idea in plain words; view.py says how they work.
 
-overview/ leads a reader to them. In a large run, things get thinner, and then a view chooses a
-part.
+overview/ leads a reader to them, and pipelines/ draws a model instead of a run.
+In a large run, things get thinner, and then a view chooses a part.
 
 - `Offsets`: up to 24 partitions, with the readers that are furthest behind. In a log
   of more than 120 records, neighbours of one colour are put together; the counts stay exact.

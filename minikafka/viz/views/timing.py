@@ -62,12 +62,6 @@ class TimedView(StoryView):
             raise AttributeError("only the built-in scenario has a result; use sim.records()")
         return Compared(measure(self._run_trial(self.knobs["a"])))
 
-    def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
-        """Return the widget's state, with the runs that the sliders need without a kernel."""
-        if key is None and self.is_built_in:
-            self._store()
-        return super().get_state(key, drop_defaults)
-
     @classmethod
     def _traits_of(cls, run: Run, part: Part, *, is_workload: bool) -> dict[str, Any]:
         """The traits that show a run. A workload is drawn whole, and without its values."""

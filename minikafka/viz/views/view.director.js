@@ -14,6 +14,7 @@
 //     moves      how much moves on the way to it. 1, the default, is one thing that travels; with 0, the way is skipped
 //     sentence   its caption. A step without one is only a point on the way, where nothing stops
 //     isEarly    the way to it belongs to the coming sentence. Otherwise, it passes under the sentence before it
+//     isOpening  its sentence only describes the first picture, so the replay does not wait for it
 //     rank       if the film is too long, the sentences of the highest rank go first; the default is 0
 //
 // A sentence stays for half a second a word. It appears together with the movement that it describes, and that movement
@@ -39,7 +40,7 @@ const CLICK_MS = { rest: 250, most: 7000, least: 4000 }; // the outcome of a cli
 const PACES = [1, 0.9, 0.8, 0.7, 0.6, 0.5]; // the share of their usual time that movements get
 export const BEGUN = 1e-6; // the part of a movement at its first frame
 
-export const readingMs = sentence => sentence.split(/ +/).length * MS.word;
+const readingMs = sentence => sentence.split(/ +/).length * MS.word;
 const movesOf = ({ moves = 1 }) => moves;
 
 // The index of the step whose sentence is shown at a position.
@@ -82,7 +83,7 @@ function timesOf({ step, told, after }, pace, isLast) {
   const afterMs = pace * Math.min(MS.mostUntold, MS.quickMove * afterMoves);
   if (toldMoves) return { toldMs: Math.max(toldMs, readMs - MS.look), restMs: isLast ? 0 : MS.look, afterMs };
   if (afterMoves) return { toldMs, restMs: 0, afterMs: Math.max(afterMs, readMs) };
-  return { toldMs, restMs: readMs, afterMs };
+  return { toldMs, restMs: step.isOpening ? 0 : readMs, afterMs };
 }
 
 function fits(steps, pace = PACES.at(-1)) {
@@ -139,24 +140,20 @@ export function direct(steps) {
 // ---- schedules: the movements and the rests of a film, as [from, to, ms] -------------------------
 
 export function scheduleOf({ steps }) {
-  const pace = steps[0].restMs === undefined ? ownPaceOf(steps) : steps.map(it => ({ ...it, moveMs: it.ms }));
-  if (steps[0].restMs === undefined && steps[1]?.isEarly) pace[0].restMs = 0;
-  const parts = pace.flatMap(({ moveMs, restMs }, to) => [
-    [to - 1, to, moveMs],
+  const parts = steps.flatMap(({ ms, restMs }, to) => [
+    [to - 1, to, ms],
     [to, to, restMs],
   ]);
   return parts.slice(1, -1);
 }
-
-export const lengthOf = steps => sum(scheduleOf({ steps }).map(([, , ms]) => ms));
 
 // After a click, the film does not wait for the reader, who has already `waitedMs` for the kernel. It skips each way on
 // which nothing `isVisible`.
 export function clickScheduleOf({ steps }, start, waitedMs, isVisible) {
   const parts = [];
   for (let to = start + 1; to < steps.length; to++) {
-    const { ms = MS.move, restMs, sentence } = steps[to];
-    const quickMs = restMs === undefined ? ms : Math.min(ms, MS.move * movesOf(steps[to]));
+    const { ms, sentence } = steps[to];
+    const quickMs = Math.min(ms, MS.move * movesOf(steps[to]));
     parts.push([to - 1, to, quickMs && isVisible(to - 1, to) ? quickMs : 0]);
     if (sentence && to < steps.length - 1) parts.push([to, to, CLICK_MS.rest]);
   }
@@ -178,29 +175,4 @@ export function positionAfter(schedule, passedMs) {
 export function msUntil(schedule, position) {
   const shareOf = (from, to) => (to < position ? 1 : Math.max(0, position - from));
   return sum(schedule.map(([from, to, ms]) => ms * shareOf(from, to)));
-}
-
-// ---- the films that still give each step its own `ms` --------------------------------------------
-
-export const LONGEST_FILM_MS = MS.film;
-
-// For each step of a replay: how long the picture moves to it, and how long it then rests there.
-function ownPaceOf(steps) {
-  const pace = steps.map(({ ms = MS.move }) => ({ moveMs: ms, restMs: 0 }));
-  const movements = pace.slice(1).map((each, from) => ({ each, from, under: toldAt(steps, from + BEGUN) }));
-  steps.slice(0, -1).forEach(({ sentence }, at) => {
-    if (!sentence) return;
-    const own = movements.filter(({ under }) => under === at);
-    const before = own.filter(({ from }) => from < at).map(({ each }) => each);
-    const after = own.filter(({ from }) => from >= at).map(({ each }) => each);
-    const [beforeMs, afterMs] = [before, after].map(some => sum(some.map(({ moveMs }) => moveMs)));
-    if (!beforeMs) {
-      pace[at].restMs = Math.max(0, readingMs(sentence) - afterMs);
-      return;
-    }
-    const slower = Math.max(1, (readingMs(sentence) - MS.look) / beforeMs);
-    for (const each of before) each.moveMs *= slower;
-    pace[at].restMs = MS.look;
-  });
-  return pace;
 }

@@ -87,7 +87,6 @@ export class View {
       this.note,
       element("div", { class: "mk-controls" }, ...this.controls),
     );
-    this.root.querySelector(".mk-more")?.remove();
   }
 
   // Follow the keys, the model and the picture's width.

@@ -3,9 +3,6 @@
     Simulator ─► Run (run.py) ─► a view's `_read` ─► its traits ─► its drawing (view.js)
 
 Without a simulator, a view plays a built-in story, and reads that run in the same way.
-
-**more** opens an instrument, which is made only then. The view shares the instrument's traits, so
-the browser has one model for both. The overview (overview/) is a view without an instrument.
 """
 
 from __future__ import annotations
@@ -16,14 +13,12 @@ from typing import Any, ClassVar, NamedTuple
 
 import traitlets
 
-from minikafka.simulator.listening.lock import exclusive
 from minikafka.simulator.simulator import Simulator
 from minikafka.support.garbage import without_collections
 from minikafka.viz.render import javascript
 from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import Missing, Run, paragraph
 from minikafka.viz.widgets.base import Widget, unopened
-from minikafka.viz.widgets.sharing import share
 
 FRAME = ("settings", "note", "missing", "is_built_in")
 """The traits that every view passes to its JavaScript, besides those in its `shown`."""
@@ -32,9 +27,9 @@ ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
 
 
 class View(Widget):
-    """The base class of the views: a simple picture, with a detailed instrument behind **more**.
+    """The base class of the views: a picture with a caption, which replays a run.
 
-    A subclass has `_read` and `_make_instrument`, and names the traits that it draws in `shown`.
+    A subclass has `_read`, and names the traits that it draws in `shown`.
     """
 
     shown: ClassVar[tuple[str, ...]]
@@ -44,14 +39,9 @@ class View(Widget):
     """The note below the diagram, which says what was omitted."""
     missing = traitlets.Unicode().tag(sync=True)
     """The message shown instead of the diagram if there is nothing to draw, or else ""."""
-    behind: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
-    """What **more** has opened: the name of the instrument's JavaScript "files", or an "error"."""
     greeting = traitlets.Unicode().tag(sync=True)
     greeted = traitlets.Unicode().tag(sync=True)
     """The kernel's copy of the browser's random `greeting`, which shows that a kernel runs."""
-    _is_view = True
-    _made: Any = None  # the instrument
-    _stop_sharing: Callable[[], None]
 
     def __init__(self, *, is_built_in: bool = False, **traits: Any) -> None:
         with unopened():
@@ -66,6 +56,12 @@ class View(Widget):
             return self.missing
         sentence = javascript.run(self.files, "sentenceOf", **self._shown)
         return paragraph(sentence, self.note)
+
+    def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
+        """Return the widget's state, with the runs that its controls need without a kernel."""
+        if key is None and self.is_built_in:
+            self._store()
+        return super().get_state(key, drop_defaults)
 
     def _saved_parts(self, width: int) -> tuple[str, list[str]]:
         drawing = still_svg(self.files, width=width, hasNoWords=True, **self._shown)
@@ -93,39 +89,8 @@ class View(Widget):
         """The values of the traits that show a run. Raises Missing if there is nothing to draw."""
         raise NotImplementedError
 
-    def _make_instrument(self) -> Widget:
-        raise NotImplementedError
-
     def _store(self) -> None:
-        """Prepare everything that a built-in story offers without a kernel."""
-        self._open_instrument()
-
-    def _open_instrument(self) -> Any:
-        """The detailed widget behind **more**, which is made on first use."""
-        if self._made is None:
-            self._renew_instrument()
-        return self._made
-
-    @exclusive
-    def _renew_instrument(self) -> None:
-        with unopened():
-            made = self._make_instrument()
-        with self.hold_sync():
-            if self._made is not None:
-                self._stop_sharing()
-            self._made = made
-            made.title = self.title
-            made.settings = self.settings
-            made.more = self.more
-            self._stop_sharing = share(made, self)
-            self.behind = {"files": made.files}
-
-    @traitlets.observe("more")
-    def _on_more(self, _: object = None) -> None:
-        try:
-            self._open_instrument()
-        except Exception as error:  # JupyterLab would show it only in its log console
-            self.behind = {"error": f"The details cannot be shown: {error}"}
+        """Prepare the runs that the controls of a built-in story show without a kernel."""
 
     @traitlets.observe("greeting")
     def _confirm_kernel(self, _: object = None) -> None:

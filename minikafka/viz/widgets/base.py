@@ -27,7 +27,7 @@ from uuid import uuid4
 import anywidget
 import IPython
 import traitlets
-from ipywidgets import DOMWidget, HBox, VBox
+from ipywidgets import HBox, VBox
 
 from minikafka.simulator.listening.lock import exclusive, exclusively
 from minikafka.support.numeric import plain_scalar, with_plain_arguments
@@ -59,38 +59,20 @@ def unopened() -> Iterator[None]:
         _opens.reset(token)
 
 
-class _Announced(DOMWidget):  # type: ignore[misc]
-    """ipywidgets announces each new widget to its host. This keeps an unopened instrument secret.
-
-    marimo connects a widget when it hears of it, and fails if no cell is running, as after a click.
-    """
-
-    _is_view = False
-    _model_id: str | None
-
-    def __init__(self, **traits: Any) -> None:
-        if _opens.get() or self._is_view:
-            super().__init__(**traits)
-        else:
-            self._model_id = None
-            traitlets.HasTraits.__init__(self, **traits)
-
-
-class Widget(anywidget.AnyWidget, _Announced):
+class Widget(anywidget.AnyWidget):
     """A widget with a title, a line of settings and a caption.
 
-    A subclass names its files (`files="log_strip"`: a `.js`, and a `.css` where it needs one) and
+    A subclass names its files (`files="theatre"`: a `.js`, and a `.css` where it needs one) and
     has `__repr__`, `svg` and `text`.
     """
 
     title = traitlets.Unicode().tag(sync=True)
     settings = traitlets.Unicode().tag(sync=True)
     caption = traitlets.Unicode().tag(sync=True)
-    more = traitlets.Bool(False).tag(sync=True)
-    """Whether the details are expanded. A widget initially shows only its diagram."""
     _own_id = traitlets.Unicode().tag(sync=True)
     """With this id, loading.js finds the model that anywidget hides from it."""
     files: ClassVar[str]
+    _model_id: str | None
     invitation = INVITATION
     """The text below the static image that is shown when there is no notebook kernel."""
     _reads_runs = True
@@ -195,7 +177,14 @@ def _display_box(box: Any) -> None:
         raise NotImplementedError  # IPython then displays it as usual
 
 
-class Played(Widget):
+class Instrument(Widget):
+    """A widget whose details are behind the button "more"."""
+
+    more = traitlets.Bool(False).tag(sync=True)
+    """Whether the details are expanded. A widget initially shows only its diagram."""
+
+
+class Played(Instrument):
     """A widget with a playhead. `moment` is the playhead's position."""
 
     story = traitlets.Dict().tag(sync=True)

@@ -158,27 +158,6 @@ export function withCode(text) {
   return text.split("`").map((part, i) => (i % 2 ? element("code", {}, part) : part));
 }
 
-// The numbered "Look for" list. Each item is [first words, the rest]; `isHere` fills the discs.
-export function lookList(looks, isHere = true, title = "Look for") {
-  return element(
-    "div",
-    {},
-    element("h3", {}, title),
-    element(
-      "ol",
-      { class: "mk-look" },
-      ...looks.map(([first, rest], i) =>
-        element(
-          "li",
-          isHere ? { class: "mk-here" } : {},
-          element("span", { class: "mk-disc" }, `${i + 1}`),
-          element("span", {}, element("b", {}, first), ` ${rest}`),
-        ),
-      ),
-    ),
-  );
-}
-
 // A large number with its unit and label.
 export const numeral = (value, small, words) =>
   element("div", {}, element("strong", {}, value, element("small", {}, small)), element("span", {}, words));

@@ -45,8 +45,8 @@ export function hasKernelEnded(model) {
 // A widget's module as anywidget expects it. When the kernel ends, the widget says so, and its
 // `onKernelEnd` is called.
 export const renderer = create => ({
-  render({ model, el, time }) {
-    const widget = create(model, el, time);
+  render({ model, el }) {
+    const widget = create(model, el);
     const timer =
       model.get("layout") &&
       setInterval(() => {

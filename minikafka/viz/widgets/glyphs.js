@@ -49,22 +49,6 @@ export function pin(p, x, y0, y1) {
   p.circle(x, y1, 2.2, { fill: "ink-2" });
 }
 
-// A record's key as a shape: circle, triangle, square, diamond.
-export function keyShape(p, which, x, y, colour = "ink") {
-  const ink = { fill: colour };
-  if (which === 0) p.circle(x, y, 4.4, ink);
-  else if (which === 1) p.path(["M", x, y - 4.8, "L", x + 4.8, y + 3.8, "H", x - 4.8, "Z"], ink);
-  else if (which === 2) p.rect(x - 3.9, y - 3.9, 7.8, 7.8, ink);
-  else p.path(["M", x, y - 5.2, "L", x + 5.2, y, "L", x, y + 5.2, "L", x - 5.2, y, "Z"], ink);
-}
-
-// A control record: a pill with its offset and C for commit, A for abort.
-export function controlPill(p, x, y, w, h, offset, letter) {
-  p.rect(x, y, w, h, { rx: h / 2, fill: "surface", stroke: "ink-2", stroke_width: 1.4 });
-  p.text(x + w / 2 - 9, y + h / 2 + 4, offset, "ink-2", 11, { text_anchor: "middle" });
-  p.text(x + w - 15, y + h / 2 + 4, letter, "ink", 12, { bold: 1, text_anchor: "middle" });
-}
-
 export const isMarker = state => state === "C" || state === "A";
 
 // Records of a transaction have a bar on top: dotted while it is open, and solid after a commit. Aborted ones are struck.
@@ -152,13 +136,6 @@ export function ruler(p, x0, x1, y) {
 }
 
 // ---- nodes ---------------------------------------------------------------------------------------
-
-// A broker: a square with its name, and a heartbeat while it is running.
-export function brokerBox(p, x, y, w, h, name) {
-  p.rect(x, y, w, h, { rx: 6, fill: "surface", stroke: "ink-2", stroke_width: 1.8 });
-  p.text(x + 8, y + 16, name, "ink", 11, { bold: 1 });
-  heartbeat(p, x + w - 6, y + h - 11);
-}
 
 export function heartbeat(p, right, line) {
   p.path(
@@ -293,57 +270,6 @@ export function inFlight(p, x, y, idea, [dx, dy], isAnswer = false, isHeartbeat 
   arrowHead(p, x, y, x + 17 * dx, y + 17 * dy, idea, 6.2);
   if (isHeartbeat) diamond(p, x, y);
   else p.circle(x, y, 4.5, isAnswer ? { fill: "surface", stroke: idea, stroke_width: 2 } : { fill: idea });
-}
-
-// Why a batch was closed: it was "full", its "linger" expired, an in-flight "slot" was freed, another
-// batch was being sent ("request"), "flush" or "close" was called, or "memory" ran out.
-export function closedBecause(p, x, y, why, s = 1) {
-  const ink = { stroke: "ink", stroke_width: 1.8 * s },
-    at = (dx, dy) => [x + dx * s, y + dy * s];
-  const line = points => p.path(points.flat(), ink),
-    ring = r => p.circle(x, y, r * s, { ...ink, fill: "surface" });
-  if (why === "full") p.rect(x - 6 * s, y - 6 * s, 12 * s, 12 * s, { fill: "ink" });
-  else if (why === "linger") {
-    ring(7.5);
-    line(["M", at(0, -5), "L", at(0, 0), "L", at(4, 3)]);
-  } else if (why === "flush")
-    line([
-      "M",
-      at(0, -7),
-      "L",
-      at(0, 2),
-      "M",
-      at(-4, -2),
-      "L",
-      at(0, 2),
-      "L",
-      at(4, -2),
-      "M",
-      at(-6, 6),
-      "L",
-      at(6, 6),
-    ]);
-  else if (why === "memory")
-    p.path(["M", at(0, -6.5), "L", at(7, 6), "L", at(-7, 6), "Z"].flat(), { ...ink, fill: "surface" });
-  else if (why === "close")
-    line([
-      "M",
-      at(-7, 0),
-      "L",
-      at(2, 0),
-      "M",
-      at(-2, -4),
-      "L",
-      at(2, 0),
-      "L",
-      at(-2, 4),
-      "M",
-      at(6, -6),
-      "L",
-      at(6, 6),
-    ]);
-  else ring(6);
-  if (why === "request") p.circle(x, y, 2 * s, { fill: "ink" });
 }
 
 // A tick: the record is acknowledged and safe.

@@ -61,10 +61,6 @@ export class Glide {
     }
     return this.at(it, now);
   }
-  // Animate `name` from `from` to zero.
-  fade(name, from, ms) {
-    this.values.set(name, { from, target: 0, since: performance.now(), ms });
-  }
   at(it, now) {
     const p = (now - it.since) / it.ms;
     return p >= 1 ? it.target : it.from + (it.target - it.from) * ease(p);

@@ -1,7 +1,7 @@
 """Shows one widget through the browser's model of another.
 
-A view shows its instrument in this way, and a `LiveChart` each new view. The browser keeps its
-model and its elements, so nothing flickers, and the hidden widget needs no connection.
+A `LiveChart` shows each new view in this way. The browser keeps its model and its elements, so
+nothing flickers, and the hidden widget needs no connection.
 """
 
 from __future__ import annotations
@@ -20,23 +20,22 @@ MACHINERY = {*AnyWidget.class_traits(sync=True)}
 def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
     """Give `shown` the traits of `hidden`, and keep both equal. The result ends that."""
 
-    def names() -> list[str]:  # a view gets more when it makes its instrument
-        return [name for name in hidden.keys if name[0] != "_" and name not in MACHINERY]
+    names = [name for name in hidden.keys if name[0] != "_" and name not in MACHINERY]
 
     def show(changed: list[str]) -> None:
         with shown.hold_sync(), shown.hold_trait_notifications():
-            if new := [name for name in names() if name not in shown.keys]:
+            if new := [name for name in names if name not in shown.keys]:
                 shown.add_traits(**{name: traitlets.Any().tag(sync=True) for name in new})
             for name in (*new, *changed):
                 shown.set_trait(name, getattr(hidden, name))
 
     def on_hidden(change: Any) -> None:
-        if change.name in names():
+        if change.name in names:
             show([change.name])
 
     def on_shown(change: Any) -> None:
         name = change.name
-        if name in names() and getattr(hidden, name) is not getattr(shown, name):
+        if name in names and getattr(hidden, name) is not getattr(shown, name):
             with shown.hold_sync():
                 try:
                     setattr(hidden, name, getattr(shown, name))
@@ -51,5 +50,5 @@ def share(hidden: Widget, shown: Widget) -> Callable[[], None]:
     hidden.hold_sync = lambda: shown.hold_sync()  # what changes together is sent together
     hidden.observe(on_hidden)
     shown.observe(on_shown)
-    show(names())
+    show(names)
     return stop

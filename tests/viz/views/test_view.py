@@ -122,7 +122,7 @@ SHOWN_MS = """state => {
   const film = filmOf(state), ms = {};
   for (const [from, to, takes] of scheduleOf(film)) {
     const { sentence } = momentOf(film, (from + to) / 2);
-    ms[sentence] = (ms[sentence] ?? 0) + takes;
+    if (takes) ms[sentence] = (ms[sentence] ?? 0) + takes;
   }
   delete ms[momentOf(film).sentence];
   return ms;

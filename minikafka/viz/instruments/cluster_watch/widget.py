@@ -24,14 +24,14 @@ from minikafka.engine.watch.watcher import ROWS, Watcher
 from minikafka.node import WorldStopped
 from minikafka.viz.render.javascript import run
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.widgets.base import Instrument
 
 PAUSE_S = 0.1
 FIRST_VIEW_S = 4.0
 """How long a new widget waits for a complete picture, which a saved notebook then keeps."""
 
 
-class ClusterWatch(Widget, files="cluster_watch"):
+class ClusterWatch(Instrument, files="cluster_watch"):
     """A live dashboard of a real cluster.
 
         watch = ClusterWatch("127.0.0.1:9092", filter="orders")

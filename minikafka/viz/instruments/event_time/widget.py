@@ -17,12 +17,12 @@ from minikafka.engine.client.arguments import whole_number
 from minikafka.streams import TimeWindows
 from minikafka.viz.render.javascript import run
 from minikafka.viz.render.static import still_svg
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.widgets.base import Instrument
 
 MAX_RECORDS, MAX_WINDOWS = 26, 8
 
 
-class EventTime(Widget, files="event_time"):
+class EventTime(Instrument, files="event_time"):
     """Shows which tumbling window each record falls into, and which records arrive too late.
 
         from minikafka.streams import TimeWindows

@@ -12,7 +12,7 @@ import { Player } from "../../widgets/player.js";
 import { arrowsIn, draw } from "./space_time.picture.js";
 import { LEFT, plan, stretch, wholeOf, windowAt } from "./space_time.plan.js";
 import { causesAndEffects, legendOf, looksOf, numbersOf } from "./space_time.side.js";
-import { clockOf, describe, focusOf, kindsOf, LOST, placeAfter, shownOf } from "./space_time.story.js";
+import { describe, focusOf, kindsOf, LOST, placeAfter, shownOf, timeText } from "./space_time.story.js";
 
 const GLIDE_MS = 240;
 const NEAR_PX = 12;
@@ -39,11 +39,9 @@ function unpacked({ layout, hex, spans, values }, layouts) {
 }
 
 class SpaceTime extends Player {
-  // Behind a view, it opens at the `time` of that view's picture.
-  constructor(model, root, time) {
+  constructor(model, root) {
     const story = model.get("story");
     super(model, instants(story));
-    if (time !== undefined) this.place = this.places[Math.max(0, placeAfter(this.times, time - story.origin) - 1)];
     this.story = story;
     story.messages.forEach((message, index) => {
       message.index = index;
@@ -437,7 +435,7 @@ class SpaceTime extends Player {
     this.show(picture);
     this.root.dataset.selected = selected;
     this.root.dataset.from = Math.round(this.from);
-    this.clock.textContent = clockOf(this.story, Math.round(this.time));
+    this.clock.textContent = timeText(Math.round(this.time));
     this.showStatus();
     this.showSide(selected);
   }
@@ -450,7 +448,7 @@ class SpaceTime extends Player {
     if (this.said === key && this.nowText.textContent === words) return;
     this.said = key;
     const part = this.layout.overview
-      ? ` In view: ${clockOf(this.story, Math.round(from))} to ${clockOf(this.story, Math.round(from + span))}.`
+      ? ` In view: ${timeText(Math.round(from))} to ${timeText(Math.round(from + span))}.`
       : "";
     this.root.dataset.moment = moment;
     this.svg.setAttribute("aria-label", words + part);
@@ -538,4 +536,4 @@ class SpaceTime extends Player {
   }
 }
 
-export default renderer((model, el, time) => new SpaceTime(model, el, time));
+export default renderer((model, el) => new SpaceTime(model, el));

@@ -14,7 +14,7 @@
 import { fitting, Picture, shortened, textWidth } from "../../widgets/drawing.js";
 import { arrowHead, callOut, cross, parked } from "../../widgets/glyphs.js";
 import { AXIS, BAND, BANDS, heights, hits, LEFT, plan, RIGHT, stretch, windowAt } from "./space_time.plan.js";
-import { clockOf, describe, focusOf, LOST, placeAfter, shownOf } from "./space_time.story.js";
+import { describe, focusOf, LOST, placeAfter, shownOf, timeText } from "./space_time.story.js";
 
 const SMALL = 14; // a bar this narrow has no label
 
@@ -25,12 +25,12 @@ export function draw(common, view) {
   return picture;
 }
 
-function ticksIn({ from, to }, count, { origin = 0 }) {
+function ticksIn({ from, to }, count) {
   const rough = Math.max(1, (to - from) / count),
     power = 10 ** Math.floor(Math.log10(rough));
   const step = [1, 2, 5, 10].map(n => n * power).find(n => n >= rough);
   const found = [];
-  for (let t = Math.ceil((origin + from) / step) * step - origin; t <= to; t += step) found.push(t);
+  for (let t = Math.ceil(from / step) * step; t <= to; t += step) found.push(t);
   return found;
 }
 
@@ -177,8 +177,8 @@ class Diagram {
       y = common.top - AXIS,
       bottom = common.height - 6;
     let end = -Infinity;
-    for (const time of ticksIn(this.view, Math.max(3, (common.width - LEFT) / 110), common.story)) {
-      const words = clockOf(common.story, +time.toFixed(3)),
+    for (const time of ticksIn(this.view, Math.max(3, (common.width - LEFT) / 110))) {
+      const words = timeText(+time.toFixed(3)),
         half = textWidth(words, 11) / 2,
         x = Math.min(this.x(time), common.width - half);
       picture.line(this.x(time), common.top - 6, this.x(time), bottom, { stroke: "line" });

@@ -4,7 +4,7 @@
 import { element, glyph, numeral, plural, sizeText, thousands } from "../../widgets/drawing.js";
 import { arrowHead, cross, parked } from "../../widgets/glyphs.js";
 import { markFill, markPoints } from "./space_time.picture.js";
-import { clockOf, LOST, timeText, whenOf } from "./space_time.story.js";
+import { LOST, timeText, whenOf } from "./space_time.story.js";
 
 const MARKED = { append: "appended", high_watermark: "committed", position: "the next offset to read" };
 
@@ -40,13 +40,13 @@ export function looksOf(story, { messages, waits }, given) {
     looks.push([
       "parked",
       `Here, requests wait for up to ${timeText(length(longest))}.`,
-      `The longest wait ends at ${clockOf(story, longest.until)} on ${lanes[longest.lane].name}.`,
+      `The longest wait ends at ${timeText(longest.until)} on ${lanes[longest.lane].name}.`,
     ]);
   if (lost.length)
     looks.push([
       "lost",
       `Here, the network loses ${plural(lost.length, "message")}.`,
-      `The first is sent ${route(lost[0])} at ${clockOf(story, lost[0].sent)}.`,
+      `The first is sent ${route(lost[0])} at ${timeText(lost[0].sent)}.`,
     ]);
   return looks;
 }
@@ -74,7 +74,7 @@ function stepOf(story, thing, number) {
       {},
       element("b", {}, thing.title),
       ...(what ? [`, ${what}`] : []),
-      element("small", {}, `${where} · ${clockOf(story, whenOf(thing))}`),
+      element("small", {}, `${where} · ${timeText(whenOf(thing))}`),
     ),
   );
 }

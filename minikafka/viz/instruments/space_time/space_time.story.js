@@ -14,9 +14,6 @@ const MAX_AFTER = 3;
 
 export const timeText = us =>
   us >= 1e6 ? `${+(us / 1e6).toFixed(3)} s` : us >= 1000 ? `${+(us / 1000).toFixed(3)} ms` : `${us} µs`;
-// A time on the clock. Behind a view, that is the run's clock, on which the story begins at its `origin`.
-export const clockOf = ({ origin = 0 }, us) =>
-  origin && origin + us >= 1e6 ? `${+((origin + us) / 1e6).toFixed(6)} s` : timeText(origin + us);
 export const whenOf = thing => thing.sent ?? thing.since ?? thing.at;
 
 // The first index in a sorted list whose value is greater than `number`.
@@ -99,7 +96,7 @@ export function describe(story, shown, time) {
   ];
   const names = shown.lanes.map(lane => story.lanes[lane].name);
   const participants = names.length > 5 ? plural(names.length, "node") : names.join(", ") || "nobody";
-  return `${clockOf(story, Math.round(time))}: ${words.join(", ")} between ${participants}.`;
+  return `${timeText(Math.round(time))}: ${words.join(", ")} between ${participants}.`;
 }
 
 // ---- causes and effects ------------------------------------------------------------------------

@@ -30,7 +30,7 @@ from minikafka.viz.render.static import MARGIN, svg, with_small_print
 from minikafka.viz.replay import STORIES, Take, find, name_of, scene_of
 from minikafka.viz.scene.scene import Scene
 from minikafka.viz.shared.shortened_timeouts import shortened_in
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.widgets.base import Instrument
 
 MAX_FORKS = 12
 """With more runs than this, the oldest side branches are removed. The selected run and its
@@ -59,7 +59,7 @@ class Fork(NamedTuple):
         return cls(sims, scenes, encoded)
 
 
-class Stage(Widget):
+class Stage(Instrument):
     """One or two theatres, whose runs fork together."""
 
     scenes: traitlets.List[str] = traitlets.List().tag(sync=True)

@@ -33,7 +33,7 @@ from minikafka.viz.instruments.wire_explorer.corruption import (
 )
 from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import counted
-from minikafka.viz.widgets.base import Widget
+from minikafka.viz.widgets.base import Instrument
 from minikafka.wire.anatomy import Piece, dissect_request, dissect_response
 from minikafka.wire.connection import encode_request, encode_response
 from minikafka.wire.errors import UnsupportedVersion
@@ -44,7 +44,7 @@ LARGE_BYTES = 8_000
 """A larger message is dissected only in the version in which it was sent."""
 
 
-class WireExplorer(Widget, files="wire_explorer"):
+class WireExplorer(Instrument, files="wire_explorer"):
     """Shows the bytes of a protocol message field by field, and how they vary by API version.
 
         sim = mk.Simulator(seed=7)

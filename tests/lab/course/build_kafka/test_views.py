@@ -124,17 +124,15 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
     view, leave = viz.Groups(kafka=kafka), kafka.coordinator.Group.leave
 
     async def noting(group, name):
-        times.append(round(group.broker.now / 1_000) - 4_000)
+        times.append(group.broker.now)
         await leave(group, name)
 
     kafka.coordinator.Group.leave = noting
     view.scene = "kill C"
-    (lane,) = view.story["lanes"]
-    assert lane["members"][2]["states"][-1] == (*times, "gone")
-    assert [at for at, _, words in lane["events"] if "removes C" in words] == times
-    ((killed_ms, *_),) = view._made.run.acts
-    assert f"removed it after {(times[0] - killed_ms) / 1_000:.1f} s" in view.text()
-    assert lane["generations"][-1][0] > times[0] + 500, "the next generation begins much later"
+    events = {event["kind"]: event["time"] for event in view.film["times"]["events"]}
+    assert times == [pytest.approx(events["session timeout"], abs=500)]
+    assert f"removed it after {(times[0] - events['killed']) / 1e6:.1f} s" in view.text()
+    assert view.film["times"]["rebalances"][-1] > times[0] + 500_000, "it ends much later"
 
 
 # --- whose code runs, and what it prints ---

@@ -75,9 +75,6 @@ class Pipelines(View, files="pipelines"):
         n, m = self.start["sources"], self.start["targets"]
         return f"Pipelines({n} × {m} versus {n} + {m})"
 
-    def _store(self) -> None:
-        """The browser runs the model, so there is nothing to prepare."""
-
     @property
     def _shown(self) -> dict[str, Any]:
         """A saved notebook has no buttons, so its diagram shows what the first one does."""

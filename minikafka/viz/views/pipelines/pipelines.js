@@ -10,9 +10,9 @@
 
 import { button, Picture, plural, textWidth } from "../../widgets/drawing.js";
 import { batchBox, crack, cross, cut, freeSlot, notched, pointer, tag } from "../../widgets/glyphs.js";
-import { direct } from "../../views/view.director.js";
-import { lastSentence, moduleOf, stillOf, View } from "../../views/view.js";
-import { between } from "../../views/view.shapes.js";
+import { direct } from "../view.director.js";
+import { lastSentence, moduleOf, stillOf, View } from "../view.js";
+import { between } from "../view.shapes.js";
 import { BUFFER, statesOf } from "./pipelines.model.js";
 
 const CLICK_S = 12; // the time that passes after a click
