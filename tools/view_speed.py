@@ -76,12 +76,8 @@ SLIDE = """slider => new Promise(done => {
 
 
 def is_view(name: str) -> bool:
-    view = getattr(viz, name)
-    return (
-        isinstance(view, type)
-        and view.__module__.startswith(f"{viz.__name__}.views")
-        and name != "Overview"
-    )
+    module = getattr(viz, name).__module__
+    return module.startswith("minikafka.viz.views") and name != "Overview"
 
 
 def main(names: list[str]) -> None:

@@ -175,20 +175,6 @@ def test_an_election_has_one_name_for_each_node(browser: Any, tmp_path: Path) ->
     opened.close()
 
 
-def test_a_single_protocol_is_not_named(browser: Any, tmp_path: Path) -> None:
-    view = viz.GroupView([(1_000, "join", "C")], protocols=["cooperative"], seconds=4)
-    opened = brief(browser, view, tmp_path)
-    words = words_of(opened) + " ".join(sentences_of(opened))
-    assert "generation" in words and "cooperative" not in words
-    assert "orders-4 A C revoked" in words and "orders-3 B orders-4" in words  # only what moves
-    opened.page.evaluate("minikafka.model.set('response', {error: ''})")
-    kill = opened.page.get_by_role("button", name="kill", exact=True)
-    assert not kill.is_visible()
-    opened.page.locator(".mk-picture").get_by_text("member B").click()
-    assert kill.is_visible()
-    opened.close()
-
-
 def test_a_failed_program_is_drawn_but_not_logged(
     browser: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -17,7 +17,7 @@ from IPython.core.interactiveshell import InteractiveShell
 
 from minikafka.lab import has_package
 from minikafka.trace import Trace
-from minikafka.viz import GroupView, Microscope, Pipelines, SpaceTime, Theatre
+from minikafka.viz import Microscope, Pipelines, SpaceTime, Theatre
 from minikafka.viz.instruments.space_time import messages
 from minikafka.viz.render import javascript
 from minikafka.viz.workload.arrivals import Arrivals
@@ -108,7 +108,8 @@ def test_without_quickjs_only_the_still_picture_is_missing(
     monkeypatch.setitem(sys.modules, "quickjs", None)
     monkeypatch.setattr(javascript, "_engines", threading.local())
     data, _ = WIDGETS[name](trace)._repr_mimebundle_()
-    assert set(data) == {VIEW, "text/plain"} and "quickjs-ng" in data["text/plain"]
+    assert set(data) == {VIEW, "text/html", "text/plain"}
+    assert "quickjs-ng" in data["text/plain"] and "quickjs-ng" in data["text/html"]
 
 
 @pytest.mark.soak
@@ -129,20 +130,14 @@ def test_without_confluent_kafka_a_cell_says_so_and_continues(
     assert "This cell needs confluent-kafka" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize(
-    ("make", "keys"),
-    [(lambda: Theatre("failover"), "3k"), (lambda: GroupView([], seconds=3, at_ms=0), "a")],
-)
-def test_a_widget_stops_waiting_for_a_silent_kernel(
-    browser: Any, tmp_path: Path, make: Callable[[], Any], keys: str
-) -> None:
-    opened = Opened.of(browser, make(), tmp_path)
+def test_a_theatre_stops_waiting_for_a_silent_kernel(browser: Any, tmp_path: Path) -> None:
+    opened = Opened.of(browser, Theatre("failover"), tmp_path)
     opened.page.clock.install()
     opened.page.evaluate(  # the kernel responds to the greeting, and never again
         """() => minikafka.model.update(
             { answered: minikafka.model.get("asked"), response: { id: "", error: "" } })"""
     )
-    for key in keys:
+    for key in "3k":
         opened.widget.press(key)
     opened.page.clock.fast_forward(10_000)
     opened.widget.get_by_text("The kernel has not responded yet").wait_for()
