@@ -13,7 +13,7 @@ from minikafka.viz.comparisons.comparison import Comparison, panel_of
 from minikafka.viz.views.groups.costs import GroupCost
 from minikafka.viz.views.groups.scenario import PROTOCOLS, WARM_UP_MS, GroupAct, GroupRun
 from minikafka.viz.views.groups.widget import Groups
-from minikafka.viz.views.run import counted, listed
+from minikafka.viz.views.run import counted, listed, simulator_of
 
 TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_000, "slow", "A"))
 
@@ -54,7 +54,7 @@ class GroupView(Comparison):
             return
         if options:
             raise ValueError(f"{', '.join(options)} cannot be set for a recorded run")
-        view = Groups(source, group=group)  # type: ignore[arg-type]
+        view = Groups(simulator_of(source), group=group)
         if view.missing:
             raise ValueError(view.missing)
         self.costs = view.costs

@@ -129,9 +129,8 @@ def test_close_goes_on_after_one_interrupt_and_gives_up_after_two(
 
     waits: list[float | None] = []
     with mk.local_broker() as broker:
-        producer = mk.Producer(broker.address or "")
-        producer.send("t", b"x").result()
-    future = producer.send("t", b"x")
+        producer = mk.Producer(broker.address or "", linger_ms=60_000)
+        future = producer.send("t", b"x")  # without its broker, the producer may forget the topic
     monkeypatch.setattr(producer, "_wait", interrupted_wait)
     with pytest.raises(KeyboardInterrupt):
         producer.close()

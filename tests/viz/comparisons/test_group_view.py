@@ -88,7 +88,7 @@ def test_a_recorded_run_shows_one_group_and_its_lag() -> None:
     assert GroupView(sim.trace, group="audit").costs["audit"].lag == 6
     view = GroupView(sim, group="<b>")
     assert view.costs["<b>"].lag == 3
-    assert "&lt;b&gt;" in view.svg() and "<b>" not in view.svg() and view.note
+    assert "&lt;b&gt;" in view.svg() and "<b>" not in view.svg() and "audit" not in view.svg()
     with pytest.raises(ValueError, match="recorded run"):
         GroupView(sim, members=3)
 
