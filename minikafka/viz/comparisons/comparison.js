@@ -2,7 +2,7 @@
 //
 // Each step of a panel's own film is a step here too. It has the `positions` of all panels at that time.
 
-import { Picture, shortened } from "../widgets/drawing.js";
+import { element, Picture, shortened } from "../widgets/drawing.js";
 import batching from "../views/batching/batching.js";
 import fetching from "../views/fetching/fetching.js";
 import groups from "../views/groups/groups.js";
@@ -110,6 +110,9 @@ export const sentenceOf = state => lastSentence(VIEW, state);
 class Comparison extends View {
   constructor(model, el) {
     super(model, el, ["panels", "summary"], VIEW);
+    const floating = element("div", { class: "mk-floating" });
+    this.now.before(floating);
+    floating.append(this.motion.bar.node, this.now);
   }
 }
 

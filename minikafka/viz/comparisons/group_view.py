@@ -12,10 +12,23 @@ from minikafka.trace import Trace
 from minikafka.viz.comparisons.comparison import Comparison, panel_of
 from minikafka.viz.views.groups.costs import GroupCost
 from minikafka.viz.views.groups.scenario import PROTOCOLS, WARM_UP_MS, GroupAct, GroupRun
+from minikafka.viz.views.groups.times import Times
 from minikafka.viz.views.groups.widget import Groups
 from minikafka.viz.views.run import counted, listed, simulator_of
 
 TOUR = ((2_500, "join", "C"), (8_000, "kill", "B"), (9_500, "join", "D"), (16_000, "slow", "A"))
+
+ACTS = {
+    "join": "{} joins.",
+    "leave": "{} leaves.",
+    "kill": "{} is killed.",
+    "slow": "{} becomes slow.",
+    "mend": "{} is fast again.",
+}
+REMOVALS = {
+    "session timeout": "The session of {} times out, so the group removes it.",
+    "slow": "{} does not poll in time, and leaves.",
+}
 
 
 class GroupView(Comparison):
@@ -76,7 +89,9 @@ class GroupView(Comparison):
                 raise ValueError(f"{protocol}: {view.missing}")
             (self.costs[protocol],) = view.costs.values()
             panel = panel_of(view, protocol, origin=WARM_UP_MS * MS)
-            panel["state"] |= {"is_built_in": True, "hasOnlyTimes": len(protocols) > 1}
+            panel["state"]["is_built_in"] = True
+            if len(protocols) > 1:
+                panel["state"]["chartCaptions"] = _captions_of(scenario, view.film["times"])
             panels.append(panel)
         self.panels = panels
         if len(protocols) > 1:
@@ -84,6 +99,21 @@ class GroupView(Comparison):
         configs = (f"{name.replace('_', '.')} = {it}" for name, it in scenario.configs.items())
         settings = ", ".join([f"{counted(scenario.records_per_s, 'record')} per second", *configs])
         self.settings = " · ".join(filter(None, (settings, scenario.timeouts(protocols))))
+
+
+def _captions_of(scenario: GroupRun, times: Times) -> list[dict[str, Any]]:
+    """The scenario's acts, and with a later rank the removals that follow from them."""
+    acts = [((WARM_UP_MS + ms) * MS, 0, ACTS[what].format(who)) for ms, what, who in scenario.acts]
+    removals = [
+        (event["time"], 1, REMOVALS[event["kind"]].format(event["who"]))
+        for event in times["events"]
+        if event["kind"] in REMOVALS
+    ]
+    return [
+        {"time": time, "rank": rank, "sentence": sentence}
+        for time, rank, sentence in sorted(acts + removals)
+        if times["since"] <= time <= times["until"]
+    ]
 
 
 def _summary_of(costs: Mapping[str, GroupCost], partitions: int) -> str:

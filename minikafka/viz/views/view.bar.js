@@ -62,7 +62,7 @@ export class PlayBar {
     const ms = this.slider.valueAsNumber;
     const caption = 0 < ms && ms < this.lengthMs && this.captionNear(ms);
     if (caption) this.motion.stopAt(caption.position);
-    else this.motion.seek(ms);
+    else this.motion.seek(ms < this.lengthMs ? ms : Infinity);
   }
 
   // A pointer that rests on a mark shows its caption.

@@ -14,12 +14,12 @@
 //     moves      how much moves on the way to it. 1, the default, is one thing that travels; with 0, the way is skipped
 //     sentence   its caption. A step without one is only a point on the way, where nothing stops
 //     isEarly    the way to it belongs to the coming sentence. Otherwise, it passes under the sentence before it
-//     isOpening  its sentence only describes the first picture, so the replay does not wait for it
 //     rank       if the film is too long, the sentences of the highest rank go first; the default is 0
 //
 // A sentence stays for half a second a word. It appears together with the movement that it describes, and that movement
 // lasts at least as long as the sentence takes to read. A sentence without such a movement tells of a sudden event, and
-// the picture moves on while it is read. All other movement passes quickly.
+// the picture moves on while it is read. All other movement passes quickly. If the first step is followed by an early
+// one, its sentence only says where that movement begins, and the replay does not wait for it.
 //
 // A film that is too long first moves faster, and then gives up sentences. It never shortens the time to read one.
 //
@@ -70,20 +70,20 @@ function captionsOf(steps) {
   steps.forEach((step, i) => {
     if (i) (step.isEarly ? told : (captions.at(-1)?.after ?? told)).push(step);
     if (!step.sentence) return;
-    captions.push({ step, told, after: [] });
+    captions.push({ step, told, after: [], isOpening: !i && steps[1]?.isEarly });
     told = [];
   });
   return captions;
 }
 
-function timesOf({ step, told, after }, pace, isLast) {
+function timesOf({ step, told, after, isOpening }, pace, isLast) {
   const [toldMoves, afterMoves] = [told, after].map(way => sum(way.map(movesOf)));
   const readMs = isLast ? 0 : readingMs(step.sentence); // the last sentence stays anyway
   const toldMs = pace * Math.min(MS.mostTold, MS.move * toldMoves);
   const afterMs = pace * Math.min(MS.mostUntold, MS.quickMove * afterMoves);
   if (toldMoves) return { toldMs: Math.max(toldMs, readMs - MS.look), restMs: isLast ? 0 : MS.look, afterMs };
   if (afterMoves) return { toldMs, restMs: 0, afterMs: Math.max(afterMs, readMs) };
-  return { toldMs, restMs: step.isOpening ? 0 : readMs, afterMs };
+  return { toldMs, restMs: isOpening ? 0 : readMs, afterMs };
 }
 
 function fits(steps, pace = PACES.at(-1)) {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import pytest
@@ -52,12 +53,18 @@ def test_a_calm_run_costs_nothing() -> None:
 
 
 @pytest.mark.slow
+def test_the_replay_tells_each_act():
+    said = " ".join(dict.fromkeys(frame["sentence"] for frame in frames_of(GroupView())))
+    assert re.search("C joins. B is killed. D joins. .* of B times out.* A becomes slow.", said)
+
+
+@pytest.mark.slow
 def test_the_protocols_replay_on_one_clock_within_30_s():
     view = GroupView([(3_000, "kill", "B")], seconds=14)
     frames = frames_of(view)
     times = [frame["time"] for frame in frames]
     assert times == sorted(times) and len(frames) / 4 <= 30.25
-    assert "B was killed." in {frame["sentence"] for frame in frames}
+    assert "B is killed." in {frame["sentence"] for frame in frames}
     for frame in frames:
         kills = texts_in(frame, "B killed")
         assert len({label["x"] for label in kills}) <= 1

@@ -38,8 +38,13 @@ def test_the_picture_moves_on_while_a_sudden_event_is_read():
 
 
 def test_a_replay_does_not_wait_for_the_description_of_its_first_picture():
-    steps = {"sentence": SIX, "isOpening": True}, early(sentence=FOUR), END
+    steps = {"sentence": SIX}, early(sentence=FOUR), END
     assert turns_of(*steps) == [(FOUR, True, 1_500), (FOUR, False, 500)]
+
+
+def test_the_picture_before_a_sudden_event_stays_until_it_is_read():
+    steps = {"sentence": SIX}, {"sentence": FOUR, "moves": 0}, END
+    assert turns_of(*steps) == [(SIX, False, 3_000), (FOUR, False, 2_000)]
 
 
 def test_quiet_time_is_skipped_however_long_it_is():

@@ -43,6 +43,9 @@ def test_dragging_to_each_mark_shows_its_caption(show, view):
         if not any(0 < abs(x - other) < 5 for other, _ in marks):  # the keys reach these
             page.mouse.move(x + 1, y, steps=2)
             assert page.inner_text(".mk-now") == sentence
+    for x, progress in (marks[-1][0] + 30, 1), (0, 0):
+        page.mouse.move(x, marks[0][1])
+        assert progress_of(page) == progress
     page.mouse.up()
 
 
@@ -105,3 +108,11 @@ def test_a_finger_drags_the_slider(browser, tmp_path):
     assert seen == sorted(set(seen), reverse=True)
     assert slider_of(page).bounding_box()["height"] >= 28
     opened.close()
+
+
+def test_the_slider_of_a_tall_comparison_stays_in_the_window(show):
+    page = show(viz.Microscope(a={"linger_ms": 0}, b={"linger_ms": 20}))
+    assert page.locator(".mk-picture").bounding_box()["height"] > 720
+    for part in slider_of(page), page.locator(".mk-now"):
+        box = part.bounding_box()
+        assert box["y"] + box["height"] <= 720

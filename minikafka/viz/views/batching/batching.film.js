@@ -2,7 +2,7 @@
 //
 //     events (batching.events.js) ─► the first of each kind, with the other departures counted between them ─► steps
 
-import { direct, fittingSteps } from "../view.director.js";
+import { direct } from "../view.director.js";
 import { sum } from "../view.shapes.js";
 import { counted } from "../view.timing.js";
 import { eventsOf, isState } from "./batching.events.js";
@@ -63,8 +63,7 @@ function withRepeats(scene, events, chosen) {
   return told;
 }
 
-// The first event of each kind, the most important ones first. A run with trouble is about that trouble, so its usual
-// departures are only counted.
+// The first event of each kind. A run with trouble is about that trouble, so its usual departures are only counted.
 function candidatesOf(scene, events) {
   const firsts = events.filter(event => event === events.find(({ kind }) => kind === event.kind));
   const troubles = firsts.filter(({ isTrouble }) => isTrouble);
@@ -152,6 +151,6 @@ function stepsOf(scene, points, told) {
 
 export function filmOfScene(scene) {
   const [points, events] = [pointsOf(scene), eventsOf(scene)];
-  const stepsWith = chosen => stepsOf(scene, points, withRepeats(scene, events, chosen));
-  return { key: "", steps: direct(fittingSteps(candidatesOf(scene, events), stepsWith)) };
+  const told = withRepeats(scene, events, candidatesOf(scene, events));
+  return { key: "", steps: direct(stepsOf(scene, points, told)) };
 }

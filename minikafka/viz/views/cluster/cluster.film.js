@@ -18,7 +18,7 @@ function sceneSteps({ sentence, rank, snapshots, silent }, isLive) {
 }
 
 function stepsOf({ opening, scenes, summary, is_live }) {
-  const first = { snapshot: opening.snapshots[0], sentence: opening.sentence, isOpening: true };
+  const first = { snapshot: opening.snapshots[0], sentence: opening.sentence };
   const steps = [first, ...scenes.flatMap(scene => sceneSteps(scene, is_live))];
   steps.push({ snapshot: steps.at(-1).snapshot, sentence: summary, moves: 0, isEarly: true });
   return steps.map(step => ({ ...step, time: step.snapshot.time }));

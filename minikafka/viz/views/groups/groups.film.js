@@ -11,22 +11,22 @@ import { stripesWithin } from "../offsets/offsets.logs.js";
 const AS_WRITTEN = ["marker", "open", "aborted"]; // the marks that a record has before anybody reads it
 const CAUSES = ["join", "left", "silent", "killed"]; // a click in the built-in story begins with one
 const REPEATS_SHARE = 0.85; // of the time for a poll that also returns new records
+const CHART_MOVES = 40; // for the clock to cross the time chart, if that is all there is
 export const FLAG_MOVES_FROM = 0.6; // a commit that is told first travels to its log
 
 // A member's `count` is the number of partitions that it reads.
 const memberOf = ([name, state, count, colour]) => ({ name, state, count, colour });
 
-// Each point with its whole picture, and the `step` that it leads to. Without the logs, an act moves nothing.
-function pointsOf(steps, hasOnlyTimes) {
+// Each point with its whole picture, and the `step` that it leads to.
+function pointsOf(steps) {
   const points = [];
   for (const step of steps)
     for (const point of step.way) {
       const last = points.at(-1);
       const rows = point.rows.map((news, at) => ({ ...last?.rows[at], ...news }));
       const members = point.members?.map(memberOf) ?? last.members;
-      const isStill = hasOnlyTimes && (point.act || point.time === last?.time);
       const sentence = point === step.way.at(-1) ? step.sentence : undefined;
-      points.push({ rings: last?.rings, ...point, ...(isStill && { moves: 0 }), rows, members, sentence, step });
+      points.push({ rings: last?.rings, ...point, rows, members, sentence, step });
     }
   return points;
 }
@@ -42,9 +42,20 @@ function telling(points, ranks) {
   });
 }
 
-export function filmOf({ film, films, scene, hasOnlyTimes }) {
+// The film of the time chart alone, in which the clock runs from one of the `captions` to the next.
+function chartFilmOf(film, captions) {
+  const { since, until } = film.times;
+  const stops = [{ time: since }, ...captions, { time: until, sentence: film.steps.at(-1).sentence }];
+  const movesTo = (time, i) => (i ? (CHART_MOVES * (time - stops[i - 1].time)) / (until - since) : 0);
+  const steps = stops.map((stop, i) => ({ ...stop, moves: movesTo(stop.time, i) }));
+  steps[0].sentence = "Each row shows the owners of one partition over time.";
+  return { ...film, key: "", steps: direct(steps), points: pointsOf(film.steps) };
+}
+
+export function filmOf({ film, films, scene, chartCaptions }) {
+  if (chartCaptions) return chartFilmOf(film, chartCaptions);
   const shown = films?.[scene] ?? film;
-  const points = pointsOf(shown.steps, hasOnlyTimes);
+  const points = pointsOf(shown.steps);
   const ranks = [...new Set(shown.steps.map(({ rank }) => rank))].sort((a, b) => a - b);
   const steps = direct(fittingSteps(ranks, told => telling(points, told)));
   const cause = steps.findIndex(({ kind, isEarly, sentence }) => CAUSES.includes(kind) && (isEarly || sentence));

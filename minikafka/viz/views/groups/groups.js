@@ -140,14 +140,15 @@ function drawNotes(p, rows, { axis, middles, tall, memberX, isDense, marked, isN
 
 export function pictureOf(state, width, moment, film) {
   const p = new Picture(width);
+  if (state.chartCaptions) {
+    const { margin } = layoutOf({ ...film, steps: film.points }, width);
+    drawTimes(p, film.times, Math.ceil(moment.time), margin, originOf(state, film));
+    return p;
+  }
   const hasNames = !state.is_built_in && film.lanes.length <= MOST_NAMED_LOGS;
   const told = film.steps.find(({ sentence }, i) => sentence && i >= moment.index + moment.part);
   const layout = { ...layoutOf(film, width), hasNames, toldRows: told.rows };
   const frame = frameOf(moment);
-  if (state.hasOnlyTimes) {
-    drawTimes(p, film.times, frame.time, layout.margin, originOf(state, film));
-    return p;
-  }
   const room = width - layout.memberX;
   p.text(layout.memberX, HEADING_Y, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
   frame.rows.forEach((row, at) => row.end >= 0 && drawRow(p, at, frame, layout));

@@ -146,7 +146,7 @@ function ownWayOf(run, motions, start, { time, moment, sentence, change, slower 
 }
 
 function pointsFor(run, motions, opening, steps) {
-  const points = [{ ...opening, isOpening: true }];
+  const points = [opening];
   for (const step of steps) {
     const { time, moment, sentence } = step;
     const start = startOf(run, step, points.at(-1));
