@@ -8,7 +8,7 @@ from typing import Any
 from minikafka.viz.render.page import page
 
 TWO_FRAMES = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
-MORE = "document.querySelectorAll('.mk-brief:not(.mk-first) .mk-more').forEach(n => n.click())"
+MORE = "document.querySelectorAll('.mk-brief .mk-more').forEach(n => n.click())"
 STOP_CLOCK = """() => {
   const request = requestAnimationFrame;
   globalThis.clockMs = Math.ceil(performance.now());

@@ -24,7 +24,7 @@ class Microscope(Comparison):
     """Shows how a setting affects each record, from `send` to `poll`.
 
         view = Microscope(a={"linger_ms": 0}, b={"linger_ms": 20}, latency_ms=2)
-        view.result.b.requests
+        view.result.a.requests
         view.result.a.acknowledged.p99
 
     The widget runs the configurations `a` and `b` with the same records, and draws the producer

@@ -265,7 +265,7 @@ def test_a_member_that_joins_without_its_id_has_given_up_its_partitions_and_can_
     assert "In the end, A left, and told the group." in view.text()
     assert [span["who"] for span in view.film["times"]["lanes"][0]] == ["A", "", "A", ""]
     assert "disconnected" not in words(sim)
-    assert "old A" in str(viz.GroupView(sim).get_state())
+    assert view.text() in viz.GroupView(sim).text()
 
 
 def test_the_summary_of_several_rebalances_agrees_with_itself_and_with_the_legend():

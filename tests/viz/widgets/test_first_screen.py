@@ -37,8 +37,8 @@ MEASURE = """async () => {
     if (i) track.value = +track.min + (track.max - track.min) * (i - 1) / 8;
     if (i) track.dispatchEvent(new Event("input"));
     for (const _ of "12") await new Promise(requestAnimationFrame);
-    const buttons = "button:not(.mk-more, .mk-motion *)";
-    const controls = widget.querySelectorAll(`${buttons}, input, select, summary`);
+    const kinds = ":is(button, input, select, summary)";
+    const controls = widget.querySelectorAll(`${kinds}:not(.mk-more, .mk-motion *)`);
     const count = [...controls].filter(node => node.checkVisibility()).length;
     found.push([Math.max(widget.offsetWidth, widget.scrollWidth), widget.offsetHeight, count]);
   }
