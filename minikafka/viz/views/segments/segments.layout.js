@@ -44,13 +44,15 @@ export function dropOf(file, frame) {
   return cut && (frame.arrival || frame.end > cut.offsets[0]) ? HEIGHTS.dropped : 0;
 }
 
+const isSearchIn = (log, offset) => offset !== null || "timeSearch" in log;
+const hasLoss = ({ recovery, steps }) => recovery || steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
+
 // The middle of the row of each of the `files`, and the picture's height. A file has room only for what some step draws
 // in it. The index is drawn in a search, or if the picture has no other subject. There is room for at least `leastRows`.
 export function layoutOf({ log, offset, leastRows = 0 }, width, files = log.files) {
   const hasRuler = 0 in log.rulers;
-  const hasLoss = log.recovery || log.steps.some(({ cut, files }) => cut || files.at(-1)?.flushed);
-  const isSearch = offset !== null || "timeSearch" in log;
-  const hasIndex = isSearch || !(hasRuler || hasLoss);
+  const isSearch = isSearchIn(log, offset);
+  const hasIndex = isSearch || !(hasRuler || hasLoss(log));
   const extra = isSearch && width < NARROW_BELOW ? HEIGHTS.hops : 0; // the stages and the hops each need their own line
   const hasNotes = (file, step) =>
     file.flushed || cutIn(file, step) || (hasIndex && file.entries) || isSearch || log.recovery;
