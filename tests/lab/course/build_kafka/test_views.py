@@ -130,7 +130,7 @@ def test_groups_dates_an_expulsion_when_the_coordinator_makes_it():
     kafka.coordinator.Group.leave = noting
     view.scene = "kill C"
     events = {event["kind"]: event["time"] for event in view.film["times"]["events"]}
-    assert times == [pytest.approx(events["session timeout"], abs=500)]
+    assert times == [pytest.approx(events["removed"], abs=500)]
     assert f"removed it after {(times[0] - events['killed']) / 1e6:.1f} s" in view.text()
     assert view.film["times"]["rebalances"][-1] > times[0] + 500_000, "it ends much later"
 

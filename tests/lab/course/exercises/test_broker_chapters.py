@@ -97,7 +97,7 @@ def test_the_corrupt_bytes_of_chapter_03() -> None:
         ("06", "cut_off", "all", "Only then came the acknowledgement"),
         ("06", "alone", 1, "Only then came the acknowledgement"),
         ("06", "alone", 2, "refused “cake”"),
-        ("07", "split", 2_500, "term 2, and has 1 of 3 votes"),
+        ("07", "split", 2_500, "Nodes 2 and 3 are candidates in term 2"),
         ("07", "split", 3_500, "Nobody won term 2. Node 2 won term 3"),
         ("07", "cut_off", 2_400, "still thinks that it leads"),
         ("07", "cut_off", 3_200, "no longer leads"),
