@@ -87,7 +87,7 @@ class SpaceTime extends Player {
     bar.append(
       button("−", () => this.zoom(2), { label: "Zoom out" }),
       button("+", () => this.zoom(0.5), { label: "Zoom in" }),
-      button("all", () => this.zoom(Infinity), { label: "Show the whole run" }),
+      button("all", () => this.zoom(Infinity), { label: "Show all of the run" }),
     );
     this.nowText = element("span");
     this.now = element("p", { class: "mk-now", "aria-live": "polite" }, this.nowText);
