@@ -40,7 +40,8 @@ LOOK = """() => {
     const overflows = box.right > frame.right + scale || box.bottom > frame.bottom + scale;
     if (overflows) outside.push(text.data);
     seen.push(text.data);
-    if (node.closest("header button, .mk-motion, .actions, .mk-reason button")) continue; // not for the room
+    const isForSpeaker = node.closest("header button, .mk-motion, .actions, .mk-reason button");
+    if (isForSpeaker) continue;
     const enlarged = node.getScreenCTM?.().a ?? scale;
     sizes.push(parseFloat(getComputedStyle(node).fontSize) * enlarged / stage.height);
   }
