@@ -25,6 +25,7 @@ from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.groups import Groups
 from minikafka.simulator.account.history import History
 from minikafka.simulator.account.reads import Reads
+from minikafka.simulator.account.stalls import Stalls
 from minikafka.simulator.account.waits import Waits
 from minikafka.simulator.account.writes import Writes
 from minikafka.simulator.listening.lock import exclusive
@@ -49,6 +50,16 @@ class Account(Entries):
     @cached_property
     def waits(self) -> Waits:
         return Waits(self)
+
+    @property
+    def stalls(self) -> Stalls:
+        """The stalls of the whole run. They go on with the clock, even without a new event."""
+        self._stalls.read_on(self.history.trace.now)
+        return self._stalls
+
+    @cached_property
+    def _stalls(self) -> Stalls:
+        return Stalls(self.history.trace)
 
 
 @exclusive

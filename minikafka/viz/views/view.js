@@ -10,6 +10,7 @@
 import { chrome, element, enlarged, flat, patch, Picture, pointIn, sizeTo, SVG, wrapped } from "../widgets/drawing.js";
 import { momentOf } from "./view.director.js";
 import { Motion } from "./view.motion.js";
+import { stalledAt, StalledLine } from "./view.stalled.js";
 import { coverWhenReplaced } from "./view.replacing.js";
 import { canStartKernel, renderer } from "../widgets/frame.js";
 
@@ -18,7 +19,7 @@ const NO_KERNEL = "This is a recording. To make it live, run this cell and the c
 const WIDEST = 900; // of a picture, before a projector enlarges it
 const SENTENCE = { size: 14, line: 20 }; // below a still picture
 const SMALL_PRINT = { size: 12, line: 18 };
-const FRAME = ["settings", "note", "missing", "is_built_in"];
+const FRAME = ["settings", "note", "missing", "is_built_in", "stalled"];
 const NOTHING = {
   filmOf: ({ missing }) => ({ steps: [{ sentence: missing }] }),
   pictureOf: (_, width) => new Picture(width),
@@ -42,6 +43,7 @@ export function stillOf(view, state) {
     for (const each of wrapped(words, width, size)) if (each) p.text(0, (y += line), each, colour, size);
   }
   if (!state.hasNoWords) {
+    write(stalledAt(state.stalled, moment), "lost-text", SENTENCE);
     write(moment.sentence, "ink", SENTENCE);
     write(smallPrint(state), "ink-2", SMALL_PRINT);
   }
@@ -74,6 +76,7 @@ export class View {
     if (this.isBuiltIn)
       this.svg.addEventListener("pointerdown", event => this.onPointer?.(...this.pointOf(event), event));
     const figure = element("figure", { class: "mk-picture" }, this.svg);
+    this.stalled = new StalledLine();
     this.now = element("p", { class: "mk-now", "aria-live": "polite" });
     this.note = element("p", { class: "mk-small" });
     this.controls = this.isBuiltIn ? this.buildControls() : [];
@@ -83,6 +86,7 @@ export class View {
       [],
       figure,
       this.motion.bar.node,
+      this.stalled.node,
       this.now,
       this.note,
       element("div", { class: "mk-controls" }, ...this.controls),
@@ -169,6 +173,7 @@ export class View {
     this.motion.follow(this.isBuiltIn || film.isLive ? film : { ...film, key: "no button starts it" });
     this.root.querySelector("h2").textContent = this.model.get("title");
     this.note.textContent = smallPrint(state);
+    this.stalled.reserve(state.stalled);
     for (const control of this.controls) control.show?.();
     if (this.isBuiltIn) this.showControls?.();
     this.onPainted();
@@ -192,6 +197,7 @@ export class View {
     patch(this.svg, picture.shapes);
     this.svg.setAttribute("aria-label", moment.sentence);
     this.say(moment.sentence);
+    this.stalled.show(stalledAt(state.stalled, moment));
     this.root.dataset.progress = end ? position / end : 1;
   }
 }

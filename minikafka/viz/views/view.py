@@ -18,9 +18,10 @@ from minikafka.support.garbage import without_collections
 from minikafka.viz.render import javascript
 from minikafka.viz.render.static import still_svg
 from minikafka.viz.views.run import Missing, Run, paragraph
+from minikafka.viz.views.waiting import stalled_of, stalls_in
 from minikafka.viz.widgets.base import Widget, unopened
 
-FRAME = ("settings", "note", "missing", "is_built_in")
+FRAME = ("settings", "note", "missing", "is_built_in", "stalled")
 """The traits that every view passes to its JavaScript, besides those in its `shown`."""
 ONLY_BUILT_IN = "changes the built-in story, so it cannot be used with a simulator"
 ONLY_OWN_RUN = "chooses a part of your own run, so pass its simulator first"
@@ -33,6 +34,10 @@ class View(Widget):
     """
 
     shown: ClassVar[tuple[str, ...]]
+    goals: ClassVar[tuple[str, ...]] = ()
+    """The goals of the stalls that lead its caption, such as "write". See account/stall.py."""
+    stalled: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
+    """The line about the clients that have waited longest: a `Stalled` of waiting.py."""
     is_built_in = traitlets.Bool().tag(sync=True)
     """Whether the view shows its built-in scenario. Only then can its buttons change the run."""
     note = traitlets.Unicode().tag(sync=True)
@@ -52,10 +57,11 @@ class View(Widget):
         return still_svg(self.files, width=width, **self._shown)
 
     def text(self) -> str:
+        lead = self.stalled.get("last", "")
         if self.missing:
-            return self.missing
+            return paragraph(lead, self.missing)
         sentence = javascript.run(self.files, "sentenceOf", **self._shown)
-        return paragraph(sentence, self.note)
+        return paragraph(lead, sentence, self.note)
 
     def get_state(self, key: Any = None, drop_defaults: bool = False) -> Any:
         """Return the widget's state, with the runs that its controls need without a kernel."""
@@ -81,6 +87,8 @@ class View(Widget):
             traits = {"missing": str(why)}
         if not self.is_built_in:
             traits["note"] = paragraph(*run.notes(), traits.get("note", ""))
+            stalls = stalls_in(run, self.goals, *self._clients) if self.goals else []
+            traits["stalled"] = stalled_of(stalls, run.until)
         with self.hold_sync():
             for name, value in traits.items():
                 setattr(self, name, value)
@@ -88,6 +96,11 @@ class View(Widget):
     def _read(self, run: Run) -> dict[str, Any]:
         """The values of the traits that show a run. Raises Missing if there is nothing to draw."""
         raise NotImplementedError
+
+    @property
+    def _clients(self) -> tuple[str | None, str | None]:
+        """The group and the client that the user has chosen."""
+        return None, None
 
     def _store(self) -> None:
         """Prepare the runs that the controls of a built-in story show without a kernel."""
@@ -129,6 +142,10 @@ class StoryView(View):
     def _draw_part(self, sim: Simulator) -> None:
         part = self._part
         self._draw(Run(sim, part.topic, part.partition, part.since_ms, part.until_ms))
+
+    @property
+    def _clients(self) -> tuple[str | None, str | None]:
+        return self._part.group, self._part.client
 
     @cached_property
     def sim(self) -> Simulator:

@@ -4,17 +4,24 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Container
-from typing import Literal
+from itertools import pairwise
+from typing import Literal, TypedDict
 
 from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.kills import Kill
+from minikafka.simulator.account.stall import Stall
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
+from minikafka.viz.views.stall_words import stall_sentences as stall_sentences
+from minikafka.viz.views.stall_words import told_of
 
 MOST_WAITS = 2
+MOST_STRETCHES = 24
+STALLED = ("record", "broker", "watermark", "rebalance", "transaction")
+"""The kinds of `Wait` that a stall explains better, once it has lasted long enough to be told."""
 Subject = Literal["logs", "sends", "fetches", "groups"]  # what a view is about
 ADVICE = {
     "logs": "Send a record, and call the producer’s flush().",
@@ -22,6 +29,51 @@ ADVICE = {
     "fetches": "Give one a topic, and call poll(5_000).",
     "groups": "Give a consumer a group_id, subscribe, and poll for a few seconds.",
 }
+
+
+class Stalled(TypedDict, total=False):
+    """The line above a view's caption, which view.js draws. It is empty if nobody has stalled."""
+
+    last: str  # for the still picture
+    stretches: list[tuple[int, int, int, str, str]]
+    """For a replay: from when until when a sentence holds, when its stall began, and the words
+    before and after the length of the stall."""
+
+
+def stalls_in(
+    run: Run, goals: Container[str], group: str | None = None, client: str | None = None
+) -> list[Stall]:
+    """The stalls with these goals in the part of a run that the user has chosen."""
+    chosen = {(each.topic, each.index) for each in run.partitions}
+    known = run.history.partitions
+    members = (
+        run.account.groups.by_name[group].states if group in run.account.groups.by_name else None
+    )
+    return [
+        stall
+        for stall in run.account.stalls.between(run.since, run.until)
+        if stall.goal in goals
+        and (not run.is_part or stall.key in chosen or stall.key not in known)
+        and (client in (None, stall.client, stall.name))
+        and (members is None or stall.client in members or stall.goal in ("write", "move"))
+    ]
+
+
+def stalled_of(stalls: list[Stall], until: int) -> Stalled:
+    """The leading sentence about these stalls at the end, and in each stretch of a replay."""
+    if not stalls:
+        return Stalled()
+    times = {time for it in stalls for time in (*(start for start, _ in it.causes), it.until)}
+    longest = sorted(pairwise(sorted(times)), key=lambda span: span[0] - span[1])
+    stretches = []
+    for since, end in longest:
+        lasting = [stall for stall in stalls if stall.since <= since < min(until, stall.until)]
+        for told in told_of(lasting, since, time="\0")[:1]:
+            before, _, after = told.sentence.partition("\0")
+            stretches.append((since, end, told.stall.since, escaped(before), escaped(after)))
+        if len(stretches) == MOST_STRETCHES:
+            break
+    return Stalled(last=escaped(stall_sentences(stalls, until)[0]), stretches=stretches)
 
 
 def waits_in(run: Run, subject: Subject, clients: Container[str] | None = None) -> list[Wait]:
@@ -33,7 +85,11 @@ def waits_in(run: Run, subject: Subject, clients: Container[str] | None = None) 
     if run.until < run.sim.now:
         return []
     left_out = _topics_left_out(run)
+    stalled = {stall.client for stall in run.account.stalls.at(run.until)}
     waits = run.account.waits.at_end(run.sim)
+    waits = [
+        it for it in waits if it.has_ended or not (it.client in stalled and it.kind in STALLED)
+    ]
     if clients is not None:
         waits = [wait for wait in waits if not wait.client or wait.client in clients]
     return [wait for wait in waits if wait.topic not in left_out and _matters(wait, subject)]

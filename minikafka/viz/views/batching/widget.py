@@ -69,6 +69,7 @@ class Batching(TimedView, files="batching"):
     """When each record of the built-in scenario arrives, in ms from the start of the axis."""
     drawn_ms: traitlets.List[int] = traitlets.List(list(TIMES_MS)).tag(sync=True)
     """The `times_ms` of the current diagram, which tell the browser that a drag was answered."""
+    goals = ("write", "transaction")
     _axis_ms = 80
 
     def __init__(

@@ -53,6 +53,7 @@ class Election(ClickedView, files="election"):
     """
 
     shown = ("quorum", "at_ms")
+    goals = ("write", "read", "join", "commit", "coordinator", "transaction", "answer", "move")
     quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """What election.js draws: a `Scene`, and the `Details` of ballots.py."""
     at_ms = traitlets.Int(0, min=0).tag(sync=True)

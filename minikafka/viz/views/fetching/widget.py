@@ -44,6 +44,7 @@ class Fetching(TimedView, files="fetching"):
     its broker and clients in this scenario.
     """
 
+    goals = ("read", "join")
     _axis_ms = 90
 
     def __init__(

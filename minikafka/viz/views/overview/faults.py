@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
@@ -12,8 +11,8 @@ from minikafka.simulator.account.clients import short_names
 from minikafka.viz.shared.link_changes import together
 from minikafka.viz.shared.trace_index import METADATA_TOPIC
 from minikafka.viz.views.run import Run
+from minikafka.viz.views.stall_words import SERVER, spoken
 
-SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
 WORDS = {
     "killed": "killed",
     "crashed": "crashed",
@@ -30,11 +29,6 @@ class Fault(NamedTuple):
     since: int  # in µs since the run began, like `until`
     until: int
     words: str  # its label, such as "broker 1 killed"
-
-
-def spoken(node: str) -> str:
-    """A node's name as a sentence has it: `broker-1` becomes `broker 1`."""
-    return SERVER.sub(r"\1 \2", node)
 
 
 def faults_of(run: Run) -> list[Fault]:

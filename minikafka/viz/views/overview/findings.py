@@ -1,6 +1,6 @@
 """The overview's findings: sentences on what stands out in a run, and the views that draw it.
 
-What still blocks the run comes first, and then the worst of what has happened.
+The costliest wait comes first, then what still blocks the run, and then the worst of the past.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
+from minikafka.simulator.account.stall import LONG_US
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.shared.reassignments import (
     NEW,
@@ -31,14 +32,19 @@ from minikafka.viz.shared.reassignments import (
 from minikafka.viz.views.offsets.logs import Logs, stored_in
 from minikafka.viz.views.offsets.skew import is_skewed, kept_writes, record_counts
 from minikafka.viz.views.offsets.split_keys import split_keys
-from minikafka.viz.views.overview.faults import spoken
 from minikafka.viz.views.overview.readers import Reader
 from minikafka.viz.views.run import counted, duration, moment_of, sentence_of
+from minikafka.viz.views.stall_words import Told, spoken, told_of
 from minikafka.viz.views.waiting import waits_in
 
 MANY = 20
 """How many records a skewed partition, a lag or the part above a high watermark needs to count."""
 SLOW_US = 1_000_000
+OF_REPLICAS = {
+    **dict.fromkeys(["in sync", "under min ISR", "slow", "stale", "throttle"], "Replication"),
+    **dict.fromkeys(["down", "paused", "isolated", "starting", "no leader"], "Failover"),
+}
+"""The view that shows each kind of fact about a replicated partition."""
 SEVERAL_REASSIGNMENTS = {
     "running": "Reassignments of {:,} partitions are still running.",
     "complete": "Reassignments changed the replicas of {:,} partitions.",
@@ -74,6 +80,8 @@ class Findings:
         self.readers = readers
         self.outages = Outages(run.history)
         self.sends = sends
+        self.stalls = run.account.stalls.between(0, run.until)
+        self._told = told_of(self.stalls, run.until)
         self.fates: dict[str | None, list[Send]] = defaultdict(list)
         for send in self.sends:
             self.fates[fate_of(send, run.last)].append(send)
@@ -85,6 +93,7 @@ class Findings:
         """The findings in three rounds, each with one of every kind, the most important first."""
         kinds = [
             (Finding(wait.sentence, "") for wait in self.run.account.waits.wrong_addresses),
+            iter(self.long_stalls()[:1]),
             self._quorum(),
             self._vacancies(),
             self._open_transactions(),
@@ -105,6 +114,7 @@ class Findings:
             self._failovers(),
             self._added_brokers(),
             self._rebalances(),
+            (self._about_stall(told) for told in self._told if not is_long(told)),
             self._slow_sends(),
             self._replicas(),
             self._removals(),
@@ -114,6 +124,10 @@ class Findings:
             if finding := next(kind, None):
                 has_nothing = finding.call.startswith("Offsets") and not self.topics
                 yield finding._replace(call="") if has_nothing else finding
+
+    def long_stalls(self) -> list[Finding]:
+        """A finding for each cause that still holds a client up, or has done so for long."""
+        return [self._about_stall(told) for told in self._told if is_long(told)]
 
     def plain(self) -> Iterator[Finding]:
         """The findings for a run in which nothing stands out: how much was written and read."""
@@ -191,12 +205,19 @@ class Findings:
                 yield Finding(sentence, call_of("Offsets", topic=self._if_needed(topic)))
 
     def _slow_sends(self) -> Iterator[Finding]:
+        """The finding about the slowest acknowledgement of a producer that has never stalled."""
         writes = self.run.account.writes
+        stalled = {stall.client for stall in self.stalls if stall.goal == "write"}
         waits = [(0, "", True)]  # a duration in µs, a producer, and whether it asks for acks
         for send in self.fates["stored"]:
             write = send.write
             is_timed = send.sent_us is not None or send.producer in writes.outside
-            if write and write.outcome == "acknowledged" and is_timed:
+            if (
+                write
+                and write.outcome == "acknowledged"
+                and is_timed
+                and send.producer not in stalled
+            ):
                 answered = self.run.history.time_of(write.ended or 0)
                 waits.append((answered - writes.seen_us(send), send.producer, write.acks != 0))
         wait, node, has_acks = max(waits)
@@ -204,6 +225,7 @@ class Findings:
             goal = "for an acknowledgement" if has_acks else "until a record was sent"
             if node in writes.outside:
                 goal += ", counted from the first request"
+            goal += ", which is unexplained" * (wait >= LONG_US)
             yield self._about_producer(node, f"waited up to {duration(wait)} {goal}")
 
     def _removals(self) -> Iterator[Finding]:
@@ -448,6 +470,28 @@ class Findings:
             return call_of("Offsets")
         return call_of("Batching", client=self.name(node) if node and len(producers) > 1 else None)
 
+    def _about_stall(self, told: Told) -> Finding:
+        """A stall's sentence, with the view that shows its cause or its client."""
+        stall = told.stall
+        kinds = {fact.kind for fact in told.cause}
+        partition = self.run.history.partitions.get(stall.key or ("", 0))
+        is_drawn = (
+            partition in self.run.partitions and partition in self.run.account.writes.by_partition
+        )
+        group = self.run.account.groups.by_name.get(stall.place)
+        if "no majority" in kinds:
+            call = call_of("Election")
+        elif partition and is_drawn and len(partition.logs) > 1 and kinds & OF_REPLICAS.keys():
+            views = [view for kind, view in OF_REPLICAS.items() if kind in kinds]
+            call = self._in(views[0], partition)
+        elif stall.goal == "write":
+            call = self._batching(stall.client)
+        elif group and group.owners and not partition:
+            call = self._groups(group.name)
+        else:
+            call = call_of("Cluster")
+        return Finding(told.sentence, call)
+
     def _about_leader(self, partition: Partition, sentence: str) -> Finding:
         call = self._in("Failover", partition) if len(partition.logs) > 1 else ""
         return Finding(f"{sentence}.", call)
@@ -460,6 +504,10 @@ class Findings:
         if reader.group:
             return Finding(f"Group {reader.name} {words}.", call_of("Offsets", group=name))
         return Finding(f"{reader.name} {words}.", call_of("Offsets", client=name))
+
+
+def is_long(told: Told) -> bool:
+    return told.is_present or told.longest >= LONG_US // 2
 
 
 def is_undone(send: Send) -> bool:

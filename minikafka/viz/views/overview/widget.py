@@ -13,10 +13,11 @@ from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.overview.findings import Findings
 from minikafka.viz.views.overview.readers import readers_of
 from minikafka.viz.views.overview.scene import scene_of
-from minikafka.viz.views.run import Run, counted, duration
+from minikafka.viz.views.run import Run, counted, duration, paragraph
 from minikafka.viz.views.view import View
 
 MOST_FINDINGS = 3
+MOST_STALLS = 12
 OF_CONNECT = ("connect-configs", "connect-offsets", "connect-status")
 """Kafka Connect's internal topics, which the overview leaves out like those of the brokers."""
 
@@ -31,7 +32,8 @@ class Overview(View, files="overview"):
 
     A notebook cell that ends with `sim` shows the same summary. A finding is a sentence about
     something notable in the run, with the name of the view (a more detailed diagram) that shows it.
-    If a broker died, an extra line may say whether any acknowledged record was lost.
+    The wait that cost the clients most comes first, and each other cause of a long wait gets an
+    extra line. If a broker died, an extra line may say whether any acknowledged record was lost.
 
     Lag is the high watermark minus the consumer's position.
     """
@@ -64,6 +66,10 @@ class Overview(View, files="overview"):
         findings = Findings(logs, readers_of(logs), self._sends)
         scene, note = scene_of(findings)
         chosen = [*islice(findings, MOST_FINDINGS)] or [*islice(findings.plain(), MOST_FINDINGS)]
+        stalls = findings.long_stalls()
+        chosen += stalls[1:MOST_STALLS]
+        if others := len(stalls[MOST_STALLS:]):
+            note = paragraph(note, f"Not listed: {counted(others, 'other cause')} of waits.")
         chosen += [each for each in findings.verdict() if each not in chosen]
         views = sorted({call.partition("(")[0] for _, call in chosen if call})
         return {

@@ -37,6 +37,7 @@ class Replication(ThreeLogs, files="replication"):
     """
 
     shown = ("runs", "delay_ms", "offset")
+    goals = ("write", "read", "move")
     delay_ms = traitlets.Enum(DELAYS_MS, DELAYS_MS[0]).tag(sync=True)
     offset = traitlets.Int(1, min=1, max=len(TIMES_MS) - 1).tag(sync=True)
     _which_append = -1

@@ -79,6 +79,7 @@ class Segments(ClickedView, files="segments"):
     """
 
     shown = ("log", "offset", "last")
+    goals = ("write", "read")
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The `Scene`: the log's files at each step, and the searches for offsets."""
     offset = traitlets.Int(None, min=0, allow_none=True).tag(sync=True)

@@ -1,0 +1,187 @@
+"""What a client wants from a partition or a coordinator, and why it does not get it.
+
+stalls.py keeps these classes up to date. `Diagnosis` adds what lies with the client, such as an
+earlier request on the same connection, to what causes.py finds in the cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from minikafka.engine.coordinator.coordinator import java_hash
+from minikafka.node import NEVER, Channel
+from minikafka.simulator.account.causes import SLOW_US, Cause, Causes, Fact
+from minikafka.simulator.account.conditions import Partition
+from minikafka.simulator.account.history import Key
+from minikafka.simulator.account.stall import Stall
+
+GOALS = {
+    **dict.fromkeys(["JoinGroup", "SyncGroup"], "join"),
+    **dict.fromkeys(["OffsetCommit", "TxnOffsetCommit"], "commit"),
+    **dict.fromkeys(["Heartbeat", "ConsumerGroupHeartbeat", "OffsetFetch"], "coordinator"),
+    **dict.fromkeys(["AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn"], "transaction"),
+}
+"""The goal of each request to a coordinator."""
+LOOKUPS = (
+    *("ApiVersions", "SaslHandshake", "SaslAuthenticate", "Metadata", "FindCoordinator"),
+    *("InitProducerId", "ListOffsets", "OffsetForLeaderEpoch", "GetTelemetrySubscriptions"),
+)
+"""The requests that only prepare others. They cost a client nothing unless another need waits."""
+
+
+@dataclass(slots=True, eq=False)
+class Need:
+    """What one client wants from one partition or coordinator, and since when."""
+
+    client: Client
+    goal: str
+    place: str
+    key: Key | None = None
+    since: int = NEVER  # may be in the future, while a broker may still hold a fetch
+    active: int = 0  # the last time at which the client is known to have waited
+    broker: str = ""  # where the client's latest request went, or its metadata leads it
+    requests: list[Exchange] = field(default_factory=list)  # the unanswered ones
+    unsent: dict[object, int] = field(default_factory=dict)
+    """When each unfinished batch or blocked `send` of our own producer began, oldest first."""
+    offset: int | None = None  # of the latest fetch
+    obstacle: str = ""  # as our own producer reports it
+    stall: Stall | None = None
+    examined: int = 0  # when its cause was last worked out
+
+
+@dataclass(slots=True, eq=False)
+class Exchange:
+    """A request that has no answer yet."""
+
+    api: str
+    broker: str
+    needs: list[Need]
+    left_us: int | None  # when the request or its response set out; None while the broker has it
+
+
+@dataclass(slots=True, eq=False)
+class Client:
+    name: str
+    cluster: str = ""
+    needs: dict[tuple[str, object], Need] = field(default_factory=dict)  # by goal and key or place
+    exchanges: dict[Channel, dict[int, Exchange]] = field(default_factory=dict)  # on open channels
+    sessions: dict[Channel, dict[Key, Need]] = field(default_factory=dict)  # what each one fetches
+    latest_broker: str = ""
+    latest_us: int = 0  # of its latest request
+    throttled_until: int = 0
+    acks: int = -1
+    is_read_committed: bool = False
+    transactional_id: str | None = None
+    has_exited: bool = False
+
+
+@dataclass
+class Group:
+    states: list[str] = field(default_factory=lambda: ["", "Empty"])  # the last two
+    members: dict[str, tuple[str, Client]] = field(default_factory=dict)
+    """Each member's id and client, by its group.instance.id, or else by its id."""
+
+
+class Diagnosis:
+    """Finds the cause of a need in the present condition of its cluster."""
+
+    def __init__(self, causes: Causes, groups: Mapping[str, Group]) -> None:
+        self._causes = causes
+        self._groups = groups
+
+    def cause_of(self, need: Need, now: int) -> Cause:
+        return next(filter(None, map(tuple, self._candidates(need, now))), ())
+
+    def partition_of(self, need: Need) -> Partition | None:
+        """The partition that a need is about, or that holds its group or its transaction."""
+        if need.key:
+            return self._causes.topics[need.client.cluster, need.key[0]].get(need.key[1])
+        topic = "__transaction_state" if need.goal == "transaction" else "__consumer_offsets"
+        return self._shard(need.client, topic, need.place) if need.goal in GOALS.values() else None
+
+    def _shard(self, client: Client, topic: str, key: str) -> Partition | None:
+        partitions = self._causes.topics[client.cluster, topic]
+        return partitions.get(abs(java_hash(key)) % len(partitions)) if partitions else None
+
+    def _candidates(self, need: Need, now: int) -> Iterator[Iterable[Fact]]:
+        """The possible causes of a need, in order. Each may assume that the earlier ones fail."""
+        causes, client = self._causes, need.client
+        partition = self.partition_of(need)
+        if need.goal == "move":
+            yield causes.of_move(client.cluster, partition) if partition else ()
+            return
+        if causes.faults.get(causes.programs.get(client.name) or client.name) == "paused":
+            yield [Fact("own pause")]
+        if need.obstacle == "linger" and not need.requests:
+            yield [Fact("linger")]
+        yield from self._in_cluster(need, now)
+        yield from self._on_connections(need, now)
+        if not partition or need.obstacle == "producer id":
+            yield causes.without_majority(client.cluster)
+        if (
+            need.goal == "write"
+            and not causes.topics[client.cluster, (need.key or [need.place])[0]]
+        ):
+            yield [Fact("missing")]
+        if need.goal == "join":
+            yield [_rebalance(need.place, self._groups[need.place])]
+        if partition and need.requests and need.offset is not None and client.is_read_committed:
+            is_held = need.offset < partition.replicas[need.broker].high_watermark
+            yield [Fact("open transaction")] * is_held
+
+    def _in_cluster(self, need: Need, now: int) -> Iterator[Iterable[Fact]]:
+        """The causes that lie with the broker to which the client turns, or with the partition."""
+        causes, client = self._causes, need.client
+        name, cluster = client.name, client.cluster
+        broker = next((it.broker for it in need.requests if it.api not in LOOKUPS), need.broker)
+        partition = self.partition_of(need)
+        if partition is None:
+            yield causes.unreachable([broker or client.latest_broker], [name])
+            return
+        commits = need.goal != "write" or client.acks < 0
+        if need.goal == "read":
+            log = partition.replicas[partition.leader or broker]
+            commits = need.offset is not None and log.high_watermark <= need.offset < log.end
+            if need.offset is not None and broker and not any(causes.unreachable([broker], [name])):
+                yield causes.of_follower(partition, broker, need.offset)
+        yield causes.of_partition(cluster, partition, name, broker, commits, now)
+        if need.goal == "write" and client.transactional_id:
+            shard = self._shard(client, "__transaction_state", client.transactional_id)
+            yield causes.of_partition(cluster, shard, name, "", True, now) if shard else ()
+
+    def _on_connections(self, need: Need, now: int) -> Iterator[Iterable[Fact]]:
+        """The causes that lie with the client's other requests, or with the network.
+
+        A broker answers the requests of a connection in order, and each request as a whole.
+        """
+        client = need.client
+        queues = [[*each.values()] for each in client.exchanges.values() if each]
+        awaited = need.requests or [
+            it for queue in queues for it in queue if it.api in LOOKUPS or it.broker == need.broker
+        ]
+        yield self._causes.unreachable((it.broker for it in awaited), [client.name])
+        for first, *_ in filter(lambda queue: not {*queue}.isdisjoint(awaited), queues):
+            for other in first.needs if first.api != "Fetch" else ():
+                yield from self._in_cluster(other, now)
+        if now <= client.throttled_until:
+            yield [Fact("quota")]
+        for exchange in awaited:
+            if exchange.left_us is not None and now - exchange.left_us >= SLOW_US:
+                yield [Fact("slow link", (client.name, exchange.broker))]
+
+
+def _rebalance(name: str, group: Group) -> Fact:
+    """What a group's rebalance waits for, if its coordinator works."""
+    if group.states == ["Empty", "PreparingRebalance"]:
+        return Fact("new group")
+    members = [it for _, it in group.members.values() if group.states[1] == "PreparingRebalance"]
+    absent = [it for it in members if it.has_exited or not _is_joining(it, name)]
+    dead = [it for it in absent if it.has_exited or not it.exchanges]
+    kind = "session" if dead else "rejoin" if absent else "rebalance"
+    return Fact(kind, tuple(sorted({client.name for client in dead or absent})))
+
+
+def _is_joining(client: Client, group: str) -> bool:
+    need = client.needs.get(("join", group))
+    return bool(need and need.requests)

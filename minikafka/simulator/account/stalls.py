@@ -1,0 +1,397 @@
+"""Finds each stretch of time in which a client has made no progress, and what it has waited for.
+
+      a request, or a send ─► a Need begins ─► needs.py, five times a second ─► progress ─► a Stall
+
+A client has a *need* for each partition that it writes or reads, and for each step with its
+coordinator. A reassignment has one too. Needs are read from the messages, so they are the same for
+every library. Only our own clients also tell of what they have not been able to send yet.
+
+A request that has failed may never be repeated. Its need therefore lasts only while the client is
+connected and a cause remains.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from operator import attrgetter
+from typing import Any, cast
+
+from minikafka.node import MS, NEVER, Channel, Closed, Request, Response
+from minikafka.simulator.account.causes import SLOW_US, Causes
+from minikafka.simulator.account.clients import EXITS, short_names
+from minikafka.simulator.account.conditions import CHANGES
+from minikafka.simulator.account.history import Key, cluster_of
+from minikafka.simulator.account.needs import (
+    GOALS,
+    LOOKUPS,
+    Client,
+    Diagnosis,
+    Exchange,
+    Group,
+    Need,
+)
+from minikafka.simulator.account.stall import LONG_US, Stall, cost_of
+from minikafka.trace import Call, Event, Trace
+from minikafka.wire.errors import ErrorCode
+from minikafka.wire.messages.fetch import FetchRequest
+from minikafka.wire.schema import Struct
+
+TICK_US = 200 * MS
+SHORTEST_US = 500 * MS
+"""A shorter time without progress is no stall."""
+PATIENCE_US = 1_500 * MS
+"""How long a client may take to try again. Clients back off for up to 1.2 s by default."""
+
+
+class Stalls:
+    """The stalls of a run. `read_on` reads only what is new, so it suits a live view too."""
+
+    def __init__(self, trace: Trace) -> None:
+        self._trace = trace
+        self._read = 0, 0, 0  # how many events, calls and reports
+        self._now = self._settled = self._changed = 0
+        self._causes = Causes()
+        self._clients: dict[str, Client] = {}
+        self._mover = defaultdict[str, Client](lambda: Client(""))  # holds each cluster's moves
+        self._groups: dict[str, Group] = defaultdict(Group)
+        self._diagnosis = Diagnosis(self._causes, self._groups)
+        self._open: dict[Need, None] = {}
+        self._over: list[Stall] = []
+        # `short_names` reads these three.
+        self.calls: list[Call] = []
+        self.programs = self._causes.programs
+        self.outside: set[str] = set()
+
+    # --- results ---
+    def between(self, since: int, until: int, *, all_kinds: bool = False) -> list[Stall]:
+        """The stalls that overlap a span of time, costliest first.
+
+        Short ones that no fault explains are left out, unless `all_kinds` is set.
+        """
+        names = short_names(cast(Any, self))
+        stalls = []
+        for stall in *self._over, *(need.stall for need in self._open):
+            if stall and stall.since <= until and (since <= stall.until or not stall.is_over):
+                least = LONG_US if stall.is_usual and not all_kinds else SHORTEST_US
+                if stall.until - stall.since >= least:
+                    stall.names = names
+                    stalls.append(stall)
+        return sorted(stalls, key=lambda stall: -cost_of([stall], until))
+
+    def at(self, time: int) -> list[Stall]:
+        """The stalls that last at this time, costliest first."""
+        return [stall for stall in self.between(time, time) if stall.lasts_at(time)]
+
+    # --- reading ---
+    def read_on(self, now: int) -> None:
+        trace = self._trace
+        position, calls, reports = self._read
+        self._read = len(trace.events), len(trace.calls), len(trace.reports)
+        others = [*trace.calls[calls:], *trace.reports[reports:]]
+        for other in sorted(others, key=attrgetter("after", "time")):
+            for event in trace.events[position : other.after + 1]:
+                self._on_entry(event)
+            position = max(position, other.after + 1)
+            self._on_entry(other)
+        for event in trace.events[position:]:
+            self._on_entry(event)
+        self._now = max(self._now, now)
+        self._settle()
+
+    def _on_entry(self, entry: Event | Call) -> None:
+        time, node, kind, _, what = entry
+        if time > self._now:
+            self._now = time
+        is_change = kind in CHANGES
+        if self._now - self._settled >= (10 * MS if is_change else TICK_US):
+            self._settle()
+        if isinstance(what, dict):
+            if is_change:
+                self._changed = self._now
+            self._on_fields(entry, node, kind, what)
+        elif kind in ("sent", "delivered", "left", "closed"):
+            self._on_message(node, kind, what)
+
+    def _client(self, name: str) -> Client:
+        return self._clients.get(name) or self._clients.setdefault(name, Client(name))
+
+    def _need(self, client: Client, goal: str, place: Key | str) -> Need:
+        if need := client.needs.get((goal, place)):
+            return need
+        if isinstance(place, str):
+            need = Need(client, goal, place)
+        else:
+            need = Need(client, goal, "{}-{}".format(*place), place)
+        return client.needs.setdefault((goal, place), need)
+
+    def _on_fields(self, entry: Any, node: str, kind: str, what: dict[str, Any]) -> None:
+        if partition := self._causes.on_entry(self._now, node, kind, what):
+            mover = self._mover[cluster_of(node)]
+            mover.cluster = cluster_of(node)
+            if partition.awaited is not None:
+                self._begin(self._need(mover, "move", partition.key), self._now)
+            elif need := mover.needs.get(("move", partition.key)):
+                self._end(need)
+        match kind:
+            case "send" | "send_blocked" | "send_failed" | "batch_acknowledged" | "batch_failed":
+                self._on_record(self._client(node), kind, what)
+            case "batch_split" | "gave_up":
+                for need in self._client(node).needs.values():
+                    need.unsent.pop(
+                        what.get("batch"), None
+                    ) if "batch" in what else need.unsent.clear()
+            case "batches_wait":
+                key = what["topic"], what["partition"]
+                self._need(self._client(node), "write", key).obstacle = what["obstacle"]
+            case "reading" | "stops_reading" | "pause_set":
+                self._on_assignment(self._client(node), what)
+            case "configure":
+                self.calls.append(entry)
+            case "outside":
+                self.outside.add(node)
+            case "group_state" if "group" in what:
+                group = self._groups[what["group"]]
+                group.states = [group.states[1], what["state"]]
+            case "member_left" if "group" in what:
+                group = self._groups[what["group"]]
+                members = group.members.items()
+                group.members = {key: it for key, it in members if it[0] != what.get("member")}
+            case _ if kind in EXITS and node in self._clients:
+                self._clients[node].has_exited = True
+                for need in self._clients.pop(node).needs.values():
+                    self._end(need)
+
+    def _on_record(self, client: Client, kind: str, what: dict[str, Any]) -> None:
+        """Follow a record or a batch of our own producer."""
+        if "ticket" in what and (kind != "send_blocked" or what["reason"] == "metadata"):
+            need = self._need(client, "write", what["topic"])
+            if kind == "send_blocked":
+                need.unsent[what["ticket"]] = self._now
+                self._begin(need, self._now)
+            elif need.unsent.pop(what["ticket"], None) is not None and not need.unsent:
+                self._end(need)
+        if what.get("batch") is None:
+            return
+        need = self._need(client, "write", (what["topic"], what["partition"]))
+        if kind == "send":
+            need.unsent.setdefault(what["batch"], self._now)
+            self._begin(need, self._now)
+        elif need.unsent.pop(what["batch"], None) is not None:
+            if kind == "batch_acknowledged" or not need.unsent:
+                self._end(need)
+            if need.unsent:
+                self._begin(need, self._now)
+
+    def _on_assignment(self, client: Client, what: dict[str, Any]) -> None:
+        """Our own consumer has got other partitions, or has paused one."""
+        if "key" in what:
+            if what["is_paused"]:
+                self._end(self._need(client, "read", tuple(what["key"])))
+            return
+        keys = dict.fromkeys(map(tuple, what.get("partitions", ())))
+        for need in [
+            it for it in client.needs.values() if it.goal == "read" and it.key not in keys
+        ]:
+            self._end(need)
+            del client.needs["read", need.key]
+        for key in keys:
+            if ("read", key) not in client.needs:
+                self._begin(self._need(client, "read", key), self._now)
+
+    # --- messages ---
+    def _on_message(self, node: str, kind: str, message: Request | Response | Closed) -> None:
+        channel = message.channel
+        if channel.client in self._causes.servers[cluster_of(channel.client)]:
+            if kind == "delivered" and isinstance(message.body, FetchRequest):  # type: ignore[union-attr]
+                self._causes.on_follower_fetch(channel.client, node, message.body)  # type: ignore[union-attr]
+            return
+        if isinstance(message, Request) and kind == "sent":
+            self._on_request(self._client(node), message)
+        elif (client := self._clients.get(channel.client)) is None:
+            return
+        elif isinstance(message, Closed):
+            if node == channel.client:
+                self._on_closed(client, message)
+        elif exchange := client.exchanges.get(channel, {}).get(message.correlation_id):
+            if node != channel.client:
+                exchange.left_us = self._now if kind == "sent" else None
+            else:
+                del client.exchanges[channel][message.correlation_id]
+                self._on_response(client, exchange, message.body)
+
+    def _on_request(self, client: Client, request: Request) -> None:
+        body = request.body
+        api = getattr(body, "NAME", "")
+        broker = request.channel.server.partition(":")[0]
+        client.cluster = cluster_of(broker)
+        client.latest_broker = broker
+        client.latest_us = begins = self._now
+        if api == "Fetch":
+            needs = self._fetched(client, request.channel, body)
+            begins += body.max_wait_ms * MS
+        elif api == "Produce":
+            client.acks = body.acks
+            keys = self._entries(body.topic_data, "partition_data", "index")
+            needs = [self._need(client, "write", key) for key in keys]
+        else:
+            needs = [self._need(client, *goal) for goal in _goals_of(api, body)]
+            self._note_member(client, api, body)
+        exchange = Exchange(api, broker, needs, self._now)
+        client.exchanges.setdefault(request.channel, {})[request.correlation_id] = exchange
+        for need in needs:
+            need.requests.append(exchange)
+            need.broker = "" if api == "FindCoordinator" else broker
+            self._begin(need, begins)
+
+    def _entries(self, topics: Any, partitions: str, index: str) -> dict[Key, Any]:
+        """The entry for each partition in a list of topics, whose fields have these names."""
+        names = [(self._causes.name_of(topic), getattr(topic, partitions)) for topic in topics]
+        return {(name, getattr(it, index, it)): it for name, entries in names for it in entries}
+
+    def _fetched(self, client: Client, channel: Channel, fetch: FetchRequest) -> list[Need]:
+        """The needs behind a fetch. Within a session, a request lists only what has changed."""
+        client.is_read_committed = bool(fetch.isolation_level)
+        if fetch.session_epoch <= 0:
+            client.sessions[channel] = {}
+        session = client.sessions.setdefault(channel, {})
+        for key in self._entries(fetch.forgotten_topics_data, "partitions", "partition"):
+            session.pop(key, None)
+        for key, entry in self._entries(fetch.topics, "partitions", "partition").items():
+            session[key] = self._need(client, "read", key)
+            session[key].offset = entry.fetch_offset
+        return [*session.values()]
+
+    def _note_member(self, client: Client, api: str, body: Any) -> None:
+        if api in ("JoinGroup", "SyncGroup", "Heartbeat") and body.member_id:
+            key = body.group_instance_id or body.member_id
+            self._groups[body.group_id].members[key] = body.member_id, client
+        client.transactional_id = getattr(body, "transactional_id", None) or client.transactional_id
+
+    def _on_response(self, client: Client, exchange: Exchange, body: Any) -> None:
+        api = exchange.api
+        if throttle_ms := getattr(body, "throttle_time_ms", 0):
+            client.throttled_until = self._now + throttle_ms * MS
+        results = {}
+        if api == "Fetch":
+            results = self._entries(body.responses, "partitions", "partition_index")
+        elif api == "Produce" and body is not None:
+            results = self._entries(body.responses, "partition_responses", "index")
+        elif api == "Metadata":
+            self._on_metadata(client, body)
+
+        for need in exchange.needs:
+            need.requests.remove(exchange)
+            need.active = self._now
+            result = results.get(need.key) if need.key else body
+            if api == "FindCoordinator" or _must_retry(result):
+                need.since = min(need.since, self._now) if need in self._open else NEVER
+                need.broker = ""
+            elif not (need.unsent or (api == "Fetch" and self._is_starved(need, result))):
+                self._end(need)
+                if need.requests and api != "Fetch":
+                    self._begin(need, self._now)
+
+    def _is_starved(self, need: Need, result: Any) -> bool:
+        """Whether a fetch has brought nothing, although the leader has written more."""
+        if result and (result.records or result.error_code or result.preferred_read_replica >= 0):
+            return False
+        partition = self._diagnosis.partition_of(need)
+        log = partition and partition.replicas.get(partition.leader or need.broker)
+        return bool(log and need.offset is not None and need.offset < log.end)
+
+    def _on_metadata(self, client: Client, response: Any) -> None:
+        """A client turns to the leader that it is told, even if that answer is outdated."""
+        hosts = {each.node_id: each.host for each in response.brokers}
+        for key, entry in self._entries(response.topics, "partitions", "partition_index").items():
+            for goal in "write", "read":
+                need = client.needs.get((goal, key))
+                if need and not need.requests:
+                    need.broker = hosts.get(entry.leader_id, "")
+
+    def _on_closed(self, client: Client, closed: Closed) -> None:
+        client.sessions.pop(closed.channel, None)
+        for exchange in client.exchanges.pop(closed.channel, {}).values():
+            for need in exchange.needs:
+                need.requests.remove(exchange)
+                if need in self._open:
+                    need.since = min(need.since, self._now)
+                    need.active = self._now
+
+    # --- time ---
+    def _begin(self, need: Need, since: int) -> None:
+        need.active = self._now
+        if need not in self._open:
+            need.since = since
+            self._open[need] = None
+
+    def _end(self, need: Need, has_waited: bool = True) -> None:
+        if need in self._open:
+            if has_waited and (need.stall or need.requests or need.unsent):
+                self._extend(need)
+            del self._open[need]
+            stall, need.stall = need.stall, None
+            if stall and stall.until - stall.since >= SHORTEST_US:
+                stall.is_over = True
+                self._over.append(stall)
+
+    def _settle(self) -> None:
+        """Attribute the time since the last call to the causes that the open needs have now."""
+        now = self._settled = self._now
+        for need in [need for need in self._open if now - need.since >= SLOW_US]:
+            client = need.client
+            is_there = client.exchanges or now - client.latest_us < PATIENCE_US
+            is_certain = need.requests or need.unsent or need.goal == "move"
+            if is_certain or (is_there and self._diagnosis.cause_of(need, self._now)):
+                need.active = now
+                self._extend(need)
+            elif now - need.active > PATIENCE_US:
+                self._end(need, has_waited=False)
+            elif need.stall:
+                need.stall.is_over = True  # unless the client tries again soon
+
+    def _extend(self, need: Need) -> None:
+        stall = need.stall or Stall(
+            need.client.name, need.goal, need.place, need.key, need.since, need.since
+        )
+        need.stall = stall
+        stall.is_over = False
+        last = stall.causes[-1][1] if stall.causes else None
+        is_recent = self._now - need.examined < (self._now - need.since) // 20
+        if not (last and is_recent and self._changed < need.examined):
+            need.examined = self._now
+            if (cause := self._diagnosis.cause_of(need, self._now)) != last:
+                stall.causes.append((stall.until, cause))
+        stall.until = self._now
+
+
+def _goals_of(api: str, body: Any) -> Iterator[tuple[str, str]]:
+    """The goal and the place of each need behind a request, other than Produce and Fetch."""
+    if api == "FindCoordinator":
+        goal = "transaction" if body.key_type == 1 else "coordinator"
+        yield from ((goal, key) for key in body.coordinator_keys or [body.key])
+    elif api == "OffsetFetch":
+        yield from ((GOALS[api], group.group_id) for group in body.groups or [body])
+    elif GOALS.get(api) == "transaction" or (api == "InitProducerId" and body.transactional_id):
+        yield (
+            "transaction",
+            getattr(body, "transactional_id", "") or body.v3_and_below_transactional_id,
+        )
+    elif api in GOALS:
+        yield GOALS[api], body.group_id
+    elif api and api not in LOOKUPS:
+        yield "answer", api
+
+
+def _must_retry(result: Any) -> bool:
+    """Whether a response, or a part of one, has an error after which a client tries again."""
+    if isinstance(result, list):
+        return any(map(_must_retry, result))
+    if not isinstance(result, Struct):
+        return False
+    code = getattr(result, "error_code", 0)
+    if code and (ErrorCode.of(code).retriable or code == ErrorCode.MEMBER_ID_REQUIRED):
+        return True
+    return any(
+        _must_retry(getattr(result, name, None)) for name in ("groups", "topics", "partitions")
+    )
