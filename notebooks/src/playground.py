@@ -40,17 +40,75 @@
 #
 # ## What to try
 #
+# The buttons also work while a cell runs, so your program can be in this notebook. That needs the
+# subshells of JupyterLab 4.4 and ipykernel 7. Without them, the buttons are disabled until the cell
+# ends, so start your program in a terminal.
+#
 # - **Kill a broker.** As in Apache Kafka, the others need about 10 s to notice it. Until then, a
 #   write with `acks=all` waits, even if the dead broker was only a follower. Does your program
 #   wait, give up, or crash?
 # - **Isolate a leader.** Its clients still reach it, but the other brokers do not. With `acks=1`,
 #   it goes on acknowledging orders, and those are lost when another broker takes over. Heal the
 #   links, and watch the old leader delete them.
+# - **Pause a broker.** It answers nothing, but its connections stay open, as in a long garbage
+#   collection. Other brokers take over its partitions, but a client that has sent it a request
+#   can wait until that request times out. Resume it, and watch it catch up.
 # - **Kill two brokers.** Each broker is also a controller, and the controllers need a majority. So
 #   no new leader is chosen, and writes with `acks=all` wait until you restart one.
 # - **Cut off your program.** Run `sim.isolate("shop")` in a new cell, with your own `client.id`.
 #   `kafka.clients` lists the names.
 #
+# ## Count your losses
+#
+# This confluent-kafka program writes ten orders a second, and then reads the topic back. An order
+# is lost if it was acknowledged but never read. Run `count_losses()` in a new cell at the end of
+# the page, and press **isolate broker 1** in the first 30 s. Then try `count_losses(acks="all")`.
+
+
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+def count_losses(acks=1, seconds=50):
+    from confluent_kafka import Producer
+
+    shop = {"bootstrap.servers": kafka.bootstrap_servers, "client.id": "shop", "log_level": 0}
+    name, acknowledged = random.randbytes(4).hex(), set()  # each call has its own orders
+
+    def on_delivery(error, message):
+        if error is None:
+            acknowledged.add(message.value())
+
+    producer = Producer(shop | {"acks": acks})
+    for n in range(10 * seconds):
+        producer.produce("orders", f"{name}-{n}", partition=n % 3, on_delivery=on_delivery)
+        producer.poll(0)
+        time.sleep(0.1)
+    sim.heal()
+    print("All links are healed. Reading back, which needs two running brokers.")
+    producer.flush()
+    lost = acknowledged - read_back(shop, name)
+    print(f"{len(acknowledged)} orders were acknowledged, and {len(lost)} of them are lost.")
+
+
+# %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
+import time
+
+
+def read_back(shop, name):
+    """Write a last record to each partition with acks=all, and read up to those records."""
+    from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+
+    ends, read = [f"{name}-end-{partition}".encode() for partition in range(3)], set()
+    producer = Producer(shop | {"acks": "all", "delivery.timeout.ms": 0})
+    for partition, end in enumerate(ends):
+        producer.produce("orders", end, partition=partition)
+    producer.flush()
+    with Consumer(shop | {"group.id": name, "enable.auto.commit": False}) as consumer:
+        consumer.assign([TopicPartition("orders", each, OFFSET_BEGINNING) for each in range(3)])
+        while not read.issuperset(ends):
+            read.update(message.value() for message in consumer.consume(1000, timeout=0.2))
+    return read
+
+
+# %% [markdown]
 # ## What has happened?
 #
 # **show the overview** draws the run so far, as `Overview(sim)` does in a cell. Each finding names
@@ -92,97 +150,56 @@ async def writer(app):
     producer = app.producer(acks=1)
     for number in itertools.count(1):
         await app.sleep(500)
-        await app.until(demo_is_on)
+        await app.until(demo_is_on.is_set)
         with suppress(mk.KafkaError):
             await producer.send("orders", b"tea-%d" % number, key=b"%d" % number)
 
 
 async def reader(app):
     consumer = app.consumer(group_id="demo", auto_offset_reset="earliest")
-    while await app.until(demo_is_on):
+    while await app.until(demo_is_on.is_set):
         consumer.subscribe("orders")
         with suppress(mk.KafkaError):
-            while demo_is_on():
+            while demo_is_on.is_set():
                 await consumer.poll(500)
             await consumer.unsubscribe()
 
 
 # %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-# A button, and the line that says what it has done
-from ipywidgets import Button, HBox, Label, VBox
+# The demo's switch
+from threading import Event
 
-address, status, overview = Label(), Label(), VBox()
-
-
-def button(text, act, **looks):
-    def on_click(_):
-        done = f"· {sim.now / 1e6:.0f} s: {new.description}"
-        try:
-            act()
-            status.value = done
-        except Exception as error:  # JupyterLab would show it only in its log console
-            status.value = f"· {error}"
-
-    new = Button(description=text, **looks)
-    new.on_click(on_click)
-    return new
-
-
-def disable_faults(is_disabled):
-    for each in demo, heal, *kill, *restart, *isolate:
-        each.disabled = is_disabled
-
-
-# %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-# What the buttons do
-from minikafka.viz import Overview
-
-
-def demo_is_on():
-    return demo.description == "stop the demo"
+demo_is_on = Event()
 
 
 def switch_demo():
-    demo.description = "start the demo" if demo_is_on() else "stop the demo"
+    demo_is_on.clear() if demo_is_on.is_set() else demo_is_on.set()
     for program in writer, reader:
         if program.__name__ not in sim.processes:
             sim.process(program, name=program.__name__)
 
 
-def show_overview():
-    for earlier in overview.children:
-        earlier.close()
-    overview.children = [Overview(sim)]
-
-
-def close_port():
-    kafka.close()
-    disable_faults(True)
-    address.value = "The port is closed"
-
-
 # %% jupyter={"source_hidden": true} tags=["needs-sockets", "real-time", "nbval-ignore-output"]
-# The buttons. To add one, give `button` its text and a function, and Run All
-demo = button("start the demo", switch_demo, button_style="primary")
-kill = [button(f"kill broker {i + 1}", lambda i=i: brokers[i].kill()) for i in range(3)]
-restart = [button(f"restart broker {i + 1}", lambda i=i: brokers[i].restart()) for i in range(3)]
-isolate = [button(f"isolate broker {i + 1}", lambda i=i: sim.isolate(brokers[i])) for i in range(3)]
-heal = button("heal all links", lambda: sim.heal())
-rows = [
-    [demo, *kill],
-    [button("show the overview", show_overview), *restart],
-    [heal, *isolate],
-    [button("close the port", close_port), address, status],
-]
+# The buttons. To add one, give `more_buttons` its text and a function, and Run All
+from ipywidgets import VBox
+
+from minikafka.lab import FaultButtons
+from minikafka.viz import Overview
 
 
 def with_buttons(picture):
-    address.value = f"bootstrap.servers = {kafka.bootstrap_servers}"
-    status.value = ""
-    demo.description = "start the demo"
-    overview.children = []
-    disable_faults(False)
-    return VBox([picture, *map(HBox, rows), overview])
+    def more_buttons(is_listening):
+        demo = "stop the demo" if demo_is_on.is_set() else "start the demo"
+        return {demo: switch_demo if is_listening else None, "show the overview": show_overview}
+
+    def show_overview():
+        for earlier in overview.children:
+            earlier.close()
+        overview.children = [Overview(sim)]
+
+    demo_is_on.clear()
+    overview = VBox()
+    return VBox([picture, FaultButtons(sim, more_buttons), overview])
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
@@ -205,7 +222,7 @@ from IPython.display import display
 
 # Run All scrolls to this cell, which can leave the picture or the buttons off the screen.
 SCROLL = """const waiting = setInterval(() => {
-  const button = element.closest(".jp-Notebook")?.querySelector(".jupyter-button");
+  const button = element.closest(".jp-Notebook")?.querySelector(".mk-buttons button");
   if (!button) return;
   clearInterval(waiting);
   setTimeout(() => button.closest(".jp-OutputArea").scrollIntoView({ block: "nearest" }), 1000);

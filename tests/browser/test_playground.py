@@ -2,9 +2,11 @@
 
 import re
 import socket
+from importlib.metadata import version
 from types import SimpleNamespace
 
 import pytest
+from packaging.version import Version
 
 from tests.waiting import wait_until
 
@@ -29,6 +31,24 @@ EXECUTE = """async code => {
   const { kernel } = window.jupyterapp.shell.currentWidget.sessionContext.session;
   await kernel.requestExecute({ code }).done;
 }"""
+# The cell runs as if the reader had pressed Ctrl+Enter in it.
+RUN_NEW_CELL = """source => {
+  const notebook = window.jupyterapp.shell.currentWidget.content;
+  notebook.model.sharedModel.addCell({ cell_type: "code", source });
+  notebook.activeCellIndex = notebook.widgets.length - 1;
+  notebook.deselectAll();
+  window.jupyterapp.commands.execute("notebook:run-cell");
+}"""
+HIDE_SUBSHELLS = """() => {
+  const { kernel } = window.jupyterapp.shell.currentWidget.sessionContext.session;
+  Object.defineProperty(kernel, "supportsSubshells", { value: false });
+}"""
+# In one task of the browser, so the click is made before the kernel can disable the button.
+EXECUTE_AND_CLICK = """(button, code) => {
+  const { kernel } = window.jupyterapp.shell.currentWidget.sessionContext.session;
+  kernel.requestExecute({ code });
+  button.click();
+}"""
 WRITE_TO_THE_NEW_LEADERS = """
 with sim.producer(client_id="web", bootstrap_servers=brokers[0].address) as web:
     for partition in range(3):
@@ -50,11 +70,14 @@ class Playground:
         self.errors = []  # one for each record, which is None if it was acknowledged
 
     def is_on_screen(self):
-        parts = self.picture, self.page.get_by_role("button", name="close the port")
+        parts = self.picture, self.button("close the port")
         return all(part.evaluate(ON_SCREEN) for part in parts)
 
+    def button(self, text):
+        return self.page.get_by_role("button", name=text)
+
     def press(self, button):
-        self.page.get_by_role("button", name=button).click(timeout=60_000)
+        self.button(button).click(timeout=60_000)
         self.page.get_by_text(re.compile(rf"\d+ s: {button}")).wait_for(state="attached")
 
     def until_it_shows(self, words, is_writing=True):
@@ -107,6 +130,56 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
 
     playground.press("show the overview")  # it counts the losses in another way
     playground.page.get_by_text(f"{deleted} lost", exact=True).first.wait_for(state="attached")
+    playground.close()
+
+
+@pytest.mark.skipif(
+    Version(version("jupyterlab")) < Version("4.4") or Version(version("ipykernel")).major < 7,
+    reason="needs subshells",
+)
+def test_the_buttons_and_the_picture_work_while_a_cell_runs(browser, lab):
+    playground = Playground(browser, lab, {})
+    page = playground.page
+    page.evaluate(RUN_NEW_CELL, "count_losses()")
+    playground.until_it_shows("shop", is_writing=False)
+    playground.press("isolate broker 1")
+    playground.until_it_shows("only here", is_writing=False)
+    playground.press("pause broker 1")
+    playground.until_it_shows("paused", is_writing=False)
+    playground.press("resume broker 1")
+    assert not page.evaluate(RAN)
+
+    page.wait_for_function(RAN, timeout=120_000)
+    lost = re.search(r"(\d+) of them are lost", page.evaluate(OUTPUTS))[1]
+    assert int(lost) > 0
+    playground.press("show the overview")
+    page.get_by_text(f"{lost} lost", exact=True).first.wait_for(state="attached")
+    playground.close()
+
+
+def test_without_subshells_a_running_cell_disables_the_buttons_and_no_click_fires_late(
+    browser, lab, tmp_path
+):
+    playground = Playground(browser, lab, {})
+    page, end = playground.page, tmp_path / "end"
+    page.evaluate(HIDE_SUBSHELLS)
+    playground.press("pause broker 3")
+    playground.session.command("notebook:run-all-cells")
+    playground.button("pause broker 3").wait_for()
+    page.wait_for_function(RAN)
+
+    wait = f"import os\nwhile not os.path.exists({str(end)!r}): time.sleep(0.1)"
+    playground.button("kill broker 1").evaluate(EXECUTE_AND_CLICK, wait)
+    page.get_by_text("The buttons are disabled while a cell runs").wait_for()
+    assert page.locator(".mk-buttons").get_by_role("button", disabled=False).count() == 0
+    playground.button("kill broker 2").click(force=True)
+    with playground.shop:
+        playground.until_it_shows("shop")
+    end.touch()
+
+    page.get_by_text("“kill broker 1” was ignored, because a cell was running.").wait_for()
+    playground.press("kill broker 3")
+    assert playground.button("restart broker").all_text_contents() == ["restart broker 3"]
     playground.close()
 
 

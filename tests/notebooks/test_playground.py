@@ -3,6 +3,8 @@
 import json
 import re
 import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -18,7 +20,7 @@ CELLS = [cell for cell in json.loads(NOTEBOOK.read_bytes())["cells"] if "outputs
 
 
 class Page(dict):
-    """The names of the notebook. `picture` is the result of the cell with the cluster."""
+    """The names of the notebook. `box` is the result of the cell with the cluster."""
 
     def __init__(self):
         self.port = free_port()
@@ -29,16 +31,20 @@ class Page(dict):
         self.run(*self.code)
 
     def run(self, *cells):
-        exec("\n".join(cells).replace("(Cluster(sim", "(picture := Cluster(sim"), self)
+        exec("\n".join(cells).replace("\nwith_buttons(", "\nbox = with_buttons("), self)
+        self.picture, self.buttons, _ = self["box"].children
 
     def press(self, text):
-        widgets = [each for row in self["rows"] for each in row]
-        (button,) = [each for each in widgets if getattr(each, "description", "") == text]
-        button.click()
+        self.buttons.press(text)
+        assert re.fullmatch(rf"\d+ s: {text}", self.buttons.status)
+
+    def enabled(self, words=""):
+        buttons = [button for row in self.buttons.rows for button in row]
+        return [text for text, is_enabled in buttons if is_enabled and words in text]
 
     def wait_for(self, words):
         def shown():
-            return " ".join(re.findall(r">([^<>]+)</text", self["picture"].svg(840)))
+            return " ".join(re.findall(r">([^<>]+)</text", self.picture.svg(840)))
 
         wait_until(shown, lambda text: re.search(words, text), within_s=120, pause_s=0.3)
 
@@ -47,7 +53,7 @@ class Page(dict):
 def page():
     page = Page()
     yield page
-    page["picture"].close()
+    page.picture.close()
     page["kafka"].close()
 
 
@@ -60,11 +66,10 @@ def test_a_second_run_forgets_the_old_cluster_and_a_client_goes_on(page, cells, 
         page["sim"].leader_of("orders").close()
         shop.send("orders", b"tea", partition=0).result()
         page.press("start the demo")
-        assert "start the demo" in page["status"].value
         page.run(*page.code[cells])
         for offset in range(2):
             assert shop.send("orders", b"cake", partition=0).result().offset == offset
-    assert page["status"].value == ""
+    assert page.buttons.status == ""
     assert not [each for each in recwarn if "listener" in str(each.message)]
     page.wait_for("shop")
     page.press("start the demo")
@@ -96,17 +101,67 @@ def test_an_isolated_broker_does_not_look_like_a_killed_one(page):
     page.press("heal all links")
     page.press("kill broker 1")
     page.wait_for("^(?!.*cut off).*broker 1 killed")
-    page.press("restart broker 2")
-    assert "broker-2 is running" in page["status"].value
+
+
+def test_the_buttons_offer_only_what_is_possible_also_after_a_fault_from_a_cell(page):
+    assert page.enabled("heal") == []
+    for pressed, offered in [
+        ("pause", "kill resume isolate"),
+        ("resume", "kill pause isolate"),
+        ("pause", "kill resume isolate"),
+        ("isolate", "kill resume"),
+        ("kill", "restart"),
+        ("restart", "kill pause"),
+    ]:
+        page.press(f"{pressed} broker 1")
+        assert page.enabled("broker 1") == [f"{verb} broker 1" for verb in offered.split()]
+        assert page["brokers"][0].is_paused == ("resume" in offered)
+    page.press("heal all links")
+    assert page.enabled("isolate broker 1") and not page.enabled("heal")
+
+    page["brokers"][1].kill()
+    wait_until(lambda: page.enabled("restart broker 2"))
+    page.buttons.press("pause broker 2")
+    assert page.buttons.status == "“pause broker 2” failed: it is not possible now"
+    page["kafka"].close()
+    wait_until(page.enabled, ["show the overview"].__eq__)
+    assert page.buttons.caption == "The port is closed"
+
+
+@pytest.mark.parametrize(
+    ("acks", "fault", "has_losses"),
+    [(1, "isolate", True), ("all", "isolate", False), (1, None, False)],
+)
+def test_the_example_counts_the_losses_that_the_simulator_counts(
+    page, capsys, acks, fault, has_losses
+):
+    pytest.importorskip("confluent_kafka", reason="needs confluent-kafka")
+    sim = page["sim"]
+    with ThreadPoolExecutor() as pool:
+        counting = pool.submit(page["count_losses"], acks, seconds=25 if fault else 3)
+        page.wait_for("shop")
+        if fault:
+            page.press(f"{fault} broker 1")
+        counting.result()
+    acknowledged, lost = map(int, re.findall(r"\d+", capsys.readouterr().out))
+    assert acknowledged == (250 if fault else 30)
+    assert lost == sum(row["fate"] == "lost" for row in sim.records())
+    assert (lost > 0) == has_losses
+
+
+def test_run_all_needs_no_confluent_kafka(page, monkeypatch):
+    monkeypatch.setitem(sys.modules, "confluent_kafka", None)
+    page.run_all()
+    page.press("kill broker 1")
 
 
 def test_another_port_is_used_if_the_usual_one_is_taken(page, capsys):
     page.press("close the port")
-    assert page["demo"].disabled
+    assert page.enabled() == ["show the overview"]
     with socket.create_server(("127.0.0.1", page.port)):
         page.run_all()
     assert f"Port {page.port} is taken" in capsys.readouterr().out
-    assert page["address"].value.endswith(page["kafka"].bootstrap_servers)
+    assert page.buttons.caption.endswith(page["kafka"].bootstrap_servers)
 
 
 def test_no_cell_needs_globals_and_no_stored_output_is_the_repr_of_a_widget():

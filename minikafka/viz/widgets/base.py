@@ -75,6 +75,8 @@ class Widget(anywidget.AnyWidget):
     _model_id: str | None
     invitation = INVITATION
     """The text below the static image that is shown when there is no notebook kernel."""
+    _has_still = True
+    """Whether a saved notebook shows an image of this widget."""
     _reads_runs = True
     """Whether a listening simulator stands still while this widget is made, or answers a click."""
 
@@ -141,7 +143,7 @@ class Widget(anywidget.AnyWidget):
         """The live widget, with HTML, SVG and text fallbacks for viewers that cannot run it."""
         self.open()
         live, metadata = super()._repr_mimebundle_(**options) or ({}, {})
-        if cells.running_interact():  # nothing saves its output
+        if not self._has_still or cells.running_interact():  # nothing saves the latter's output
             return live, metadata
         return live | saved_forms(self, has_svg=not cells.is_jupyterlab()), metadata
 

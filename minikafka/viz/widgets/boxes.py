@@ -22,7 +22,7 @@ def pictures_in(widget: Any) -> list[Any]:
     """The widgets that have a still picture, in a box and in its boxes."""
     if isinstance(widget, Box):
         return [each for child in widget.children for each in pictures_in(child)]
-    return [widget] if hasattr(widget, "invitation") else []
+    return [widget] if getattr(widget, "_has_still", False) else []
 
 
 def hide_still_on_change(widget: Any) -> None:

@@ -119,6 +119,11 @@ def _holds(box: Any, widget: Any) -> bool:
     return box is widget or any(_holds(each, widget) for each in getattr(box, "children", ()))
 
 
+def is_running() -> bool:
+    """Whether the caller is a cell's code."""
+    return _message().get("msg_type") == "execute_request"
+
+
 def is_jupyterlab() -> bool:
     """Whether the running cell belongs to JupyterLab, or to Notebook 7, which is built on it."""
     return "deletedCells" in _request()
