@@ -20,6 +20,7 @@ from typing import Any
 from minikafka.node import Request, Response
 from minikafka.simulator.account.entries import Entries
 from minikafka.simulator.account.history import NOT_YET, Timeline, in_order
+from minikafka.simulator.account.kills import namesake_ends
 from minikafka.simulator.account.members import Change, Group, Member, Owner
 from minikafka.wire.errors import ErrorCode, MalformedFrame
 from minikafka.wire.messages.consumer_protocol import ConsumerProtocolAssignment, unpack
@@ -42,6 +43,7 @@ class Groups:
         self._history = entries.history
         self._outside = entries.outside
         self._outcomes = Outcomes(entries)
+        self._survived = namesake_ends(entries)
         self._requests: dict[object, Any] = {}  # by channel and correlation id
         self._members: dict[str, dict[str, Member]] = defaultdict(dict)  # by client and group
         self._by_id: dict[str, Member] = {}  # until the coordinator removes the id
@@ -219,7 +221,7 @@ class Groups:
             case "started":
                 self._processes[node] = what.get("process", node)
                 self._is_paused[node].set(moment, False)
-            case "killed" | "crashed" | "stopped":
+            case "killed" | "crashed" | "stopped" if moment not in self._survived:
                 self._on_exit(moment, node, kind)
             case "paused" | "resumed":
                 self._is_paused[node].set(moment, kind == "paused")

@@ -48,6 +48,7 @@ from minikafka.trace import NO_CAUSE, Call, Event, Trace
 from minikafka.wire.messages.fetch import FetchResponse
 from minikafka.wire.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.wire.messages.produce import ProduceRequest
+from minikafka.wire.messages.txn_offset_commit import TxnOffsetCommitRequest
 from minikafka.wire.types import ZERO_UUID, uuid_text
 
 __all__ = [
@@ -59,6 +60,8 @@ Key = tuple[str, int]
 """The key of a partition: its topic's name and its index."""
 Number = tuple[int, int, int]
 """A batch's producer id, producer epoch and first sequence number."""
+ADMINISTRATOR = ":administrator"
+"""Stands for a client that sets a group's offset without consuming. No node has such a name."""
 
 _uuid_text = lru_cache(uuid_text)
 
@@ -112,6 +115,9 @@ class Partition:
         """Each consumer's position in this partition: the next offset that it will read."""
         self.commits = ByName(partial(Timeline, ABSENT))
         """Each group's committed offset in this partition."""
+        self.committers: dict[tuple[str, int], str] = {}
+        """The client or ADMINISTRATOR behind each commit, by group and moment. An offset that a
+        new coordinator has loaded has none."""
 
     def vacant_since(self, moment: int) -> int | None:
         """The moment at which the partition's last leader lost that role, by restart or election.
@@ -186,6 +192,8 @@ class History:
 
         # Committed offsets and positions. A *shard* is a partition of __consumer_offsets.
         self._committing: dict[tuple[object, int], OffsetCommitRequest] = {}
+        self._requested: dict[tuple[str, Key, int], str] = {}  # who, by group, key and offset
+        self._consumers = {call.node for call in trace.calls if "group_id" in call.what}
         self._coordinators: set[str] = set()  # the brokers that report their commits
         self._shard_epochs: dict[object, int] = {}  # the epoch in which each was last loaded
         self._stored: dict[object, set[tuple[str, Key]]] = defaultdict(set)  # each shard's commits
@@ -403,7 +411,7 @@ class History:
         is_new = election > self._elections.get(partition, ())
         if is_new and what.get("topic_id") not in self._deleted:
             self._elections[partition] = election
-            partition.elected.set(moment, _broker_name(node, what["leader"]))
+            partition.elected.set(moment, broker_name(node, what["leader"]))
         if "replicas" in what:
             self._on_decided(moment, node, what)
             self._open_added(moment, node, partition, what)
@@ -412,11 +420,11 @@ class History:
         self, moment: int, node: str, partition: Partition, what: dict[str, Any]
     ) -> None:
         """Open the log that a reassignment has given this broker, which emits no event for it."""
-        is_replica = node in _broker_names(node, what["replicas"])
+        is_replica = node in broker_names(node, what["replicas"])
         was_added = is_replica and any(node in brokers for _, brokers in partition.adding)
         if was_added and partition.logs.add(node).end.last == ABSENT:
             self._apply(moment, node, "follows", what)
-            if node != _broker_name(node, what["leader"]):
+            if node != broker_name(node, what["leader"]):
                 self._imply(moment, node, "follows", what)
 
     def _on_decided(self, moment: int, node: str, what: dict[str, Any]) -> None:
@@ -430,10 +438,10 @@ class History:
             removing = what.get("removing", ())
             is_moving = removing or what.get("adding")
             target = [each for each in what["replicas"] if is_moving and each not in removing]
-            partition.assigned.set(moment, _broker_names(node, what["replicas"]))
-            partition.moving_to.set(moment, _broker_names(node, target))
-            partition.adding.set(moment, _broker_names(node, what.get("adding", ())))
-            partition.decided_isr.set(moment, _broker_names(node, what["isr"]))
+            partition.assigned.set(moment, broker_names(node, what["replicas"]))
+            partition.moving_to.set(moment, broker_names(node, target))
+            partition.adding.set(moment, broker_names(node, what.get("adding", ())))
+            partition.decided_isr.set(moment, broker_names(node, what["isr"]))
 
     def _assume_decided(self, moment: int, partition: Partition, isr: list[str]) -> None:
         """Take the leader's word for a tiny Kafka that reports no decisions."""
@@ -620,7 +628,8 @@ class History:
             self._shard_epochs[shard] = what["epoch"]
             self._stored[shard].update(what["offsets"])  # the commits that it lacks are lost
             for group, key in sorted(self._stored[shard]):
-                self._commit(moment, node, group, key, what["offsets"].get((group, key), ABSENT))
+                offset = what["offsets"].get((group, key), ABSENT)
+                self._commit(moment, node, group, key, offset)
 
     def _on_offset_applied(self, moment: int, node: str, what: dict[str, Any]) -> None:
         """Note a committed offset when the first tiny broker applies it.
@@ -634,11 +643,27 @@ class History:
             self._commit(moment, node, **what)
 
     def _commit(self, moment: int, node: str, group: str, key: Key, offset: int) -> None:
-        self.partition_at(key, node).commits.add(group).set(moment, offset)
+        partition = self.partition_at(key, node)
+        partition.commits.add(group).set(moment, offset)
+        if who := self._requested.pop((group, key, offset), ""):
+            partition.committers[group, moment] = who
+
+    def _note_committer(self, node: str, client: str, request: Any) -> None:
+        """Note who asks for a commit. An administrator has no member id, but neither has a consumer
+        that assigns its partitions itself, so that one is known by its configs or its position.
+        """
+        is_outsider = isinstance(request, OffsetCommitRequest) and not request.member_id
+        for key, entry in self.offsets_in(request).items():
+            partition = self.find(key, node)
+            is_reader = client in self._consumers or (partition and client in partition.positions)
+            who = ADMINISTRATOR if is_outsider and not is_reader else client
+            self._requested[request.group_id, key, entry.committed_offset] = who
 
     def _on_delivered(self, moment: int, node: str, message: Any) -> None:
         """Remember transactional batches and OffsetCommit requests, which later events refer to."""
         body = getattr(message, "body", None)
+        if isinstance(body, OffsetCommitRequest | TxnOffsetCommitRequest):
+            self._note_committer(node, message.channel.client, body)
         if isinstance(body, ProduceRequest) and body.transactional_id:
             for key, data in self.produced(body).items():
                 for _, header in batches(data or b""):
@@ -687,18 +712,18 @@ def cluster_of(server: str) -> str:
     return match[1] if match else ""
 
 
-def _broker_name(node: str, node_id: int) -> str:
+def broker_name(node: str, node_id: int) -> str:
     """The name of a broker in this node's cluster, such as "west-broker-1". The id -1 gives ""."""
     cluster = node.split("-")[:-2]
     return "-".join([*cluster, "broker", str(node_id)]) if node_id >= 0 else ""
 
 
-def _broker_names(node: str, node_ids: Iterable[int]) -> list[str]:
-    return [_broker_name(node, node_id) for node_id in node_ids]
+def broker_names(node: str, node_ids: Iterable[int]) -> list[str]:
+    return [broker_name(node, node_id) for node_id in node_ids]
 
 
 def _isr_of(node: str, what: dict[str, Any]) -> list[str]:
-    return _broker_names(node, sorted(what.get("isr", ())))
+    return broker_names(node, sorted(what.get("isr", ())))
 
 
 def _find_clashes(trace: Trace) -> set[tuple[str, str]]:

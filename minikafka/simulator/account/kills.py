@@ -10,6 +10,12 @@ from minikafka.simulator.account.history import in_order
 
 KILLS = {"killed": "was killed", "crashed": "lost power"}
 """The kinds of event that kill a node, each with its words for a sentence."""
+CONSUMING = (
+    "Fetch",
+    "Heartbeat",
+    "ConsumerGroupHeartbeat",
+    "JoinGroup",
+)  # only consumers' requests
 
 
 class Kill(NamedTuple):
@@ -32,6 +38,7 @@ def kills_in(entries: Entries) -> list[Kill]:
     A node that is killed alone is left out if its configs show that it is not a consumer.
     """
     settings = _settings_by_start(entries)
+    survived = namesake_ends(entries)
     kills: dict[tuple[str, int], Kill] = {}  # by node and `began`
     dead: dict[tuple[str, str], list[tuple[str, int]]] = defaultdict(list)  # not yet restarted
     ends: dict[tuple[str | None, int], int] = {}  # each program's end, by its name and time
@@ -65,7 +72,7 @@ def kills_in(entries: Entries) -> list[Kill]:
         elif kind in (*KILLS, "stopped") and running[node]:
             running[node] -= 1
             end = ends.get((entries.programs[node], time))
-            if end is None and kind in KILLS and node in groups:  # killed alone
+            if end is None and kind in KILLS and node in groups and moment not in survived:  # alone
                 kills[node, moment] = Kill(moment, node, KILLS[kind], node, moment, groups[node])
                 dead["node", node] = [(node, moment)]
             elif end is not None and (node, end) in kills:  # killed with its program
@@ -81,6 +88,30 @@ def strikes_in(entries: Entries) -> dict[int, str]:
     It leaves out the same nodes as `kills_in`.
     """
     return {kill.moment: kill.how for kill in kills_in(entries) if kill.has_struck}
+
+
+def namesake_ends(entries: Entries) -> set[int]:
+    """The moments at which a client has ended, while a consumer with the same name lives on.
+
+    A producer may share a consumer's `client.id`. The event has only the name, so the consumer's
+    later requests must show that it has survived.
+    """
+    settings = _settings_by_start(entries)
+    running: Counter[str] = Counter()
+    doubts: dict[str, list[int]] = defaultdict(list)
+    ends = set()
+    for moment, (_, node, kind, _, what) in enumerate(entries.events):
+        if kind == "started":
+            running[node] += 1
+            if "group_id" in settings.get(moment, ["group_id"]):
+                doubts.pop(node, None)
+        elif kind in (*KILLS, "stopped") and running[node]:
+            running[node] -= 1
+            if running[node]:
+                doubts[node].append(moment)
+        elif kind == "sent" and node in doubts and getattr(what.body, "NAME", "") in CONSUMING:
+            ends.update(doubts.pop(node))
+    return ends
 
 
 def _settings_by_start(entries: Entries) -> dict[int, dict[str, Any]]:

@@ -44,7 +44,7 @@ def test_a_process_that_is_killed_and_restarted(draw):
     sentences, labels = told(view)
     assert "billing was killed and restarted." in view.text()
     assert "billing was killed." in sentences
-    assert {Offsets: "billing was killed at 6", Fetching: "billing was killed"}[draw] in labels
+    assert "billing was killed" + " at 6, and restarted" * (draw is Offsets) in labels
     assert "killed" not in str(steps_of(view)[0]["labels"]) and "stops" not in str(labels)
 
 

@@ -49,6 +49,7 @@ class Failover(ThreeLogs, files="failover"):
     """
 
     shown = ("runs", "acks", "fault", "fault_ms")
+    goals = ("write", "read", "move")
     acks = traitlets.Enum((1, "all"), 1).tag(sync=True)
     fault = traitlets.Enum(("", *FAULTS), "").tag(sync=True)
     fault_ms = traitlets.Int(FAULT_MS, read_only=True).tag(sync=True)
@@ -105,8 +106,10 @@ class Failover(ThreeLogs, files="failover"):
         faults = [(at, event) for at, event in enumerate(first.run.trace) if event.kind in HARMS]
         failures = []
         for replicas, (moment, fault) in product(partitions, faults):
-            if moment in replicas.run.span and fault.node in replicas.partition.logs:
-                if fault.node == replicas.partition.leader.at(moment):
+            partition = replicas.partition
+            brokers = [*partition.logs, *partition.assigned.at(replicas.run.last)]
+            if moment in replicas.run.span and fault.node in brokers:
+                if fault.node == partition.leader.at(moment):
                     return replicas, moment
                 failures.append((replicas, moment))
         if failures:

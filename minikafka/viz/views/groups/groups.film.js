@@ -4,6 +4,7 @@
 // the `rows`, the `members`, or the `rings` of their timers. The change is shown in the last `share` of that way.
 // If a sentence tells this very change, `act` is its kind.
 
+import { valueAt } from "../../scene/scene.state.js";
 import { direct, fittingSteps } from "../view.director.js";
 import { between, partOf } from "../view.shapes.js";
 import { stripesWithin } from "../offsets/offsets.logs.js";
@@ -137,12 +138,18 @@ function rowBetween(row, next, part, act) {
   };
 }
 
-// What one frame shows. A member changes when its line begins to move, unless it waits for that line to arrive.
-export function frameOf({ step, next, part, time }) {
+// What one frame shows. A member changes when its line begins to move, unless it waits for that line to arrive. While the
+// clock runs, its label is the one of that time in `states`.
+export function frameOf({ step, next, part, time }, states) {
   const moved = part && partOf(part, 1 - next.share, 1);
   const coming = moved ? next : step;
   const rows = step.rows.map((row, at) => rowBetween(row, next.rows[at], moved, next.act));
   const awaitsLine = at => coming.members[at].count && !step.members[at].count;
-  const members = step.members.map((old, at) => (awaitsLine(at) ? old : coming.members[at]));
+  const isRunning = step.time < time && Math.ceil(time) < next.time;
+  const members = step.members.map((old, at) => {
+    const member = awaitsLine(at) ? old : coming.members[at];
+    const state = isRunning && states[at] ? valueAt(states[at], time, "") : member.state;
+    return state === member.state ? member : { ...member, state, count: state === old.state ? old.count : 0 };
+  });
   return { time: Math.ceil(time), rows, members, moved, step, coming };
 }

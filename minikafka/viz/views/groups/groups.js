@@ -148,7 +148,7 @@ export function pictureOf(state, width, moment, film) {
   const hasNames = !state.is_built_in && film.lanes.length <= MOST_NAMED_LOGS;
   const told = film.steps.find(({ sentence }, i) => sentence && i >= moment.index + moment.part);
   const layout = { ...layoutOf(film, width), hasNames, toldRows: told.rows };
-  const frame = frameOf(moment);
+  const frame = frameOf(moment, film.states);
   const room = width - layout.memberX;
   p.text(layout.memberX, HEADING_Y, fitting([`group ${film.group}`], room) || clipped(film.group, room, 12), "ink-2");
   frame.rows.forEach((row, at) => row.end >= 0 && drawRow(p, at, frame, layout));

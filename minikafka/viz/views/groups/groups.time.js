@@ -12,6 +12,8 @@ export const EVENTS = {
   disconnected: "disconnected",
   cut: "cut off",
   paused: "paused",
+  reset: "reset offsets",
+  forget: "lost a commit",
   slow: "too slow",
   silent: "stopped",
   stopped: "stopped",
@@ -27,9 +29,11 @@ export const EVENTS = {
   join: "joins",
   ask: "asked to rebalance",
   seek: "seeks",
+  rewind: "commits back",
   unplugged: "closed",
 };
 const DEATHS = ["killed", "crashed", "disconnected", "cut"];
+const OF_MEMBERS = ["poll", "progress"]; // what a partition can lack although it has an owner
 const LINE = 14;
 const LEAST_GAP = 7; // so that a pause of a millisecond is visible
 const LANES = { height: 104, mostPitch: 22, labelPitch: 12, namedFrom: 13, briefOwner: 5, margin: 6, gapAbove: 10 };
@@ -116,7 +120,8 @@ function drawTicks(p, { since, until }, x, y) {
   }
 }
 
-// The number of rebalances, and the longest gap of each hatching if its own place is too small for its words.
+// The number of rebalances, and the longest gap of each hatching if its own place is too small for its words. A stall has
+// its entry in any case.
 // If `x` is 0, they stand below each other.
 function drawTotals(p, [count, protocol], gaps, x, y) {
   const words = [plural(count, "rebalance"), protocol].filter(Boolean).join(" · ");
@@ -125,8 +130,8 @@ function drawTotals(p, [count, protocol], gaps, x, y) {
     p.text(x + 17, y, words, "ink", 12, { bold: count > 3 });
   }
   gaps.sort((a, b) => b.length - a.length);
-  for (const gap of [gaps.find(it => it.who), gaps.find(it => !it.who)]) {
-    if (!gap || gap.hasWords) continue;
+  for (const gap of [...OF_MEMBERS.map(lacks => gaps.find(it => it.lacks === lacks)), gaps.find(it => !it.who)]) {
+    if (!gap || (gap.hasWords && gap.lacks !== "progress")) continue;
     if (x) x += TOTALS.column;
     else y += TOTALS.line;
     drawGap(p, { ...gap, x0: x, x1: x + 14 }, y - 10, 12);
@@ -161,7 +166,8 @@ export function drawTimes(p, times, now, margin, origin) {
   const rebalances = times.rebalances.filter(time => time <= now);
   drawTicks(p, { since: since - origin, until: until - origin }, time => x(origin + time), bottom);
   for (const time of rebalances) rebalanceMark(p, x(time), bottom, protocol);
-  const isNarrow = p.width < margin.left + TOTALS.oneLineFrom;
+  const isCrowded = OF_MEMBERS.every(lacks => lanes.flat().some(span => span.lacks === lacks));
+  const isNarrow = isCrowded || p.width < margin.left + TOTALS.oneLineFrom;
   drawTotals(p, [times.earlier + rebalances.length, protocol], gaps, isNarrow ? 0 : margin.left, bottom + TOTALS.drop);
-  p.height = bottom + (isNarrow ? TOTALS.stackedHeight : TOTALS.height);
+  p.height = bottom + (isNarrow ? TOTALS.stackedHeight + TOTALS.line * isCrowded : TOTALS.height);
 }

@@ -16,7 +16,7 @@ from itertools import chain, groupby
 
 from minikafka.simulator.account.history import Partition
 from minikafka.simulator.account.members import ENDS, Change
-from minikafka.viz.views.groups.plot import OUTAGES, Handover, Plot
+from minikafka.viz.views.groups.plot import OUTAGES, RESETS, Handover, Plot
 from minikafka.viz.views.groups.sentences import Sentences
 from minikafka.viz.views.groups.timers import Timer
 from minikafka.viz.views.groups.ways import Instant, Part, Ways
@@ -32,9 +32,10 @@ LEAST_LULL_US = 15_000_000  # a shorter time between two parts has no sentence
 AFTERMATH = 0.15  # the share of a wait that passes under the sentence before it
 MOST_AFTERMATH_US = 10_000_000  # less than a lull, which would get a sentence of its own
 MOST_TRIED = 24  # of a run's parts of one sort
-MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin", "again")  # lines or records
-EFFECTS = ("revoke", "again", "frozen")  # these are not causes
-FAULTS = (*ENDS, *OUTAGES, "freeze", "stall", "seek")  # told even before the summary's rebalances
+MOVING = ("assign", "revoke", "left", "slow", "removed", "rejoin", "again", *RESETS)
+EFFECTS = ("revoke", "again", "frozen", "rewind")  # these are not causes
+FAULTS = (*ENDS, *OUTAGES, "freeze", "stall", "blocked", "seek", "reset", "forget")
+"""The kinds that are told even if they come before the summary's rebalances."""
 MERGED = ("join", "rejoin", "revoke", "assign", "unplugged", "again")  # across members
 
 
@@ -168,6 +169,7 @@ class Parts:
         group = plot.group
         polls = {(read.moment, read.consumer) for read in plot.repeats}
         changes = [Change(moment, "again", who) for moment, who in polls] + plot.outages
+        changes += plot.resets
         changes += [Change(seek.moment, "seek", seek.who) for seek in plot.seeks]
         changes += [each for each in group.changes if each.kind != "assign" or each.partitions]
         for moment, who in group.unnoticed_pauses():
@@ -197,8 +199,9 @@ class Parts:
 
         recent = [timer for timer in timers if timer.end > self.plot.run.before]
         stalls = {it.who: it for it in sorted(recent, key=weight) if it.stall}
-        timeouts = [timer for timer in recent if not timer.stall][-MOST_TRIED:]
-        found = filter(None, map(self._wait, [*timeouts, *stalls.values()]))
+        blocks = [timer for timer in recent if timer.kind == "blocked"][-MOST_TRIED:]
+        timeouts = [it for it in recent if not it.stall and it.kind != "blocked"][-MOST_TRIED:]
+        found = filter(None, map(self._wait, [*timeouts, *blocks, *stalls.values()]))
         waits: list[Part] = []
         for wait in sorted(found, key=lambda it: (it.kind == "stall", it.begin.time - it.end.time)):
             if not any(map(wait.overlaps, waits)):

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple, TypedDict
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
-from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition
-from minikafka.simulator.account.members import ENDS, Change, Group
+from minikafka.simulator.account.history import ABSENT, ADMINISTRATOR, NOT_YET, Partition, Timeline
+from minikafka.simulator.account.kills import KILLS
+from minikafka.simulator.account.members import ENDS, SILENCES, Change, Group
 from minikafka.simulator.account.reads import Read, polled
+from minikafka.viz.shared.kills import STOPPED
+from minikafka.viz.views.offsets.cursors import RESTARTED, lives_in
 from minikafka.viz.views.offsets.logs import Logs
 from minikafka.viz.views.offsets.reading import Reading
 from minikafka.viz.views.run import first_moment, moment_of
@@ -19,6 +23,10 @@ POLL_LIMIT = "max_poll_interval_ms"
 DEFAULT_LIMIT_MS = ConsumerConfig.DEFAULTS[POLL_LIMIT]
 RETURNS = ("started", "resumed")
 OUTAGES = ("killed", "crashed", "paused", "stopped", *RETURNS)  # of a broker
+LIVES = {RESTARTED: "started", STOPPED: "silent", "resumed": "resumed"}
+LIVES |= dict.fromkeys(KILLS.values(), "killed")
+RESETS = ("reset", "rewind", "forget")
+"""A committed offset is set by an administrator, moved back by a client, or lost or removed."""
 WORTH_TELLING = ("assign", "killed", "disconnected", "slow", "removed", "drop")
 """The kinds of change that make the summary prefer a rebalance to later ones without them.
 
@@ -49,7 +57,7 @@ class Span(TypedDict):
     until: int
     who: str  # the member that reads or fails to poll, or ""
     colour: int  # the number of that member's colour
-    lacks: str  # what the partition has lacked: "reader", "owner", "poll", or "" if it was read
+    lacks: str  # what the partition has lacked: "reader", "owner", "poll", "progress", or ""
 
 
 class Plot:
@@ -97,7 +105,16 @@ class Plot:
         self.rebalances = [run.history.time_of(moment) for moment in moments if moment > run.before]
         self.holders = {name: group.holders(name) for name in group.owners}
         self.brokers = {name for each in run.history.partitions.values() for name in each.logs}
+        self.formed = max(run.before, first_moment(group.generation, default=0))
         self.outages = list(self._outages())
+        self.resets = sorted(self._resets(), key=moment_of)
+        self.states = self._states()
+        self.stalls = [
+            stall
+            for stall in run.account.stalls.between(run.since, self.until)
+            if stall.goal == "read" and stall.place in self.partitions
+            if stall.client in group.states
+        ]
 
     @property
     def protocol(self) -> str:
@@ -117,15 +134,51 @@ class Plot:
     def _outages(self) -> Iterator[Change]:
         """The faults of the cluster's brokers since the group has formed, and their returns."""
         run = self.run
-        formed = max(run.before, first_moment(self.group.generation, default=0))
         down = set()
         for moment, (_, node, kind, *_) in run.events_so_far(*OUTAGES):
-            if node not in self.brokers or moment <= formed or moment in run.account.idle_kills:
+            if (
+                node not in self.brokers
+                or moment <= self.formed
+                or moment in run.account.idle_kills
+            ):
                 continue
             if kind not in RETURNS:
                 down.add(node)
             if node in down:
                 yield Change(moment, kind, node)
+
+    def _resets(self) -> Iterator[Change]:
+        """The commits that an administrator has set, and those that have gone back or vanished."""
+        for name, partition in self.partitions.items():
+            commits = partition.commits[self.group.name]
+            for moment in commits.moments(self.formed + 1, self.run.last):
+                who = partition.committers.get((self.group.name, moment), "")
+                if who == ADMINISTRATOR:
+                    yield Change(moment, "reset", "administrator", [name])
+                elif commits.at(moment) < commits.at(moment - 1) and partition.leader.at(moment):
+                    yield Change(moment, "rewind" if who else "forget", who or "group", [name])
+
+    def _states(self) -> dict[str, Timeline[str]]:
+        """Each member's label: its state in the group, unless its process shows something newer."""
+        lives: dict[str, dict[int, str]] = defaultdict(dict)
+        for moment, who, words in lives_in(self.run.account):
+            if words in LIVES:
+                lives[who][moment] = LIVES[words]
+        owners = {owner.name for each in self.group.owners.values() for _, owner in each}
+        labels = {}
+        for who, states in self.group.states.items():
+            is_paused = self.group.is_paused[who]
+            labels[who] = label = Timeline("")
+            for moment in sorted({at for at, _ in (*states, *is_paused)} | lives[who].keys()):
+                state = states.at(moment)
+                if state == "member" and is_paused.at(moment):
+                    state = "paused"
+                elif state in SILENCES and states.since(moment) < moment:
+                    state = _label_after(label.last, lives[who].get(moment, ""))
+                elif state in ("left", "silent") and who not in owners:
+                    state = "was idle"
+                label.set(moment, state)
+        return labels
 
     def _repeats(self) -> list[Read]:
         """The reads in the span of records that the group has read before, in order."""
@@ -272,3 +325,10 @@ class Plot:
         formed = first_moment(self.group.generation, default=0)
         taken = first_moment(self.group.owners[partition])
         return max(created, formed) if formed < created < taken or taken == NOT_YET else None
+
+
+def _label_after(old: str, news: str) -> str:
+    """The label of a member that has fallen silent, after `news` from LIVES or after nothing."""
+    if news == "resumed":  # too late, because its session has expired
+        return "removed" if old == "paused" else old
+    return old if not news or {old, news} <= {"killed", "silent"} else news

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable
 from statistics import mode
 
 from minikafka.simulator.account.groups import AT_THE_LATEST
-from minikafka.simulator.account.history import Partition
+from minikafka.simulator.account.history import ABSENT, Partition
 from minikafka.simulator.account.members import CAUSES, ENDS, SILENCES, Change
 from minikafka.simulator.account.reads import Read
 from minikafka.simulator.account.texts import clipped
@@ -20,6 +20,7 @@ from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_t
 from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
 from minikafka.viz.views.offsets.track import MOST_READERS
 from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
+from minikafka.viz.views.waiting import stall_sentences
 
 MOST_WORDS = 23
 """The most words of a summary that still gets the sentence "Reading paused in … partitions"."""
@@ -124,6 +125,8 @@ class Sentences:
                 return f"{who} read {self._records(repeats)} again."
             case "seek":
                 return self._seek(last.moment)
+            case "reset" | "rewind" | "forget":
+                return self._reset(changes)
             case "removed" if self._is_back(last):
                 who = f"the old {who}"
         sentence = BY_REASON.get(last.why, BY_KIND[last.kind])
@@ -141,6 +144,11 @@ class Sentences:
         plot = self.plot
         group = self.group
         who = self.name(timer.who)
+        if timer.lacks == "progress":
+            during = max(timer.since, plot.run.history.time_of(first))
+            stalls = [stall for stall in plot.stalls if stall.since <= during <= stall.until]
+            now = min(plot.until, max(stall.until for stall in stalls))
+            return stall_sentences(stalls, now)[0]
         is_rebalancing = any(state.at(first) == "joining" for state in group.states.values())
         is_awaited = is_rebalancing and group.assignor and group.awaited.at(first) == timer.who
         if timer.lacks == "poll":
@@ -202,6 +210,27 @@ class Sentences:
         of_last_member = [seek for seek in seeks if seek.who == seeks[-1].who]
         return LogSentences(plot.logs, [*plot.partitions.values()]).step(of_last_member)
 
+    def _reset(self, changes: list[Change]) -> str:
+        """The sentence for changes of one kind in RESETS, or "" for none."""
+        if not changes:
+            return ""
+        moment, kind, who, (name,), _ = changes[-1]
+        partition = self.plot.partitions[name]
+        old, new = (self.plot.committed(partition, at) for at in (moment - 1, moment))
+        names = {name for change in changes for name in change.partitions}
+        offsets, way = f"committed offset{self._in(partition)}", f" from {old} to {new}"
+        if len(names) > 1:
+            offsets, way = f"committed offsets in {self.partitions(sorted(names))}", ""
+        elif ABSENT in (old, new):
+            way = f" to {new}" * (new != ABSENT)
+        if kind == "reset":
+            return f"An administrator reset the {offsets}{way}."
+        if kind == "rewind":
+            return f"{self.name(who)} moved the {offsets} back{way}."
+        if new == ABSENT:
+            return f"The group lost its {offsets}."
+        return f"After a change of the coordinator, the {offsets} went back{way}."
+
     def _is_back(self, removal: Change) -> bool:
         """Whether a client has already joined again when the group removes its old member id."""
         state = self.group.states[removal.who]
@@ -229,6 +258,7 @@ class Sentences:
         said += self._quotes(changes, "once left with the reason", paragraph(*said))
 
         said += [self._late_start(), self._pauses(), self._seek(plot.run.last)]
+        said.append(self._reset([each for each in plot.resets if each.kind == "reset"]))
         if plot.repeats:
             said.append(self._repeats())
         said.append(self._refetches())

@@ -65,6 +65,7 @@ class Film(TypedDict):
     group: str
     times: Times
     lanes: list[Lane]
+    states: list[list[tuple[int, str]]]  # each drawn member's states, with their times
     steps: list[Step]
 
 
@@ -89,7 +90,6 @@ class Story:
         self.say = Sentences(self.plot)
 
         self.lanes = self._choose_lanes()
-        self.owners = {who for owners in self.group.owners.values() for _, (who, _) in owners}
         self.members = self._choose_members()
         self.colours = {who: run.colours.of_reader(who) for who in self.members}
         self.hidden_members = self.group.states.keys() - self.members
@@ -101,6 +101,10 @@ class Story:
             group=self.group.name,
             times=times_of(self.plot, [partition.name for partition in self.lanes]),
             lanes=[self.logs.lane(partition) for partition in self.lanes],
+            states=[
+                [(run.history.time_of(moment), state) for moment, state in self.plot.states[who]]
+                for who in self.members
+            ],
             steps=list(self._steps(ways, parts)),
         )
         self.note = self._note(groups)
@@ -211,13 +215,8 @@ class Story:
     def _members(self, moment: int) -> list[Member]:
         members: list[Member] = []
         for who in self.members:
-            state = self.group.states[who].at(moment)
-            if state in ("left", "silent") and who not in self.owners:
-                state = "was idle"
-            owned = self.group.owned_by(who, moment)
-            if state == "member" and self.plot.group.is_paused[who].at(moment):
-                state = "paused"
-                owned = []
+            state = self.plot.states[who].at(moment)
+            owned = [] if state == "paused" else self.group.owned_by(who, moment)
             members.append([self.logs.name(who), state, len(owned), self.colours[who]])
 
         hidden = self.hidden_members

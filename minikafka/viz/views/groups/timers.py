@@ -17,11 +17,11 @@ LEAST_STALL_US = 5_000_000  # a member that polls again sooner is only at work
 
 
 class Timer(NamedTuple):
-    """A time in which a member has sent no heartbeat, or has not called `poll`."""
+    """A time in which a member has sent no heartbeat, has not called `poll`, or has stalled."""
 
     who: str
-    kind: str  # one of WAITS in pace.py
-    lacks: str  # "heartbeat" or "poll"
+    kind: str  # one of WAITS in ways.py
+    lacks: str  # "heartbeat", "poll" or "progress"
     first: int  # the moment at which it begins
     end: int  # the moment at which it is over, or NOT_YET
     since: int  # in µs since the run began, like `deadline`
@@ -44,6 +44,10 @@ def timers_of(plot: Plot) -> Iterator[Timer]:
         yield Timer(who, "frozen", "heartbeat", moment, end, since, _session_end(plot, who, moment))
     for who in plot.group.states:
         yield from _stalls(plot, who)
+    for stall in plot.stalls:
+        first, end = (history.moment_at(time) for time in (stall.since, stall.until))
+        end = end if stall.is_over else NOT_YET
+        yield Timer(stall.client, "blocked", "progress", first, end, stall.since, None)
 
 
 def _stalls(plot: Plot, who: str) -> Iterator[Timer]:

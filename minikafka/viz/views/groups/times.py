@@ -49,14 +49,27 @@ def times_of(plot: Plot, partitions: Iterable[str]) -> Times:
         rebalances=plot.rebalances[-MOST_REBALANCES:],
         earlier=len(plot.rebalances[:-MOST_REBALANCES]),
         events=events[-MOST_EVENTS:],
-        lanes=[
-            [span for span in plot.spans(name) if span["until"] >= since] for name in partitions
-        ],
+        lanes=[[it for it in _lane(plot, name) if it["until"] >= since] for name in partitions],
     )
 
 
+def _lane(plot: Plot, partition: str) -> Iterator[Span]:
+    """A partition's spans. Those of a reader are broken wherever it has got nothing in a stall."""
+    stalls = sorted((it.since, it.until, it.name) for it in plot.stalls if it.place == partition)
+    for span in plot.spans(partition):
+        rest = span["since"]
+        for since, until, who in [] if span["lacks"] else stalls:
+            since, until = max(since, rest), min(until, span["until"])
+            if who == span["who"] and since < until:
+                yield span | {"since": rest, "until": since}
+                yield span | {"since": since, "until": until, "lacks": "progress"}
+                rest = until
+        if rest == span["since"] or rest < span["until"]:
+            yield span | {"since": rest}
+
+
 def _events(plot: Plot) -> Iterator[tuple[int, str, str]]:
-    """The moment, kind and name of each change of the group, pause, seek, and broker's outage."""
+    """The moment, kind and name of each change of the group, pause, seek, reset and outage."""
     name_of = plot.logs.name
     has_begun = False
     for moment, kind, who, _, why in plot.group.changes:
@@ -71,3 +84,4 @@ def _events(plot: Plot) -> Iterator[tuple[int, str, str]]:
     yield from ((moment, "paused", name_of(who)) for moment, who in plot.group.unnoticed_pauses())
     yield from ((seek.moment, "seek", name_of(seek.who)) for seek in plot.seeks)
     yield from ((each.moment, each.kind, each.who) for each in plot.outages)
+    yield from ((each.moment, each.kind, name_of(each.who)) for each in plot.resets)

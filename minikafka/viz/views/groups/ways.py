@@ -28,7 +28,8 @@ WHOLE_PART = 12  # for a way that has a sentence of its own, which can show more
 MOST_ACTS = 8  # of a part; the others are shown on its ways
 MOST_RECORDS = 12_000  # in all pictures of one way, because each takes time to compute
 LEAST_POINTS = 3  # that a way may have, however long the logs are
-WAITS = ("wait", "stall", "frozen")  # for a timeout, a busy member, or a pause that ends in time
+WAITS = ("wait", "stall", "frozen", "blocked")
+"""A wait for a timeout, for a busy member, for a pause that ends in time, or for a broker."""
 
 
 class Instant(NamedTuple):

@@ -13,14 +13,17 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from minikafka.simulator.account import Account
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
-from minikafka.simulator.account.kills import KILLS, strikes_in
+from minikafka.simulator.account.kills import KILLS, kills_in, namesake_ends
 from minikafka.viz.shared.kills import STOPPED
 from minikafka.viz.views.run import Run, moment_of
 
+GAVE_UP = "gave up the partition"
+RESTARTED = "restarted"
 ENDINGS = {
-    "revoke": STOPPED,
-    "left": STOPPED,
+    "revoke": GAVE_UP,
+    "left": "left its group",
     "paused": "was paused",
     "cut": "was cut off",
     "slow": "was too slow",
@@ -29,9 +32,9 @@ ENDINGS = {
     "unplugged": "was connected until the listener closed",
 }
 """The words for each way in which a group member loses partitions. It may still read on."""
-OUTSIDE_ENDINGS = ENDINGS | {"revoke": "gave up the partition", "left": "left its group"}
-"""The words for how a real client loses partitions. The wire does not show if it has stopped."""
-ALL_ENDINGS = {*KILLS.values(), *ENDINGS.values(), *OUTSIDE_ENDINGS.values()}
+DEATHS = (*KILLS.values(), STOPPED)
+OF_PROGRAMS = {"process_started": RESTARTED, "process_ended": STOPPED, "process_failed": STOPPED}
+ALL_ENDINGS = {*DEATHS, *ENDINGS.values(), RESTARTED}
 
 
 class Deed(NamedTuple):
@@ -74,7 +77,7 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         self._unrecorded = unrecorded
         self._named = {partition.name: partition for partition in run.partitions}
         reads = list(self._reads())
-        moves = [*self._positions(reads), *self._endings(), *self._rebalances(), *reads]
+        moves = [*self._positions(reads), *self._rebalances(), *self._endings(), *reads]
         for deed in sorted(moves, key=moment_of):
             if deed.partition in self:
                 self._follow(deed)
@@ -116,25 +119,21 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
             yield Deed(moment, kind, who, partition, end=offset)
 
     def _endings(self) -> Iterator[Deed]:
-        """A `Deed` whenever a consumer ends or loses a partition, or a topic is deleted."""
-        strikes = strikes_in(self._account)
-        for moment, (_, who, kind, _, what) in enumerate(self._account.events):
-            if kind in ("killed", "crashed", "stopped"):
-                ending = strikes.get(moment, STOPPED)
-                for partition in self:
-                    yield Deed(moment, ending, who, partition)
-            elif how := self._account.hang_ups.get(moment):
-                for partition in self:
-                    yield Deed(moment, ENDINGS[how], who, partition)
-            elif kind in ("partitions_revoked", "partitions_lost"):
-                for name in self._named.keys() & what["partitions"]:
-                    yield Deed(moment, STOPPED, who, self._named[name])
+        """A `Deed` whenever a consumer ends, returns or loses a partition, or a topic goes."""
+        for moment, who, words in lives_in(self._account):
+            for partition in self:
+                if who in partition.positions:
+                    yield Deed(moment, words, who, partition)
+        for moment, event in self._run.events_so_far("partitions_revoked", "partitions_lost"):
+            words = GAVE_UP if event.kind == "partitions_revoked" else ENDINGS["removed"]
+            for name in self._named.keys() & event.what["partitions"]:
+                yield Deed(moment, words, event.node, self._named[name])
         for _, who, kind, moment, what in self._account.reports:
             if kind == "reading":  # `assign` has replaced its partitions
                 kept = set(what["partitions"])
                 for partition in self:
                     if (partition.topic, partition.index) not in kept:
-                        yield Deed(moment, STOPPED, who, partition)
+                        yield Deed(moment, GAVE_UP, who, partition)
         for partition in self:
             for moment in partition.deletions:
                 if moment <= self._account.last:
@@ -148,11 +147,10 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         """
         for group in self._account.groups.by_name.values():
             for change in group.changes:
-                endings = OUTSIDE_ENDINGS if change.who in self._account.outside else ENDINGS
                 for name in self._named.keys() & change.partitions:
-                    deed = Deed(change.moment, STOPPED, change.who, self._named[name])
+                    deed = Deed(change.moment, change.kind, change.who, self._named[name])
                     if change.kind in ENDINGS:
-                        yield deed._replace(kind=endings[change.kind])
+                        yield deed._replace(kind=ENDINGS[change.kind])
                     elif change.kind == "assign" and change.who in self._unrecorded:
                         committed = deed.partition.commits[group.name].at(change.moment)
                         yield deed._replace(kind="resume", end=committed)
@@ -180,8 +178,8 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if deed.kind == "resume":
             has_moved = old.ended and deed.end != ABSENT
             return Cursor(deed.end if has_moved else old.next)
-        if deed.kind in ALL_ENDINGS:
-            return Cursor(old.next, deed.kind) if old.is_reading else old
+        if deed.kind in ALL_ENDINGS or deed.kind == "resumed":
+            return old if old.next == ABSENT else Cursor(old.next, _ending(old.ended, deed.kind))
         if not old.ended and _is_gap(deed, old.next, deed.end):
             return Cursor(deed.end)
         if deed.kind == "reached":
@@ -191,6 +189,41 @@ class Cursors(dict[Partition, dict[str, Timeline[Cursor]]]):
         if is_known and deed.end != max(0, old.next):
             self.deeds.append(deed._replace(kind=kind, first=old.next))
         return Cursor(deed.end)
+
+
+def lives_in(account: Account) -> list[tuple[int, str, str]]:
+    """When each node or its program has ended, RESTARTED or "resumed", with the words for that."""
+    kills = kills_in(account)
+    strikes = {kill.moment: kill.how for kill in kills if kill.has_struck}
+    survived = namesake_ends(account)
+    lives = [(kill.moment, kill.node, kill.how) for kill in kills if not kill.has_struck]
+    nodes = defaultdict(list)
+    for node, program in account.programs.items():
+        nodes[program].append(node)
+    for moment, (_, who, kind, _, _) in enumerate(account.events):
+        if kind in ("killed", "crashed", "stopped") and moment not in survived:
+            lives.append((moment, who, strikes.get(moment, STOPPED)))
+        elif kind in ("started", "resumed"):
+            lives.append((moment, who, RESTARTED if kind == "started" else kind))
+        elif kind in OF_PROGRAMS:
+            lives += [(moment, node, OF_PROGRAMS[kind]) for node in nodes[who]]
+        elif how := account.hang_ups.get(moment):
+            lives.append((moment, who, ENDINGS[how]))
+    return sorted(lives)
+
+
+def _ending(old: str, news: str) -> str:
+    """Why a consumer does not read a partition, if it did not for the `old` reason before `news`.
+
+    The first reason stays for as long as it describes the consumer.
+    """
+    if news == "resumed":
+        return ENDINGS["removed"] if old == ENDINGS["paused"] else old
+    if news == RESTARTED:
+        return news if old in DEATHS else old
+    if news in DEATHS:
+        return old if old in (*DEATHS, GAVE_UP) else news
+    return old if old and (old, news) != (ENDINGS["cut"], ENDINGS["removed"]) else news
 
 
 def _kind_of_jump(deed: Deed, old: Cursor) -> str:

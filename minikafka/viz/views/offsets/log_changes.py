@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from minikafka.simulator.account.history import ABSENT, Batch, Partition
+from minikafka.simulator.account.history import ABSENT, ADMINISTRATOR, Batch, Partition
 from minikafka.simulator.account.sends import Write
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.views.offsets.cursors import Deed
@@ -134,7 +134,10 @@ def _commits(partition: Partition) -> Iterator[Deed]:
     for group, commits in partition.commits.items():
         for moment, offset in commits:
             if offset != ABSENT or partition.leader.at(moment):  # ABSENT: lost, deleted or too old
-                yield Deed(moment, "commit", group, partition, end=offset)
+                is_altered = partition.committers.get((group, moment)) == ADMINISTRATOR
+                yield Deed(
+                    moment, "alter" if is_altered else "commit", group, partition, end=offset
+                )
 
 
 def _drops(partition: Partition) -> Iterator[Deed]:

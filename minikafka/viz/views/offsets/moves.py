@@ -8,8 +8,12 @@ slices, in each of which all logs and positions advance together.
 
 from __future__ import annotations
 
+import math
+from bisect import bisect_right
 from collections.abc import Iterator
 from functools import cached_property
+from itertools import groupby, pairwise
+from operator import itemgetter
 from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Partition
@@ -28,6 +32,7 @@ KINDS = {
     "seek": "seek",
     "reset": "seek",
     "commit": "commit",
+    "alter": "commit",
     "delete": "delete",
 }
 """The kind of move for each kind of `Deed` that has one."""
@@ -44,6 +49,23 @@ class Move(NamedTuple):
     end: int
 
 
+class State(NamedTuple):
+    """A reader stops reading, has a new reason for that, or reads again. It takes no time.
+
+    The kinds "stall" and "go" mark where a client's stall begins and ends, and have only a time.
+    """
+
+    kind: str  # otherwise "state"
+    lane: int
+    who: str
+    time: int  # in µs
+    next: int = ABSENT
+    ended: str = ""  # as in `Cursor`
+
+
+Turn = list[Move] | list[State]
+
+
 class Moves:
     """Turns the `Deed`s of a step into the moves of the things that the picture draws."""
 
@@ -52,19 +74,46 @@ class Moves:
         self._tracks = tracks
         self._lanes = {partition: lane for lane, partition in enumerate(tracks)}
         self._has_cells = max(map(logs.run.reach, tracks)) <= MOST_EXACT
+        self._states = sorted(self._find_states(), key=lambda it: (it[0], it[1].time))
 
-    def of(self, deeds: list[Deed]) -> list[list[Move]]:
-        """The moves for these `Deed`s, in order. Those in one inner list play together."""
+    def _find_states(self) -> Iterator[tuple[int, State]]:
+        run = self._logs.run
+        for stall in run.account.stalls.between(run.since, run.until):
+            for kind, time in ("stall", stall.since), ("go", stall.until):
+                yield min(run.last, run.history.moment_at(time - 1) + 1), State(kind, 0, "", time)
+        for partition, track in self._tracks.items():
+            lane = self._lanes[partition]
+            for who in track.readers:
+                for (_, old), (moment, new) in pairwise(track.cursors[who]):
+                    if new.ended != old.ended:
+                        time = run.history.time_of(moment)
+                        yield moment, State("state", lane, self._logs.name(who), time, *new)
+
+    def of(self, deeds: list[Deed], before: int, last: int) -> list[Turn]:
+        """The moves for these `Deed`s, and the readers' new states between two moments, in order.
+
+        Those in one turn play together.
+        """
         drawn = [deed for deed in deeds if self._is_drawn(deed)]
         is_few = self._has_cells and sum(deed.records for deed in drawn) <= MOST_MOVES
-        turns: list[list[Move]] = []
+        first, end = (bisect_right(self._states, at, key=itemgetter(0)) for at in (before, last))
+        together = groupby(self._states[first:end], lambda it: (it[0], it[1].time))
+        states = {when: [state for _, state in same] for when, same in together}
+        moments = [moment for moment, _ in states]
+        stretches: list[list[list[Move]]] = [[] for _ in range(len(states) + 1)]
         for deed in drawn:
+            turns = stretches[bisect_right(moments, deed.moment)]
             for move in self._moves(deed, is_few):
                 if turns and _plays_with(move, turns[-1]):
                     turns[-1].append(move)
                 else:
                     turns.append([move])
-        return turns if len(turns) <= MOST_MOVES else _sliced(turns)
+        count = sum(map(len, stretches))
+        all_turns: list[Turn] = []
+        for turns, after in zip(stretches, [*states.values(), []], strict=True):
+            all_turns += turns if count <= MOST_MOVES else _sliced(turns, count)
+            all_turns += [after] if after else []
+        return all_turns
 
     def _is_drawn(self, deed: Deed) -> bool:
         track = self._tracks.get(deed.partition)
@@ -80,8 +129,8 @@ class Moves:
     def _moves(self, deed: Deed, is_few: bool) -> Iterator[Move]:
         kind = KINDS[deed.kind]
         who = self._logs.name(deed.who)
-        if deed.kind in ("commit", "mark"):  # a marker's `who` is its result
-            who = deed.who if deed.kind == "commit" else "coordinator"
+        if kind == "commit" or deed.kind == "mark":  # a marker's `who` is its result
+            who = deed.who if kind == "commit" else "coordinator"
         move = Move(kind, self._lanes[deed.partition], who, deed.first, deed.end)
         if kind not in CARRYING or not is_few:
             yield move
@@ -103,12 +152,13 @@ def _plays_with(move: Move, turn: list[Move]) -> bool:
     return is_alike and move.kind not in CARRYING and all(it.lane != move.lane for it in turn)
 
 
-def _sliced(turns: list[list[Move]]) -> list[list[Move]]:
-    """Many moves as SLICES lists, in each of which a thing moves only once."""
+def _sliced(turns: list[list[Move]], total: int) -> list[list[Move]]:
+    """Some of `total` turns as their share of SLICES, in each of which a thing moves only once."""
+    count = math.ceil(SLICES * len(turns) / total)
     slices = []
-    for number in range(SLICES):
+    for number in range(count):
         merged: dict[tuple[str, int, str], Move] = {}
-        for turn in turns[number * len(turns) // SLICES : (number + 1) * len(turns) // SLICES]:
+        for turn in turns[number * len(turns) // count : (number + 1) * len(turns) // count]:
             for move in turn:
                 thing = move.kind, move.lane, "" if move.kind == "write" else move.who
                 merged[thing] = move._replace(first=merged.pop(thing, move).first)

@@ -16,7 +16,7 @@ export const IS_PASSED = (IS_READ + 1) / 2; // its reader then points at the nex
 const PRODUCER = { mostName: 96, padding: 4, nameTall: 17 };
 const COPY = { tall: 20, padding: 12, gap: 7 }; // of a record on its way to a reader
 
-const moveOf = ([kind, lane, who, first, end]) => ({ kind, lane, who, first, end });
+const moveOf = ([kind, lane, who, first, end, ended]) => ({ kind, lane, who, first, end, ended });
 const isSingle = ({ first, end }) => end === first + 1;
 
 // ---- the rows ----------------------------------------------------------------------------------
@@ -65,10 +65,42 @@ function commit(row, _, { who, end }, part) {
   const isFirst = old < 0;
   const at = isFirst ? end : between(old, end, smooth(part));
   const flag = { at, offset: Math.round(at), risen: isFirst ? part : 1, jump: !isFirst && jumpOf(old, end, part) };
-  return { ...row, flags: new Map(row.flags).set(who, flag) };
+  return { ...row, flags: new Map(row.flags).set(who, { ...flag, isBack: end < old }) };
 }
 
-const MOVES = { write, delete: remove, read, begin, seek, commit };
+const state = (row, _, { who, end, ended }) => withReader(row, who, end, { ended });
+
+const unchanged = row => row;
+
+const MOVES = { write, delete: remove, read, begin, seek, commit, state, stall: unchanged, go: unchanged };
+
+// The way from the step `origin` to a `step`. It has a point at each `State` of moves.py, so the labels and the line about
+// stalls are true at the time of each frame. A point knows how many turns have `passed`, how many are `moving` on the
+// way to it, and whether it `endsStall`.
+export function pointsTo(step, origin) {
+  const points = [];
+  const movingUpTo = turn => turn - (points.at(-1)?.passed ?? 0);
+  step.turns.forEach((moves, turn) => {
+    const [[kind, , , time]] = moves;
+    if (!["state", "stall", "go"].includes(kind)) return;
+    const endsStall = moves.some(([each]) => each === "go");
+    const own = { time, sentence: "", passed: turn + 1, moving: movingUpTo(turn), endsStall };
+    points.push({ ...step, origin, moment: origin.moment, ...own });
+  });
+  return [...points, { ...step, moving: movingUpTo(step.turns.length) }];
+}
+
+// The rows after the turns before the `current` one, and after the `progress` of that one.
+function rowsAt({ step, next }, turns, current, progress) {
+  const rows = (step.origin ?? step).rows.map(row => ({ ...row, touched: [] }));
+  turns.slice(0, current + 1).forEach((turn, i) => {
+    for (const move of turn)
+      rows[move.lane] = MOVES[move.kind](rows[move.lane], next.rows[move.lane], move, i < current ? 1 : progress);
+  });
+  return rows.map((row, lane) => withLags(row, next.rows[lane]));
+}
+
+const isOneRecord = ([move, ...others]) => ["write", "read"].includes(move.kind) && isSingle(move) && !others.length;
 
 // The row with the lags that follow from its end and its positions. No reader may go further than at the next step.
 function withLags(row, coming) {
@@ -85,24 +117,21 @@ function withLags(row, coming) {
 // The `rows` of a moment, and the moves that are `done`. If one record travels, `carried` is its move and its `part`.
 // If it comes from a producer, `written` has that producer's lanes.
 export function frameAt({ step, next, part }) {
-  if (!part || !next.turns.length) return { rows: step.rows, actor: step, done: [], written: [] };
+  if (!step.origin && !(part && next.moving)) return { rows: step.rows, actor: step, done: [], written: [] };
   const turns = next.turns.map(turn => turn.map(moveOf));
-  const current = Math.floor(part * turns.length);
-  const progress = part * turns.length - current;
-  const rows = step.rows.map(row => ({ ...row, touched: [] }));
-  turns.slice(0, current + 1).forEach((turn, i) => {
-    for (const move of turn)
-      rows[move.lane] = MOVES[move.kind](rows[move.lane], next.rows[move.lane], move, i < current ? 1 : progress);
-  });
-  const [move, ...others] = turns[current];
-  const isCarried = ["write", "read"].includes(move.kind) && isSingle(move) && !others.length;
+  const reached = (step.passed ?? 0) + part * next.moving;
+  const current = next.moving ? Math.floor(reached) : reached - 1;
+  const progress = reached - current;
+  const [move] = turns[current];
+  const isCarried = isOneRecord(turns[current]);
+  const isWritten = isCarried && move.kind === "write";
   // The last record may change others when it lands, as a transaction's marker does.
-  const hasLanded = isCarried && move.kind === "write" && current === turns.length - 1 && progress >= LANDS;
+  const hasLanded = isWritten && current === turns.length - 1 && progress >= LANDS;
   return {
-    rows: hasLanded ? next.rows : rows.map((row, lane) => withLags(row, next.rows[lane])),
+    rows: hasLanded ? next.rows : rowsAt({ step, next }, turns, current, progress),
     actor: next,
     done: turns.slice(0, current).flat(),
-    written: isCarried && move.kind === "write" ? lanesOf(move.who, next) : [],
+    written: isWritten ? lanesOf(move.who, next) : [],
     carried: isCarried ? { ...move, part: progress } : undefined,
   };
 }

@@ -29,7 +29,10 @@ export const commitsIn = ({ commits, flags }) =>
 // ---- words -------------------------------------------------------------------------------------
 
 // Nobody knows how far a program was if only its fetches are recorded.
-const endingOf = ({ next, ended, verb }) => (verb === "read" ? `${ended} at ${next}` : ended);
+function endingOf({ next, ended, verb }) {
+  if (ended === "restarted") return "restarted, not reading";
+  return verb === "read" ? `${ended} at ${next}` : ended;
+}
 const isHeldUp = ({ lag, held }) => held && !lag;
 
 function lagOf(reader) {
@@ -123,9 +126,9 @@ function drawReader(labels, reader, short, top, layout) {
   labels.beside(x, y, wordingsOf(reader, short, hasGroups), inkOf(reader), isLarge && p.width > PHONE ? 13 : 12);
 }
 
-function drawCommit(labels, { group, offset, at, risen, jump }, y, { axis, tall }) {
+function drawCommit(labels, { group, offset, at, risen, jump, isBack }, y, { axis, tall }) {
   const x = axis.x(at);
-  const deed = jump ? `commits ${jump}` : `committed ${offset}`;
+  const deed = jump ? `${isBack ? "goes back" : "commits"} ${jump}` : `committed ${offset}`;
   const wordings = [`group ${group}`, clipped(group, SHORT_GROUP, 12)].map(name => `${name} ${deed}`);
   labels.p.line(x, labels.top - tall * risen, x, labels.top, { stroke: "ink", stroke_width: 2 });
   commitPost(labels.p, x, labels.ceilingAt(x), y);

@@ -19,7 +19,7 @@ from minikafka.viz.views.offsets.track import MOST_READERS
 from minikafka.viz.views.run import Run, listed, paragraph
 
 MOST_WORDS = 32  # in a summary, apart from kills and what is ALWAYS_TOLD
-ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "equal")
+ALWAYS_TOLD = ("lose", "miss", "drop", "reset", "alter", "equal")
 LARGE = 50  # from this many records on, a summary tells skew and lag, and nothing ROUTINE
 ROUTINE = ("commit", "begin")
 
@@ -114,6 +114,10 @@ class Sentences:
                 return f"Group {who} committed an offset{everywhere}."
             case "commit":
                 return f"Group {who} committed offset {end}{where}."
+            case "alter" if is_spread:
+                return f"An administrator reset the offsets of group {who}{everywhere}."
+            case "alter":
+                return f"An administrator reset group {who} to offset {end}{where}."
             case "delete" if is_spread:
                 return f"{who} deleted old records{everywhere}."
             case "delete":

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from minikafka.simulator.account.history import ABSENT, Batch, Partition, Timeline
 from minikafka.simulator.account.kills import KILLS, Kill
-from minikafka.viz.views.offsets.cursors import Cursor, Deed
+from minikafka.viz.views.offsets.cursors import RESTARTED, Cursor, Deed
 from minikafka.viz.views.offsets.track import Track
 from minikafka.viz.views.run import first_moment, moment_of
 
@@ -112,7 +112,7 @@ def _handovers(tracks: dict[Partition, Track]) -> Iterator[Deed]:
             cursor = track.cursors[who]
             moment = cursor.since(run.last)
             ended = cursor.at(run.last).ended
-            if not ended or ended in KILLS.values() or moment <= run.before:
+            if ended in ("", RESTARTED, *KILLS.values()) or moment <= run.before:
                 continue
             if _has_successor(track, who, moment) and not _reads_after(track, who, moment):
                 yield Deed(moment, ended, who, partition)

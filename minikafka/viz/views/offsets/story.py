@@ -22,7 +22,7 @@ from minikafka.viz.views.offsets.logs import (
     choices_text,
     record_of,
 )
-from minikafka.viz.views.offsets.moves import Move, Moves
+from minikafka.viz.views.offsets.moves import Moves, State, Turn
 from minikafka.viz.views.offsets.record_colours import Paint
 from minikafka.viz.views.offsets.sentences import ROUTINE, Sentences
 from minikafka.viz.views.offsets.series import pieces_of, series_of, tellings_of
@@ -43,7 +43,7 @@ from minikafka.viz.views.waiting import empty_text, untold_kills, waits_in, wait
 MOST_IN_ORDER = 40  # records in the comparison of sending order and reading order
 NOTABLE = (
     "lose", "miss", "drop", "repeat", "equal", "rekey", "delete", "compact",
-    "reset", "seek", "grow", "commit", "begin",
+    "reset", "alter", "seek", "grow", "commit", "begin",
 )  # fmt: skip
 """The kinds of `Deed` that the summary of a run may mention, the most surprising first."""
 
@@ -58,7 +58,7 @@ class Step(TypedDict):
     who: str  # the client or group that acts, if any
     kind: str  # a `Deed.kind`; "" if it has none or several. See also `Offsets._note_act`
     moment: int  # the id of the event after which the rows are taken
-    turns: list[list[Move]]  # what leads to this picture; the moves of one turn play together
+    turns: list[Turn]  # what leads to this picture; the moves of one turn play together
 
 
 class Received(TypedDict):
@@ -116,6 +116,7 @@ class Story:
         self.paint = Paint(run, list(self.tracks), equals)
         self.order = self._order()
         self.moves = Moves(self.logs, self.tracks)
+        self._shown = run.last  # the moment of the latest step; nothing leads to the first one
 
         self.film = Film(
             lanes=[self.logs.lane(partition) for partition in self.tracks],
@@ -220,15 +221,18 @@ class Story:
         """The picture after some `Deed`s. It highlights their records, unless it `is_mixed`."""
         shown = [] if is_mixed else deeds
         happened = deeds[-1].moment if deeds else max(0, moment)
+        turns = self.moves.of(deeds, self._shown, moment)
+        self._shown = moment
+        changes = [turn[0].time for turn in turns if isinstance(turn[0], State)]
         return Step(
             sentence=sentence,
             briefer=[],
-            time=max(self.run.since, self.run.history.time_of(happened)),
+            time=max(self.run.since, self.run.history.time_of(happened), *changes),
             rows=[track.row(moment, shown, self.paint) for track in self.tracks.values()],
             who=self.logs.name(shown[0].who) if shown else "",
             kind=shown[0].kind if shown else "",
             moment=moment,
-            turns=self.moves.of(deeds),
+            turns=turns,
         )
 
     def _order(self) -> list[Received]:

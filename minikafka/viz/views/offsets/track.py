@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from minikafka.simulator.account.history import ABSENT, Partition
+from minikafka.simulator.account.history import ABSENT, NOT_YET, Partition
 from minikafka.simulator.account.kills import Kill
 from minikafka.viz.shared.kills import counted_kills
 from minikafka.viz.views.offsets.cursors import Deed
@@ -27,8 +27,8 @@ class ReadRow(Row):
     commits: list[list[str | int]]  # a group and its committed offset
     losses: list[list[str | int]]  # "lose" or "drop", the first offset and the number of records
     kills: list[list[str | int]]
-    """For each consumer that reads again after a kill: its name, words such as "was killed at 4",
-    and the offset of its last kill. Until it reads again, the words are empty and the offset is
+    """For each consumer that restarts after a kill: its name, words such as "was killed at 4",
+    and the offset of its last kill. Until it restarts, the words are empty and the offset is
     ABSENT, because the consumer's own label shows the kill."""
     writers: list[str]  # the clients that have written to it so far
     touched: list[int]  # the offsets that this step has written or read, if `records` is filled
@@ -126,6 +126,8 @@ class Track:
             offset = cursor.at(past[-1].moment).next
             place = f" at {offset}" if len(past) == 1 else f", last at {offset}"
             words = counted_kills(past) + ("" if who in self.logs.unrecorded else place)
+            if (past[-1].restart or NOT_YET) <= moment:
+                words += ", and restarted"
             yield [self.logs.name(who), words, offset]
 
     def _marks(self, records: list[Stored], moment: int, paint: Paint) -> Marks:

@@ -96,6 +96,7 @@ class Offsets(ClickedView, files="offsets"):
     """
 
     shown = ("film",)
+    goals = ("write", "read", "join", "commit", "coordinator", "transaction")
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The logs and the steps that offsets.js draws: a `Film` of story.py."""
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
@@ -129,7 +130,7 @@ class Offsets(ClickedView, files="offsets"):
     def _begin(self, audit_reads: int) -> None:
         sim = Simulator(seed=7)
         self.sim = sim
-        self._clients = _Clients(sim) if self._kafka is None else _TinyClients(sim, self._kafka)
+        self._actors = _Clients(sim) if self._kafka is None else _TinyClients(sim, self._kafka)
         self._sent = 0
         for what in ["send"] * FIRST_ORDERS + ["billing"] * 5 + ["audit"] * audit_reads:
             self._do(what)
@@ -165,13 +166,13 @@ class Offsets(ClickedView, files="offsets"):
     def _do(self, what: str) -> int | None:
         """Do what a button does. Returns the offset written, read or rewound from, if any."""
         if what == "send":
-            self._clients.send(ORDERS[self._sent % len(ORDERS)].encode())
+            self._actors.send(ORDERS[self._sent % len(ORDERS)].encode())
             self._sent += 1
             return self._sent - 1
         if what == "rewind":
-            self._clients.rewind("audit")
+            self._actors.rewind("audit")
             return int(self.log["positions"]["audit"])
-        for record in self._clients.poll(what):
+        for record in self._actors.poll(what):
             return int(record.offset)
         return None
 

@@ -124,12 +124,13 @@ export function drawAxis(p, offsets, firstWords = `offset ${offsets[0] ?? 0}`, c
   }
 }
 
-// Below a log: where its end was cut, and what has gone.
+// Below a log: where its end was cut, and what has gone. The words may stand at either end of a bar, so only those
+// beside an arrow point at a place.
 export function drawDeletion(p, group) {
   const [x, y] = [p.xOf(group.offset), p.yOf(group.broker) + p.row / 2 + 14];
   const wordings = group.is_truncation
     ? [`truncated ${deletedOf(group)}`, "truncated"]
-    : [`its disk lost ${named(group)}`, "lost from here"];
+    : [`its disk lost ${named(group)}`, p.isToScale ? `${group.count} lost` : "lost from here"];
   const end = p.isToScale ? Math.max(x + 4, p.xOf(group.offset + group.count)) : x;
   const [before, after] = [x - p.left - 90, p.right - end - 8].map(room => fitting(wordings, room, 12));
   const isLoss = p.run.counts.lost && !group.is_old_copy;

@@ -12,8 +12,8 @@ import {
   hasReplica,
   isAssigned,
   isCut,
-  isCutOff,
   isInSync,
+  isIsolated,
   isUnknown,
   isVacant,
   JUST,
@@ -61,7 +61,7 @@ function rolesOf(p, name, usual) {
 }
 
 function followerRoles({ run, moment }, name, usual) {
-  const harm = harmOf(run, name, moment) || (isCutOff(run, name, moment) && "cut off");
+  const harm = harmOf(run, name, moment) || (isIsolated(run, name, moment) && "cut off");
   const hasLed = run.leaders.some(([at, each]) => at <= moment && each === name);
   const isOut = hasReplica(run, name, moment) && !isInSync(run, name, moment);
   if (harm) return isOut ? [`${harm}, ${hasLed ? "replaced" : "out of sync"}`, harm] : [harm];

@@ -54,6 +54,12 @@ export function isUnheard(run, broker, moment, isBroken = isCut) {
   return Boolean(harmOf(run, broker, moment)) || hasNoLink;
 }
 
+// Whether a broker is the one that is cut off. It is not if only its peers have lost touch with the controller.
+export function isIsolated(run, broker, moment) {
+  const hasLostTouch = name => isUnheard(run, name, moment);
+  return isCutOff(run, broker, moment) && (hasLostTouch(broker) || !peersOf(run, broker).every(hasLostTouch));
+}
+
 // The controllers that are down, if the others are no majority. Otherwise, the list is empty.
 export function missingMajority(run, moment) {
   const down = run.voters.filter(name => harmOf(run, name, moment));

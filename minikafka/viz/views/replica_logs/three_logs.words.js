@@ -4,7 +4,7 @@ import { plural } from "../../widgets/drawing.js";
 import { nodesOf } from "../view.links.js";
 import { clipped, duration, nameOf, sum } from "../view.shapes.js";
 import { listOf, valueAt } from "../../scene/scene.state.js";
-import { harmOf, lagOf, leaderAt, peersOf, timeOf } from "./three_logs.state.js";
+import { grouped, harmOf, hasReplica, isInSync, lagOf, leaderAt, peersOf, timeOf } from "./three_logs.state.js";
 
 const WIDEST_NAME = 280; // a line on a phone
 const LONGEST_LIST = 32; // in letters; a longer list of values is replaced by their number
@@ -41,12 +41,25 @@ export function leaderWords(run, moment) {
   return `${who(leader)} ${harmOf(run, leader, moment) ? "has failed" : "leads"}`;
 }
 
-// The words for the followers that are furthest behind in the end.
+// The words for the followers that are furthest behind in the end, and for all others that are down or out of sync.
 export function lagWords(run) {
-  const lags = Object.keys(run.logs).map(name => [name, lagOf(run, name, run.end)]);
-  const most = Math.max(...lags.map(([, lag]) => lag));
-  const names = lags.filter(([, lag]) => lag === most).map(([name]) => name);
-  return most > 0 && `${whoOf(names)} ${names.length > 1 ? "are" : "is"} ${plural(most, "offset")} behind`;
+  const [lag, harm] = [lagOf, harmOf].map(test => name => test(run, name, run.end));
+  const followers = peersOf(run, leaderAt(run, run.end)).filter(name => hasReplica(run, name, run.end));
+  const most = Math.max(...followers.map(lag));
+  const troubled = followers.filter(name => lag(name) === most || harm(name) || !isInSync(run, name, run.end));
+  function stateOf(name) {
+    if (lag(name)) return `${plural(lag(name), "offset")} behind`;
+    return harm(name) ? harm(name).replace(/killed|lost power/, "down") : "out of sync";
+  }
+  const states = [
+    ...grouped(
+      troubled.sort((a, b) => lag(b) - lag(a)),
+      stateOf,
+    ),
+  ];
+  return (
+    most > 0 && listOf(states.map(([state, names]) => `${whoOf(names)} ${names.length > 1 ? "are" : "is"} ${state}`))
+  );
 }
 
 // Wordings for an ISR that is below its minimum in the end, or none.
