@@ -15,8 +15,8 @@ In a large run, things get thinner, and then a view chooses a part.
   else the last. If the run has gone on after it, the picture has the last state.
 - `Election`: the last election, among at most 5 voters.
 - `Failover`: the partition that has lost a record, or else one with a failed replica.
-- `Cluster`: 6 brokers and 6 partitions of one cluster, those in trouble first, and one
-  group for each partition. It replays the last 8 faults and repairs, and at most 16 changes.
+- `Cluster`: 6 brokers and 6 partitions of one cluster, those in trouble and the fullest first, and
+  one group for each partition. It replays the last 8 faults and repairs, and at most 16 changes.
 
 A long key or value is shortened. A JSON object may lose its field names, as in `{kim, 2}`. Binary
 data looks like `0x00ff`.

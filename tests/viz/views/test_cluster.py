@@ -15,11 +15,17 @@ from minikafka.viz import Cluster, Overview, Theatre
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.words import summary as summary_of
 from tests.simulator.account.test_assignments import disturb, names, repair
+from tests.viz.javascript import evaluated
 from tests.viz.views.frames import frames_of, seconds_of, texts_in
 from tests.viz.views.helpers import click, says, steps_of
 from tests.viz.views.helpers import show as show
 from tests.viz.views.test_cluster_live import QUICK, member, write
 
+STILLS = """({ state }) => filmOf(state).steps.slice(1)
+  .flatMap((_, i) => [i + 0.5, i + 1]).map(at => [
+    momentOf(filmOf(state), at).time,
+    flat(still({ ...state, width: 810, position: at }).shapes).map(it => it.text).join(" "),
+  ])"""
 ACTS = ("send", "kill", "broker", "consumer")
 
 
@@ -34,6 +40,19 @@ def sentences_of(view):
 
 def labels_of(view, width=810):
     return steps_of(view, width)[-1]["labels"]
+
+
+def arrows_in(frame):
+    """The columns at which the write arrows end and the read arrows begin, row by row."""
+    heads = sorted((it["x"] - 10, it["text"]) for it in texts_in(frame, r"broker \d+"))
+    arrows = {"write": [], "read": []}
+    for shape in frame["shapes"]:
+        kind = re.sub(r"who-\d", "read", shape.get("stroke") or "")
+        if shape["tag"] == "path" and kind in arrows and shape.get("stroke-width") == 1.6:
+            numbers = re.findall(r"[\d.]+", shape["d"])
+            x = float(numbers[-2 if kind == "write" else 0])
+            arrows[kind].append(max(head for head in heads if head[0] <= x)[1])
+    return arrows
 
 
 def shop(*replicas, brokers=3, **configs):
@@ -149,7 +168,7 @@ def test_the_writes_to_an_isolated_leader_are_told():
 
 
 def test_the_summary_names_a_silent_leader_before_a_dead_follower():
-    sim, brokers = shop([2, 1])
+    sim, brokers = shop([2, 1], controllers=1)
     brokers[0].kill()
     brokers[1].pause()
     expected = "Broker 2 is paused, and nobody has taken over orders-0. Broker 1 is down."
@@ -179,9 +198,13 @@ def test_a_client_that_is_cut_off_is_named_until_the_heal():
     producer = sim.producer(client_id="shop")
     write(producer, 1)
     sim.isolate(producer)
-    sim.run(1_000)
-    assert Cluster(sim).text() == "shop is cut off from the leader of orders-0."
+    producer.send("orders", b"cake", partition=0)
+    sim.run(2_000)
+    text = Cluster(sim).text()
+    assert text.startswith("shop has waited 2 s to write to orders-0, because the link between")
+    assert "in sync" not in text
     sim.heal()
+    producer.flush()
     assert Cluster(sim).text().endswith("All replicas are in sync.")
 
 
@@ -219,11 +242,14 @@ def test_an_isolated_leader_shows_its_own_records_until_it_deletes_them(records)
     assert sum(it["width"] for it in tail) > 25
 
     sim.heal()
-    sim.run(15_000)
+    sim.run(8_000)
     view = Cluster(sim)
     assert "Broker 1 deletes 3 records of orders-0 that the leader lacks." in sentences_of(view)
     assert "3 deleted" in labels_of(view)
     assert not [it for it in frames_of(view)[-1]["shapes"] if it.get("fill") == "lost-soft"]
+
+    sim.run(15_000)
+    assert "lost" not in str(frames_of(Cluster(sim))[-1]["shapes"])
 
 
 def test_a_new_broker_stays_empty_and_a_reassignment_is_no_failure():
@@ -448,14 +474,141 @@ def test_a_move_that_is_cancelled_is_not_told_as_done():
     assert "The move of orders-0 to broker 3 is called off." in sentences_of(Cluster(sim))
 
 
-def test_a_read_from_a_follower_is_admitted():
+def test_the_read_arrow_begins_at_the_follower_in_the_consumers_rack():
     selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
     sim, _ = shop([1, 2], racks=["a", "b", "c"], replica_selector_class=selector)
     member(sim, "a", client_rack="b")
     sim.run(3_000)
     write(sim.producer(), 1)
     sim.run(3_000)
-    assert "read from a follower" in Cluster(sim).note
+    view = Cluster(sim)
+    assert arrows_in(frames_of(view)[-1]) == {"write": ["broker 1"], "read": ["broker 2"]}
+    assert "from the leader" not in str(sentences_of(view))
+    assert Live(sim, None, None).snapshot().rows[0].reader.source == "broker-2"
+
+
+@pytest.mark.parametrize("fault", ["isolate", "pause", "crash"])
+def test_the_arrows_stay_with_an_old_leader_until_the_clients_turn_away(fault):
+    sim, (leader, *_) = shop([1, 2, 3], controllers=1)
+    producer = sim.producer()
+    member(sim, "a")
+    write(producer, 1)
+    sim.run(3_000)
+    sim.isolate(leader) if fault == "isolate" else getattr(leader, fault)()
+    late = producer.send("orders", b"cake")
+    sim.run(15_000)
+    assert sim.leader_of("orders").name == "broker-2" and not late.done()
+    assert arrows_in(frames_of(Cluster(sim))[-1]) == {"write": ["broker 1"], "read": ["broker 1"]}
+    sim.heal()
+    sim.run(45_000)
+    assert arrows_in(frames_of(Cluster(sim))[-1]) == {"write": ["broker 2"], "read": ["broker 2"]}
+
+
+@pytest.mark.parametrize("group", [{}, {"group_id": "billing", "group_instance_id": "one"}])
+@pytest.mark.parametrize(("end", "word"), [("close", "closed"), ("kill", "silent")])
+def test_only_a_reader_that_has_not_closed_is_silent(group, end, word):
+    sim, _ = shop([1])
+    write(sim.producer(), 2)
+    consumer = sim.consumer(client_id="audit", auto_offset_reset="earliest", **group)
+    consumer.subscribe("orders") if group else consumer.assign([("orders", 0)])
+    consumer.poll(5_000)
+    getattr(consumer if end == "close" else consumer.host, end)()
+    view = Cluster(sim)
+    assert f"{word}, lag 0" in labels_of(view)
+    assert ("lost" in str(frames_of(view)[-1]["shapes"])) == (end == "kill")
+    assert "audit stops reading orders-0." in sentences_of(view)
+
+
+def test_a_lag_that_counts_from_a_commit_says_so():
+    sim, _ = shop([1])
+    write(sim.producer(), 1)
+    with sim.consumer(group_id="billing", auto_offset_reset="earliest") as consumer:
+        consumer.subscribe("orders")
+        consumer.poll(5_000)
+        assert "lag 0" in labels_of(Cluster(sim)) and "commit" not in Cluster(sim).note
+    write(sim.producer(), 2)
+    view = Cluster(sim)
+    assert "commit lag 2" in labels_of(view) and "group’s committed offset" in view.note
+    assert "no reader, commit lag 2" in labels_of(view, 264)
+
+
+@pytest.mark.parametrize("width", [264, 810])
+def test_the_brokers_of_a_rack_stand_together_under_its_name(width):
+    sim, _ = shop([1, 3], [1, 2], racks=["oslo", "lima", "oslo"])
+    view = Cluster(sim)
+    heads = texts_in(frames_of(view, width)[-1], "(rack|broker) .*")
+    order = [it["text"] for it in sorted(heads, key=lambda it: (round(it["x"], -1), it["y"]))]
+    assert [it for it in order if "broker" in it] == ["broker 1", "broker 3", "broker 2"]
+    assert [it for it in order if "rack" in it] == ["rack oslo", "rack lima"]
+    assert view.text().endswith("orders-0 has all its replicas in one rack.")
+    assert steps_of(view, width)
+
+
+def test_uneven_leaders_are_told_until_the_preferred_ones_are_elected():
+    sim, (first, *_) = shop(*[[1, 2], [2, 1]] * 4, brokers=2, controllers=1)
+    first.close()
+    first.restart()
+    sim.run(10_000)
+    assert "uneven: broker 2 leads 8 partitions, and broker 1 leads none." in Cluster(sim).text()
+    sim.admin().elect_leaders()
+    assert "uneven" not in Cluster(sim).text()
+
+
+def test_a_large_cluster_keeps_its_hot_spot_its_fault_and_its_largest_partition():
+    sim, brokers = shop(*([n, 10] for n in range(1, 9)), [1, 9], brokers=10, controllers=1)
+    sim.producer().send("orders", b"tea", partition=7).result()
+    brokers[8].kill()
+    last = last_of(Cluster(sim))
+    assert {"broker-8", "broker-9", "broker-10"} < last["brokers"].keys()
+    assert "orders-7" in [row["name"] for row in last["rows"]]
+    assert all(row["leader"] in last["brokers"] for row in last["rows"])
+
+
+def test_long_names_keep_the_words_that_tell_them_apart():
+    sim = mk.Simulator(seed=7)
+    first, _ = sim.cluster(2, name="EU", controllers=1)[:2]
+    for word in "invoices", "refunds":
+        producer = sim.producer(client_id=f"payment-service-{word}")
+        producer.send(f"com.example.payments.{word}", b"tea").result()
+    first.pause()
+    view = Cluster(sim)
+    labels = labels_of(view)
+    assert [sum(it.endswith(word) for it in labels) for word in ("invoices", "refunds")] == [2, 2]
+    assert "EU-broker 2" in labels
+    assert view.text().startswith("EU-broker 1 is paused")
+
+
+def test_a_wait_for_a_paused_leader_leads_each_frame_and_nothing_reassures():
+    sim, (leader, *_) = shop([1, 2, 3], controllers=1)
+    producer = sim.producer(client_id="shop")
+    write(producer, 1)
+    leader.pause()
+    paused = sim.now
+    producer.send("orders", b"cake")
+    sim.run(20_000)
+    view = Cluster(sim)
+    assert view.text().startswith("shop has waited 20 s to write to orders-0, because broker 1 is")
+    assert not re.search("but every|in sync", view.text())
+    stills = evaluated(view.files, STILLS, state=view._shown)
+    late = [words for time, words in stills if time > paused + 1_000_000]
+    assert len(late) > 3 and all("shop has waited" in words for words in late)
+
+
+def test_controllers_are_not_counted_as_brokers():
+    sim, (_, _, hub, *others) = shop([1, 2], brokers=2, controllers=5)
+    for other in others:
+        sim.cut(hub, other)
+    assert Cluster(sim).text() == "5 controllers are partly cut off."
+
+
+@pytest.mark.parametrize("fault", ["kill", "isolate"])
+def test_a_lost_majority_is_told_although_no_client_waits(fault):
+    sim, (*others, _) = shop([3, 1])
+    for broker in others:
+        broker.kill() if fault == "kill" else sim.isolate(broker)
+    lost = "The 3 controllers have no majority, so no leader can be elected."
+    for text in Cluster(sim).text(), summary_of(Live(sim, None, None).snapshot()):
+        assert text.startswith(lost) and "but" not in text
 
 
 @pytest.mark.parametrize("kind", ["one broker", "one tiny broker", "tiny cluster"])

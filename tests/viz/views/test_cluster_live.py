@@ -12,7 +12,7 @@ from minikafka import tiny
 from minikafka.viz import Cluster
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
-from minikafka.viz.views.cluster.snapshot import Selection
+from minikafka.viz.views.cluster.selection import Selection
 from minikafka.viz.views.run import Run
 from tests.simulator.account import random_story
 from tests.simulator.account.test_assignments import disturb, repair
@@ -56,7 +56,11 @@ def test_an_isolated_leader_diverges_and_deletes_its_records_after_the_heal():
     sim.isolate(leader)
     write(shop, 3)
     before = live.snapshot()
-    assert (before.rows[0].leader, before.rows[0].target, before.lost) == ("broker-1", "", 0)
+    assert (before.rows[0].leader, before.rows[0].targets, before.lost) == (
+        "broker-1",
+        ["broker-1"],
+        0,
+    )
     assert before.brokers["broker-1"].fault == "cut off"
 
     sim.run(20_000)
@@ -65,7 +69,8 @@ def test_an_isolated_leader_diverges_and_deletes_its_records_after_the_heal():
     during = live.snapshot()
     (row,) = during.rows
     old = row.replicas["broker-1"]
-    assert (row.leader, row.target, row.producers) == ("broker-2", "broker-1", ["shop", "web"])
+    assert (row.leader, row.producers) == ("broker-2", ["shop", "web"])
+    assert row.targets == ["broker-1", "broker-2"]
     assert (old.shared, old.end, old.is_deposed, old.is_in_sync) == (2, 6, True, False)
     assert (row.replicas["broker-2"].end, during.lost) == (3, 4)
 
@@ -74,7 +79,7 @@ def test_an_isolated_leader_diverges_and_deletes_its_records_after_the_heal():
     after = live.snapshot()
     old = after.rows[0].replicas["broker-1"]
     assert (old.shared, old.end, old.truncated, old.is_deposed) == (3, 3, 4, False)
-    assert (after.rows[0].target, after.lost, after.cuts) == ("", 4, [])
+    assert (after.rows[0].targets, after.lost, after.cuts) == (["broker-2"], 4, [])
 
 
 def test_records_that_no_response_has_acknowledged_are_truncated_but_not_lost():
@@ -316,6 +321,28 @@ def test_the_work_of_a_snapshot_does_not_grow_with_the_run(is_losing):
     early, late = work_after(10), work_after(3_000)
     assert late < 1.1 * early
     assert live.snapshot().lost == is_losing * 3_110
+
+
+@pytest.mark.real_time
+def test_a_present_wait_leads_the_live_caption_before_an_old_loss():
+    sim, (first, second, _, _), _ = cluster([1, 2, 3], controllers=1)
+    shop = sim.producer(client_id="shop", acks=1)
+    write(shop, 1)
+    sim.isolate(first)
+    write(shop, 2)
+    sim.run(15_000)
+    sim.heal()
+    sim.run(20_000)
+    write(shop, 1)
+    second.pause()
+    shop.send("orders", b"cake")
+    sim.run(15_000)
+    with sim.listen():
+        view = Cluster(sim)
+        view.close()
+    wait, state = view.film["summary"].split(". ")
+    assert wait.startswith("shop has waited 1") and "because broker 2 is paused" in wait
+    assert state == "2 acknowledged records are lost."
 
 
 @pytest.mark.real_time

@@ -28,17 +28,18 @@ function closeIn(p, { x, y, wide }, tall, part, stroke) {
 function stateWords({ fault, replicas, leaders }) {
   if (fault) return FAULT_WORDS[fault] ?? [fault, fault.slice(0, 3)];
   if (!replicas) return ["empty"];
-  return [`${plural(replicas, "replica")}, ${leaders} leading`, plural(replicas, "replica")];
+  const count = plural(replicas, "replica");
+  return [`${count}, ${leaders} leading`, `leads ${leaders} of ${replicas}`, `leads ${leaders}`];
 }
 
 function drawColumn(p, layout, { x, wide }, broker, was) {
   const look = hasFailed(broker) ? DEAD : { stroke: "edge", stroke_width: 1.2, ...(broker.fault && GROUNDS.gone) };
-  p.rect(x, 1, wide, layout.bottom, { rx: 8, ...look, fill: isDead(broker) ? "surface" : "raised" });
-  if (broker.fault !== was.fault)
-    closeIn(p, { x, y: 1, wide }, layout.bottom, layout.part, hasFailed(broker) ? "lost" : "edge");
+  const [y, tall] = [layout.top + 1, layout.bottom - layout.top];
+  p.rect(x, y, wide, tall, { rx: 8, ...look, fill: isDead(broker) ? "surface" : "raised" });
+  if (broker.fault !== was.fault) closeIn(p, { x, y, wide }, tall, layout.part, hasFailed(broker) ? "lost" : "edge");
   if (wide < ROOMY || !hasFailed(broker)) return;
-  if (isDead(broker)) crack(p, x + wide, 8, 8 + 30 * layout.glide(Number(isDead(was)), 1));
-  else if (broker.fault.includes("cut")) cut(p, x + wide - 1, 14);
+  if (isDead(broker)) crack(p, x + wide, y + 7, y + 7 + 30 * layout.glide(Number(isDead(was)), 1));
+  else if (broker.fault.includes("cut")) cut(p, x + wide - 1, y + 13);
 }
 
 // `waited` is how long a broker has been silent, and how long it will be until the cluster reacts.
@@ -49,11 +50,19 @@ export function drawBroker(p, layout, name, { broker, was, waited }) {
   const pad = Math.min(10, wide / 16);
   const room = wide - 2 * pad;
   const size = wide > 120 ? 14 : 12;
-  p.text(x + pad, 18, fitting([`broker ${id}`, id], room, size, true), "ink", size, { bold: 1 });
+  const { top } = layout;
+  p.text(
+    x + pad,
+    top + 18,
+    fitting([name.replace(/-(?=\d+$)/, " "), `broker ${id}`, id], room, size, true),
+    "ink",
+    size,
+    { bold: 1 },
+  );
   const wordings = stateWords(broker);
   if (waited) wordings.unshift(`${wordings[0]}, ${duration(waited.us)}`);
-  p.text(x + pad, 34, fitting(wordings, room, 11), hasFailed(broker) ? "lost-text" : "ink-2", 11);
-  if (waited && wide >= ROOMY) timerRing(p, x + wide - 19, 14, 6.5, Math.min(0.98, waited.us / waited.ofUs), "");
+  p.text(x + pad, top + 34, fitting(wordings, room, 11), hasFailed(broker) ? "lost-text" : "ink-2", 11);
+  if (waited && wide >= ROOMY) timerRing(p, x + wide - 19, top + 14, 6.5, Math.min(0.98, waited.us / waited.ofUs), "");
 }
 
 // The x of each offset in a box of this row. Where logs have diverged, their ends are enlarged, so that they show.
@@ -94,12 +103,12 @@ function drawLog(p, row, replica, box, { xOf, hasNumber, hasCells }) {
 }
 
 // What is wrong with a replica, in several lengths, or nothing.
-function troubleOf(row, broker, { deleting, end, shared, truncated, is_in_sync }, isOffline) {
+function troubleOf(row, broker, { deleting, end, shared, deleted, is_in_sync }, isOffline) {
   if (deleting) return [`deletes ${thousands(deleting)}`, `−${deleting}`];
   if (shared < end) return [`${thousands(end - shared)} only here`, `+${end - shared}`];
   if (!is_in_sync && isOffline) return ["offline replica", "offline", "off"];
   if (!is_in_sync && !row.adding.includes(broker)) return ["out of sync", "no sync", "out"];
-  return truncated && broker !== row.leader ? [`${thousands(truncated)} deleted`, `−${truncated}`] : null;
+  return deleted && broker !== row.leader ? [`${thousands(deleted)} deleted`, `−${deleted}`] : null;
 }
 
 function roleOf(row, broker, replica) {

@@ -2,15 +2,17 @@
 
 import { fitting, textWidth, thousands } from "../../widgets/drawing.js";
 import { cut, DEAD, GROUNDS, tag, whoLook } from "../../widgets/glyphs.js";
-import { CENTRED, clipped, pointAlong, READ, shortNames, smooth } from "../view.shapes.js";
+import { CENTRED, clipped, pointAlong, READ, smooth } from "../view.shapes.js";
 import { drawArrow, isAway, isCut, scaleOf } from "./cluster.brokers.js";
+import { labelOf, labelsOf } from "./cluster.names.js";
 
 const PRODUCER = { gap: 14, tall: 36 };
 const READER = { gap: 20, pad: 6 };
 const LANE = { above: 7, below: 10 }; // how far from its row an arrow runs
 const RECORD = 12;
 
-const targetOf = row => row.target || row.leader;
+const sourceOf = row => row.reader?.source || row.leader;
+const readOffset = row => Math.min(row.read.value ?? 0, row.high);
 const readerOf = ({ reader }) => reader?.name;
 
 // Neighbouring rows with the same client share its box, which may also pass the rows without a client. Each span has
@@ -63,14 +65,16 @@ function wayIn({ layout }, row, y, x) {
   return [...start, [x, lane], [x, top]];
 }
 
-// A producer's arrow ends above the end of the log.
+// A producer's arrow ends above the end of the log. The producers of a row may use different brokers.
 function drawWriting(p, frame, row, y) {
   const { layout, snapshot } = frame;
-  const x = glidingX(frame, row, targetOf);
-  const hasCut = isCut(snapshot, row.producers[0], targetOf(row));
-  const isBroken = hasCut || row.has_silent_producers || isAway(snapshot.brokers[targetOf(row)]);
-  if (x) drawArrow(p, wayIn(frame, row, y, x), "write", isBroken);
-  if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
+  row.targets.forEach((target, i) => {
+    const x = glidingX(frame, row, ({ targets }) => targets[i] ?? targets[0]);
+    const hasCut = isCut(snapshot, row.producers[0], target);
+    const isBroken = hasCut || row.has_silent_producers || isAway(snapshot.brokers[target]);
+    if (x) drawArrow(p, wayIn(frame, row, y, x), "write", isBroken);
+    if (x && hasCut) cut(p, layout.left + 4, layout.topOf(row.index) - LANE.above);
+  });
 }
 
 function drawProducer(p, layout, y, name, more) {
@@ -85,7 +89,7 @@ function drawProducer(p, layout, y, name, more) {
 // Each row with a producer gets `producerY`, where its records begin. An only producer stays in the middle.
 export function drawProducers(p, frame) {
   const { layout, rows, film } = frame;
-  const names = shortNames(film.producers, layout.isNarrow ? p.width / 3 : layout.left - PRODUCER.gap - 10, 11);
+  const names = labelsOf(film.producers, layout.isNarrow ? p.width / 3 : layout.left - PRODUCER.gap - 10, 11);
   const nameOf = ({ producers }) => names[film.producers.indexOf(producers[0])];
   const moreOf = ({ producers }) => (producers.length > 1 ? `+${producers.length - 1} more` : "");
   for (const span of spansOf(rows, row => [...row.producers].sort().join("\n"), true)) {
@@ -124,19 +128,26 @@ function wayOut({ layout }, row, x) {
   return [[x, bottom], [x, lane], ...end];
 }
 
+// The state and the lag of a row's reader, in several lengths.
 function lagWords({ reader, read, high }) {
-  const lag = Number.isFinite(read.value) ? `lag ${thousands(Math.max(0, high - read.value))}` : "";
-  return reader.name && !reader.is_active ? [`silent, ${lag}`.replace(/, $/, ""), lag] : [lag];
+  const count = Math.max(0, high - read.value);
+  const kind = reader.is_committed ? "commit lag" : "lag";
+  const rounded = count < 1e6 ? `${Math.round(count / 1e3)}k` : `${Math.round(count / 1e6)}M`;
+  const numbers = Number.isFinite(read.value) ? [thousands(count), ...(count < 1e3 ? [] : [rounded])] : [];
+  const lags = numbers.map(number => `${kind} ${number}`);
+  if (!reader.name || reader.is_active) return [...lags, ""];
+  const state = reader.is_closed ? "closed" : "silent";
+  return [...lags.map(lag => `${state}, ${lag}`), state];
 }
 
-// A reader's arrow begins below its position.
+// A reader's arrow begins below its position, at the broker from which it fetches.
 function drawReading(p, frame, row) {
   const { layout, snapshot } = frame;
-  const { name, colour, is_active } = row.reader;
+  const { name, colour, is_active, is_closed, source } = row.reader;
   const bottom = layout.topOf(row.index) + layout.tall;
-  const x = name && glidingX(frame, row, each => each.leader, Math.min(row.read.value ?? 0, row.high));
-  const hasCut = isCut(snapshot, name, row.leader);
-  const isBroken = hasCut || !is_active || isAway(snapshot.brokers[row.leader]);
+  const x = name && !is_closed && glidingX(frame, row, sourceOf, readOffset(row));
+  const hasCut = isCut(snapshot, name, source);
+  const isBroken = hasCut || !is_active || isAway(snapshot.brokers[source]);
   if (x) drawArrow(p, wayOut(frame, row, x), colour ? `who-${colour}` : "read", isBroken);
   if (x && hasCut) cut(p, layout.right - 14, bottom + LANE.below);
 
@@ -150,14 +161,14 @@ function drawLag(p, frame, row) {
   const bottom = layout.topOf(row.index) + layout.tall;
   const left = readersLeft(layout) + READER.pad;
   if (layout.isNarrow) {
-    const words = [clipped(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
+    const words = [labelOf(name || "no reader", p.width / 2, 11), lagWords(row)[0]].filter(Boolean).join(", ");
     drawName(p, -1, bottom + LANE.below + 14, [words], whoLook(colour).fill);
     return;
   }
   const hasOtherGroups = frame.rows.some(({ reader }) => reader && reader.group !== row.reader.group);
   const [lag] = lagWords(row);
   const group = hasOtherGroups && clipped(row.reader.group, p.width - left - textWidth(`: ${lag}`, 11) - 6, 11);
-  const wordings = group ? [`${group}: ${lag}`] : lagWords(row);
+  const wordings = [...(group && group !== "…" ? [`${group}: ${lag}`] : []), ...lagWords(row)];
   if (!name) p.text(left, bottom - 24, "no reader", "ink-2", 12);
   p.text(left, bottom - 6, fitting(wordings, p.width - left - 6, 11), "ink-2", 11);
 }
@@ -174,7 +185,7 @@ function drawMember(p, layout, from, to, label) {
   p.rect(left, first - 2, p.width - left - 5, tall, {
     rx: 6,
     ...whoLook(reader.colour),
-    ...(!reader.is_active && DEAD),
+    ...(!reader.is_active && (reader.is_closed ? GROUNDS.gone : DEAD)),
   });
   if (tall > layout.tall) p.text(left + READER.pad, first + 15, label, "ink", 12, { bold: 1 });
 }
@@ -183,7 +194,7 @@ export function drawReaders(p, frame) {
   const { layout, rows } = frame;
   const [before, after] = ["before", "after"].map(when => spansOf(rows, row => readerOf(row[when])));
   const names = [...new Set([...before, ...after].map(span => span.key))];
-  const labels = shortNames(names, p.width - readersLeft(layout) - READER.pad - 6, 12, true);
+  const labels = labelsOf(names, p.width - readersLeft(layout) - READER.pad - 6, 12, true);
   for (const [at, name] of layout.isNarrow ? [] : names.entries()) {
     const [old, now] = [before, after].map(spans => spans.filter(span => span.key === name));
     for (let i = 0; i < Math.max(old.length, now.length); i++) drawMember(p, layout, old[i], now[i], labels[at]);
@@ -216,6 +227,6 @@ export function drawRecords(p, frame, row) {
     else if (row.producerY)
       drawTravellers(p, [...wayIn(frame, row, row.producerY, inLog(broker)[0]), inLog(broker)], trips, GROUNDS.landing);
   }
-  const x = xIn(frame, row, row.leader, Math.min(row.read.value, row.high));
+  const x = xIn(frame, row, sourceOf(row), readOffset(row));
   if (row.reader?.name) drawTravellers(p, [[x, logY], ...wayOut(frame, row, x)], row.read.trips, READ);
 }

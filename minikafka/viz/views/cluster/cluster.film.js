@@ -35,6 +35,7 @@ export function filmOfScenes(film) {
     isLive: film.is_live,
     names: [...new Set([...steps.at(-1).snapshot.rows, ...rows].map(row => row.name))],
     topics: [...new Set(rows.map(row => row.topic))],
+    racks: [...new Set(Object.values(steps.at(-1).snapshot.brokers).map(broker => broker.rack))].filter(Boolean),
     reach: Math.max(1, ...rows.flatMap(row => Object.values(row.replicas).map(replica => replica.end))),
     hasFollowers: rows.some(row => Object.keys(row.replicas).length > 1),
     producers: [...new Set(rows.flatMap(row => row.producers))],

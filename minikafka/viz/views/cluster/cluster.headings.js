@@ -1,9 +1,10 @@
-// The words around the picture of Cluster: the topic's column, the group's frame, and the legend.
+// The words around the picture of Cluster: the racks, the topic's column, the group's frame, and the legend.
 
 import { fitting, textWidth } from "../../widgets/drawing.js";
 import { batchBox, crown, GROUNDS } from "../../widgets/glyphs.js";
-import { clipped, shortNames, straightArrow } from "../view.shapes.js";
+import { clipped, straightArrow } from "../view.shapes.js";
 import { readersLeft } from "./cluster.clients.js";
+import { labelOf, labelsOf } from "./cluster.names.js";
 
 const LEGEND = { line: 17, gap: 12, symbol: 18, narrowLines: 3 };
 const IDLE = 18; // the height of the box of the members without a partition
@@ -12,10 +13,27 @@ const FRAME = { rx: 8, fill: "none", stroke: "line", stroke_width: 1.5 };
 
 const groupsOf = rows => [...new Set(rows.map(row => row.reader?.group).filter(Boolean))];
 
+// A band behind the brokers of each rack.
+export function drawRacks(p, { layout, snapshot: { brokers }, film: { racks } }) {
+  const pad = layout.hasCopyArrows ? 3 : 0.5;
+  racks.forEach((rack, i) => {
+    const columns = Object.keys(layout.columns).flatMap(name =>
+      brokers[name].rack === rack ? layout.columns[name] : [],
+    );
+    if (!columns.length) return;
+    const left = Math.min(...columns.map(({ x }) => x));
+    const wide = Math.max(...columns.map(({ x, wide }) => x + wide)) - left;
+    const room = wide - 6;
+    const words = fitting([rack.replace(/^(?!rack)/, "rack ")], room, 11, true) || labelsOf(racks, room, 11, true)[i];
+    p.rect(left - pad, 1, wide + 2 * pad, layout.bottom + pad, { rx: 9, fill: "cell" });
+    p.text(left + 5, 14, words, "ink", 11, { bold: 1 });
+  });
+}
+
 // A band joins the replicas of each partition. If there is room, it begins in a column for the topic.
 export function drawPartitions(p, { layout, rows, film: { topics } }) {
   const { left, right, topicWide } = layout;
-  const names = shortNames(topics, topicWide - 8, 11);
+  const names = labelsOf(topics, topicWide - 8, 11);
   for (const row of rows) {
     const y = layout.topOf(row.index);
     p.rect(left + 3, y + 2, right - left - 6, layout.tall - 4, { rx: 6, fill: "cell", opacity: 0.55 });
@@ -28,7 +46,7 @@ export function drawPartitions(p, { layout, rows, film: { topics } }) {
   const [top, end] = [layout.topOf(0) - 2, layout.bottom - 10]; // a bracket, because a box would look like a broker
   p.path(["M", left + 7, top, "H", left, "V", end, "H", left + 7], { stroke: "ink-2", stroke_width: 1.5 });
   p.text(left + 6, 18, topics.length > 1 ? "topics" : "topic", "ink-2", 11);
-  if (topics.length === 1) p.text(left + 6, 34, clipped(topics[0], topicWide - 9, 13, true), "ink", 13, { bold: 1 });
+  if (topics.length === 1) p.text(left + 6, 34, labelOf(topics[0], topicWide - 9, 13, true), "ink", 13, { bold: 1 });
 }
 
 // A frame holds the readers. The members without a partition stand at its bottom, at the height `y`.
@@ -39,7 +57,14 @@ export function drawGroup(p, { layout, rows, snapshot: { idle } }, before, y) {
   if (!layout.isNarrow && rows.some(row => row.reader)) {
     if (groups.length) p.rect(left - 4, 1, room + 8, y + IDLE + 3, FRAME);
     p.text(left + 2, 18, ["consumer", "consumer group"][groups.length] ?? "groups", "ink-2", 11);
-    p.text(left + 2, 34, clipped(groups.join(", "), room, 13, true), "ink", 13, { bold: 1 });
+    p.text(
+      left + 2,
+      34,
+      groups.length > 1 ? clipped(groups.join(", "), room, 13, true) : labelOf(groups[0] ?? "", room, 13, true),
+      "ink",
+      13,
+      { bold: 1 },
+    );
   }
   if (!idle.length) return;
   const wide = room * layout.glide(Number(before.idle.length === idle.length), 1);
@@ -63,7 +88,7 @@ function legendOf({ rows, layout, film }) {
   const cell = kind => (p, x, y) => batchBox(p, kind, x + 2, y - 10, 11, 12);
   const arrow = colour => (p, x, y) => straightArrow(p, x, y - 4, x + 15, y - 4, colour);
   const box = (p, x, y) => p.rect(x, y - 10, 15, 12, { rx: 3, fill: "surface", stroke: "edge" });
-  const group = clipped(groupsOf(rows).join(", "), layout.width / 3, 11);
+  const group = labelOf(groupsOf(rows).join(", "), layout.width / 3, 11);
   return [
     ["row: a partition", null, !layout.topicWide],
     [`group: ${group}`, null, layout.isNarrow && group],

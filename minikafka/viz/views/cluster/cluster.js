@@ -1,13 +1,14 @@
-// The view of a whole cluster: a column is a broker, a row is a partition, and the clients' arrows go to the leaders.
+// The view of a whole cluster: a column is a broker, a row is a partition, and a client's arrow goes to the broker
+// that it uses.
 
 import { button, Picture } from "../../widgets/drawing.js";
 import { lastSentence, moduleOf, stillOf, View } from "../view.js";
-import { shortNames } from "../view.shapes.js";
 import { drawBroker, drawCopying, drawReplicas } from "./cluster.brokers.js";
 import { drawProducers, drawReaders, drawRecords } from "./cluster.clients.js";
 import { filmOfScenes, rowAt } from "./cluster.film.js";
-import { drawControllers, drawGroup, drawLegend, drawPartitions } from "./cluster.headings.js";
+import { drawControllers, drawGroup, drawLegend, drawPartitions, drawRacks } from "./cluster.headings.js";
 import { Layout } from "./cluster.layout.js";
+import { labelsOf } from "./cluster.names.js";
 
 const FOOT = 24; // the room for the members without a partition
 
@@ -18,8 +19,8 @@ function rowsAt({ step, next, part }, { names }) {
   return names.flatMap((name, index) => {
     const [before, after] = [step, part ? next : step].map(each => each.snapshot.rows.find(row => row.name === name));
     if (!before && !after) return [];
-    const absent = { ...(before ?? after), replicas: {}, leader: "", producers: [], reader: null };
-    const label = (room, isBold) => shortNames(names, room, 11, isBold)[index];
+    const absent = { ...(before ?? after), replicas: {}, leader: "", producers: [], targets: [], reader: null };
+    const label = (room, isBold) => labelsOf(names, room, 11, isBold)[index];
     return [{ ...rowAt(before ?? absent, after ?? absent, part), index, label, number: name.split("-").at(-1) }];
   });
 }
@@ -39,6 +40,7 @@ export function pictureOf({ is_built_in }, width, moment, film) {
   const layout = new Layout(film, width, moment, is_built_in);
   const { snapshot } = moment.part ? moment.next : moment.step;
   const frame = { layout, snapshot, rows: rowsAt(moment, film), film };
+  p.group(() => drawRacks(p, frame));
   p.group(() => drawBrokers(p, frame, moment));
   p.group(() => drawPartitions(p, frame));
   for (const row of frame.rows) {

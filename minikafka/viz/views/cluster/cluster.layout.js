@@ -6,7 +6,8 @@ import { between, smooth } from "../view.shapes.js";
 
 const NARROW = { least: 560, margins: 210, column: 76 };
 const MOST_BROKERS = 6;
-const TOPIC = { wide: 72, gap: 6, column: 100 }; // it has a column if each broker keeps this width
+const TOPIC = { wide: 72, widest: 140, gap: 6, column: 100 }; // it has a column if each broker keeps this width
+const RACK = 18; // the room for a rack's name
 const MARGIN = { producers: 92, readers: 122, more: 44 }; // with few brokers, long names get `more`
 const FEW_BROKERS = 4;
 const NAME_ROOM = 72;
@@ -15,8 +16,10 @@ const BOX = { tall: 38, inset: 7, narrowInset: 2 };
 const PITCH = { roomy: 68, tight: 60, narrow: 88 };
 const ROOMY_ROWS = 4;
 
-function columnsOf(snapshot, left, right, gap) {
-  const names = Object.keys(snapshot.brokers);
+// The brokers of a rack stand side by side.
+function columnsOf({ brokers }, left, right, gap) {
+  const racks = Object.values(brokers).map(broker => broker.rack);
+  const names = Object.keys(brokers).sort((a, b) => racks.indexOf(brokers[a].rack) - racks.indexOf(brokers[b].rack));
   const pitch = (right - left + gap) / names.length;
   return Object.fromEntries(names.map((name, i) => [name, { x: left + i * pitch, wide: pitch - gap }]));
 }
@@ -25,6 +28,11 @@ function marginOf(names, least, brokers) {
   if (!names.length) return 1;
   const excess = Math.max(...names.map(name => textWidth(name, 12, true))) - NAME_ROOM;
   return least + (brokers > FEW_BROKERS ? 0 : Math.max(0, Math.min(MARGIN.more, excess)));
+}
+
+function topicWideOf(topics, spare) {
+  const wanted = Math.max(TOPIC.wide, ...topics.map(topic => textWidth(topic, 13, true) + 10));
+  return topics.length && spare >= TOPIC.wide ? Math.min(wanted, TOPIC.widest, spare) : 0;
 }
 
 function pitchOf(isNarrow, rows) {
@@ -44,12 +52,12 @@ export class Layout {
     this.left = marginOf(producers, MARGIN.producers, film.brokers);
     this.right = width - marginOf(readers, MARGIN.readers, film.brokers);
     const room = this.right - this.left;
-    const hasTopic = !this.isNarrow && room - TOPIC.wide >= TOPIC.column * film.brokers;
-    this.topicWide = hasTopic && film.names.length ? TOPIC.wide : 0;
+    this.topicWide = this.isNarrow ? 0 : topicWideOf(film.topics, room - TOPIC.column * film.brokers);
+    this.top = film.racks.length ? RACK : 0;
     this.hasCopyArrows = room >= NARROW.column * film.brokers;
     this.inset = this.hasCopyArrows ? BOX.inset : BOX.narrowInset;
     this.pitch = pitchOf(this.isNarrow, film.names.length);
-    this.bottom = HEAD + this.pitch * Math.max(1, film.names.length) + 4;
+    this.bottom = this.top + HEAD + this.pitch * Math.max(1, film.names.length) + 4;
     this.part = part;
     this.eased = smooth(part);
 
@@ -69,7 +77,7 @@ export class Layout {
 
   // The upper edge of the boxes in the row with this index.
   topOf(index) {
-    return HEAD + this.pitch * index + (this.pitch - BOX.tall) / 2;
+    return this.top + HEAD + this.pitch * index + (this.pitch - BOX.tall) / 2;
   }
 
   // The way from a leader's box to a follower's. It passes below the boxes between them, so that it is no chain.

@@ -9,17 +9,19 @@ A *change* is a fault, a repair, a decision of the controller, a truncation or a
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from typing import Any, NotRequired, TypedDict
 
 from minikafka.node import MS
 from minikafka.simulator.account.history import Partition
+from minikafka.simulator.account.stall import Stall
 from minikafka.viz.shared.reassignments import reassignments_of
 from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.past import Past
-from minikafka.viz.views.cluster.snapshot import FAULTS, Selection, Snapshot
+from minikafka.viz.views.cluster.selection import Selection
+from minikafka.viz.views.cluster.snapshot import FAULTS, Snapshot
 from minikafka.viz.views.run import paragraph
 
 MOST_FAULTS = 8  # with repairs; the replay tells the latest ones, and counts the others
@@ -74,12 +76,16 @@ def scene(kind: str, sentence: str, *snapshots: Snapshot) -> Scene:
 class Replay:
     """The `film` of a run's span, with the `note` on what it leaves out."""
 
-    def __init__(self, past: Past) -> None:
+    def __init__(self, past: Past, stalls: Sequence[Stall] = ()) -> None:
         self._past = past
+        self._stalls = stalls
         self._run = run = past.run
         self.last = past.snapshot(run.last)
+        self._lasting = [stall for stall in stalls if stall.lasts_at(run.until)]
         changed = [it.name for it in past.partitions if self._has_changed(it)]
-        self._selection = Selection(self._with_deleted_rows(self.last), changed)
+        changed += [stall.place for stall in stalls]
+        changed += [name for name, it in past.faults.items() if any(map(self._is_fault, it))]
+        self._selection = Selection(self._with_deleted_rows(self.last), changed, self._lasting)
         self._partitions = [it for it in past.partitions if it.name in self._selection.rows]
         self._snapshots: dict[int, Snapshot] = {}
         self._reads = past.reads_of(self._partitions)
@@ -95,7 +101,7 @@ class Replay:
         skipped_until = max((it.last for it in self._skipped), default=0)
         later = [it for it in changes if it.last > skipped_until or it.kind == "truncation"]
         told = sorted(later, key=lambda it: (RANKS[it.kind], -it.last))[:MOST_CHANGES]
-        self.note = paragraph(self._selection.note, *past.notes(self._at(run.last)))
+        self.note = paragraph(self._selection.note, *past.notes())
         if len(told) < len(changes):
             self.note = paragraph(self.note, "The replay skips some changes.")
         self.film = Film(
@@ -121,7 +127,10 @@ class Replay:
             for partition in self._past.partitions
             for move in reassignments_of(partition, self._run.last)
         )
-        return words.summary(self.last, added, has_moved)
+        return words.summary(self.last, self._lasting, added, has_moved)
+
+    def _is_fault(self, change: tuple[int, str | None]) -> bool:
+        return change[0] in self._run.span and change[1] in FAULTS
 
     def _has_changed(self, partition: Partition) -> bool:
         """Whether the controller has changed a partition in the span, other than by creating it."""
@@ -205,6 +214,9 @@ class Replay:
             )
             yield scene("flow", sentence, *map(self._at, part))
             first = end
+        since = self._at(first).time  # the line about a stall needs its time to pass
+        if first < last and any(it.since < after.time and since < it.until for it in self._stalls):
+            yield scene("flow", "", after)
 
     def _wait(self, first: int, stops: list[int], silent: list[str], coming: Snapshot) -> Scene:
         """The scene in which the controller has not yet noticed that these brokers are silent."""
@@ -258,7 +270,7 @@ class Replay:
         """The moments in a flow after each hop, and `last`.
 
         A *hop* brings records to a leader, a follower or a reader. Hops in different rows that
-        follow each other at once share a stop.
+        follow each other at once share a stop. A client that turns to another broker gets one too.
         """
         time_of = self._run.history.time_of
         hops = sorted(
@@ -275,7 +287,12 @@ class Replay:
             if is_apart and moment > previous:
                 stops.append(previous)
                 moving = set()
-        return [*stops, last]
+        turns = [
+            at
+            for it in self._partitions
+            for at in self._past.routes.changes(it.name, first + 1, last)
+        ]
+        return sorted({*stops, *turns, last})
 
 
 def _noticed(before: Snapshot, after: Snapshot, coming: Snapshot) -> list[str]:

@@ -24,12 +24,16 @@ from typing import Any
 from minikafka.node import MS, Request, Response
 from minikafka.record.batch import batches
 from minikafka.simulator.account.clients import short_names
+from minikafka.simulator.account.stall import Stall
+from minikafka.simulator.account.stalls import Stalls
 from minikafka.simulator.leaders import newest_metadata
 from minikafka.trace import Call, Event, trace_of
 from minikafka.viz.views.cluster.live_readers import Readers
+from minikafka.viz.views.cluster.routes import Routes
 from minikafka.viz.views.cluster.snapshot import (
     DEAD,
     FAULTS,
+    RECENT_US,
     SILENT,
     MinIsr,
     Replica,
@@ -50,7 +54,7 @@ class Log:
     start: int = 0
     end: int = 0
     high_watermark: int = 0
-    truncated: int = 0
+    truncations: list[tuple[int, int]] = field(default_factory=list)  # each time and count
     is_leading: bool = False  # as its broker believes
     epochs: dict[int, range] = field(default_factory=dict)  # the offsets of each leader epoch
     writer: str = ""  # the producer whose request has arrived last
@@ -84,7 +88,6 @@ class Partition:
         self.logs: dict[str, Log] = defaultdict(Log)
         self.latest_leader = -1, ""  # the highest epoch in which a broker has led, and that broker
         self.producers: dict[str, int] = {}  # the time of each one's latest append
-        self.target = ""  # the broker that has taken the latest batch
         self.acknowledged: dict[int, array[int]] = defaultdict(partial(array, "q"))
         """The sorted offsets that producers were told, by leader epoch."""
         self.overwritten = 0  # acknowledged records whose offsets were used again in their epoch
@@ -97,14 +100,13 @@ class Partition:
                 log.append(epoch, base, what["last_offset"] + 1)
                 if log.writer and (log.is_leading or not self.latest_leader[1]):
                     self.producers[log.writer] = time
-                    self.target = broker
                     self._overwrite(self.acknowledged[epoch], base)
             case "high_watermark":
                 log.high_watermark = what["offset"]
             case "log_start_offset":
                 log.start = what["offset"]
             case "truncate":
-                log.truncated += max(0, log.end - what["offset"])
+                log.truncations.append((time, max(0, log.end - what["offset"])))
                 log.cut(what["offset"])
             case "recovered" | "log_empty":
                 log.cut(min(log.end, what.get("offset", 0)))
@@ -163,6 +165,8 @@ class Live:
         self._faults: dict[str, str] = {}
         self._have_served: set[str] = set()
         self._min_isr = MinIsr()
+        self._routes = Routes(self._servers)
+        self._stalls = Stalls(self._trace)
         self._cuts: set[tuple[str, str]] = set()
         self._readers = Readers(group, self._faults, self._cuts)
         self._requests: dict[object, dict[int, Any]] = defaultdict(dict)
@@ -171,7 +175,7 @@ class Live:
     def snapshot(self) -> Snapshot:
         """The present state. If the simulator listens, the caller must hold its lock."""
         hosts = self._sim.cluster_hosts()
-        self._servers = {host.name: host for host in hosts}
+        self._servers.update((host.name, host) for host in hosts)
         self._read_on()
 
         rows = []
@@ -184,10 +188,20 @@ class Live:
                     lost += partition.lost_from(partition.leading_log(row.leader))
                     rows.append(row)
         faults = {name: self._faults[name] for name in self._servers}
-        brokers, controllers = nodes_of(faults, rows, self._cuts)
+        nodes = nodes_of(hosts, faults, rows, self._cuts)
         idle = self._readers.idle_beside(rows)
-        snapshot = Snapshot(self._sim.now, brokers, rows, idle, [], lost, controllers)
+        snapshot = Snapshot(self._sim.now, rows=rows, idle=idle, cuts=[], lost=lost, **nodes)
         return self._with_short_names(snapshot)
+
+    def stalls(self) -> list[Stall]:
+        """The present stalls of the chosen topic and group. The caller must hold the lock too."""
+        self._stalls.read_on(self._sim.now)
+        return [
+            stall
+            for stall in self._stalls.at(self._sim.now)
+            if not (self._topic and stall.key and stall.key[0] != self._topic)
+            and (stall.goal in ("write", "move") or self._readers.is_chosen(stall.client))
+        ]
 
     def _with_short_names(self, snapshot: Snapshot) -> Snapshot:
         """Call the clients as all pictures do. In a cut, a process stands for its clients."""
@@ -214,11 +228,11 @@ class Live:
             shared = log.shared_with(partition.logs[leader]) if leader else log.end
             is_in_sync = node_id in state.isr
             is_deposed = log.is_leading and broker != leader and self._faults[broker] not in DEAD
-            row.replicas[broker] = Replica(
-                log.start, log.end, shared, is_in_sync, is_deposed, log.truncated
-            )
-            if is_deposed and broker == partition.target:
-                row.target = broker
+            replica = Replica(log.start, log.end, shared, is_in_sync, is_deposed)
+            for time, count in log.truncations:
+                replica.truncated += count
+                replica.deleted += count * (time > self._sim.now - RECENT_US)
+            row.replicas[broker] = replica
             if getattr(state, "is_reassigning", False) and node_id not in state.removing_replicas:
                 row.moving_to.append(broker)
             if node_id in getattr(state, "adding_replicas", ()):
@@ -229,7 +243,11 @@ class Live:
         faults = {self._faults.get(producer) for producer in row.producers}
         row.has_silent_producers = bool(faults) and faults.issubset(SILENT)
         row.is_busy = bool(busy)
+        running = filter(self._readers.is_alive, partition.producers)
+        row.targets = self._routes.targets(row, running, self._events_read)
         row.reader = self._readers.of(name)
+        if row.reader and row.reader.name:
+            row.reader.source = self._routes.source(row, row.reader.name, self._events_read)
         row.groups = self._readers.groups_of(name)
         return row
 
@@ -254,6 +272,7 @@ class Live:
     def _on_entry(self, entry: Event | Call) -> None:
         node, kind = entry.node, entry.kind
         what: Any = entry.what
+        self._routes.on_event(self._events_read, entry)
         if kind == "delivered":
             self._on_delivered(node, what)
         elif kind == "sent":

@@ -68,12 +68,10 @@ class Readers:
         group = (busy or groups)[0]
         owner, commit = owners[group], self._commits[partition].get(group)
         if not (owner.is_present and partition in owner.partitions):
-            return Reader("", group, commit, is_active=False)
+            return Reader("", group, commit, is_active=False, is_committed=commit is not None)
         position = self._positions[partition].get(owner.name)
-        counts_from_commit = position is None or owner.name in self._channels
-        return self._reader(
-            owner, commit if counts_from_commit and commit is not None else position
-        )
+        is_committed = commit is not None and (position is None or owner.name in self._channels)
+        return self._reader(owner, commit if is_committed else position, is_committed)
 
     def groups_of(self, partition: str) -> list[str]:
         """The groups in which a member has this partition now."""
@@ -86,13 +84,18 @@ class Readers:
         idle = [member for member in members if not (member.partitions or member.is_new)]
         return [self._reader(member, None) for member in idle if self.is_alive(member.name)]
 
-    def _reader(self, member: Member, offset: int | None) -> Reader:
-        return Reader(
-            member.name, member.group, offset, self._is_active(member.name), member.colour
-        )
+    def _reader(self, member: Member, offset: int | None, is_committed: bool = False) -> Reader:
+        name, is_active = member.name, self._is_active(member.name)
+        is_closed = self._faults.get(name) == "stopped"
+        return Reader(name, member.group, offset, is_active, member.colour, is_committed, is_closed)
 
     def _present(self, group: str) -> list[Member]:
         return [member for member in self._members[group].values() if member.is_present]
+
+    def is_chosen(self, client: str) -> bool:
+        """Whether a client is not known to belong only to other groups than the chosen one."""
+        groups = [group for group, members in self._members.items() if client in members]
+        return not (self._group and groups) or self._group in groups
 
     def is_alive(self, client: str) -> bool:
         return client not in self._gone and self._faults.get(client, "") in ("", "paused")

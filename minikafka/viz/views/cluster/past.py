@@ -19,12 +19,13 @@ from minikafka.simulator.account.history import (
     in_order,
 )
 from minikafka.simulator.account.members import Group
-from minikafka.simulator.account.reads import Read
 from minikafka.trace import Call, Event
 from minikafka.viz.shared.trace_index import METADATA_TOPIC
+from minikafka.viz.views.cluster.routes import Routes
 from minikafka.viz.views.cluster.snapshot import (
     DEAD,
     FAULTS,
+    RECENT_US,
     SILENT,
     MinIsr,
     Reader,
@@ -53,7 +54,8 @@ class Past:
         self._names = short_names(run.account)
 
         clusters = defaultdict(list)
-        for host in dict.fromkeys(run.sim._hosts.values()):
+        self._hosts = [*dict.fromkeys(run.sim._hosts.values())]
+        for host in self._hosts:
             clusters[cluster_of(host.name)].append(host.name)
         holders = {broker for partition in run.partitions for broker in partition.logs}
         nodes = max(clusters.values(), key=lambda it: not holders.isdisjoint(it), default=[])
@@ -71,13 +73,16 @@ class Past:
         self._have_served: set[str] = set()
         self._truncated: dict[Place, Timeline[int]] = defaultdict(partial(Timeline, 0))
         self._producers: dict[Partition, Timeline[list[str]]] = defaultdict(partial(Timeline, []))
-        self._targets: dict[Partition, Timeline[str]] = defaultdict(partial(Timeline, ""))
+        self.routes = Routes(self.faults)
         self._assignments: dict[str, Timeline[Any]] = defaultdict(partial(Timeline, None))
         """The names of each consumer's partitions, or None if it does not report them."""
         self.written: dict[str, list[tuple[int, str, int]]] = defaultdict(list)
         """The moment, the producer and the number of records of each append, by partition name."""
 
         for moment, entry in in_order(run.account.events, run.account.reports):
+            self.routes.on_event(moment, entry)
+            if entry.node in run.account.outside and entry.kind in ("sent", "closed"):
+                self._on_real_client(moment, entry)
             if entry.kind in (
                 *FAULTS,
                 *REPAIRS,
@@ -93,6 +98,12 @@ class Past:
                 self._min_isr.on_event(moment, entry.kind, entry.what)
         for partition in self.partitions:
             self._read_writes(partition)
+
+    def _on_real_client(self, moment: int, event: Event | Call) -> None:
+        if moment in self.run.account.hang_ups:
+            self._outages[event.node].set(moment, "disconnected")
+        elif event.kind == "sent":
+            self._outages[event.node].set(moment, "")
 
     def _on_event(self, moment: int, event: Event | Call) -> None:
         _, node, kind, _, what = event
@@ -132,7 +143,6 @@ class Past:
             name = self._name_of(write.producer)
             if write.producer not in producers.last:
                 producers.set(moment, [*producers.last, write.producer])
-            self._targets[partition].set(moment, self.run.trace.events[moment].node)
             self.written[partition.name].append((moment, name, write.count))
 
     def _name_of(self, client: str) -> str:
@@ -146,15 +156,13 @@ class Past:
         faults = {node: fault.at(moment) for node, fault in self.faults.items()}
         started = {node: fault for node, fault in faults.items() if fault is not None}
         cuts = self.cuts.at(moment)
-        brokers, controllers = nodes_of(started, rows, cuts)
         return Snapshot(
             time=self.run.history.time_of(moment),
-            brokers=brokers,
-            controllers=controllers,
             rows=rows,
             idle=[*self._idle_members(rows, moment)],
             cuts=sorted({(a, b) for ends in cuts for a, b in self._named_links(*ends)}),
             lost=sum(loss.records for loss in self._losses if loss.moment <= moment),
+            **nodes_of(self._hosts, started, rows, cuts),
         )
 
     def _named_links(self, source: str, target: str) -> Iterator[tuple[str, str]]:
@@ -172,10 +180,9 @@ class Past:
             broker: self._replica(partition, broker, leader, moment)
             for broker in partition.assigned.at(moment)
         }
-        target = self._targets[partition].at(moment)
         producers = self._producers[partition].at(moment)
         outages = {self._outages[producer].at(moment) for producer in producers}
-        return Row(
+        row = Row(
             topic=partition.topic,
             name=partition.name,
             leader=leader,
@@ -186,25 +193,33 @@ class Past:
             adding=partition.adding.at(moment),
             producers=[*dict.fromkeys(map(self._name_of, producers))],
             has_silent_producers=bool(outages) and outages.issubset(SILENT),
-            target=target if target in replicas and replicas[target].is_deposed else "",
-            reader=self._reader(partition, moment),
             groups=sorted(
                 group.name
                 for group in self.run.account.groups.by_name.values()
                 if partition.name in group.owners and group.owners[partition.name].at(moment).hold
             ),
         )
+        running = [it for it in producers if self._outages[it].at(moment) in ("", "paused")]
+        row.targets = self.routes.targets(row, running, moment)
+        row.reader = self._reader(partition, moment)
+        if row.reader and (node := row.reader.name):
+            row.reader.source = self.routes.source(row, node, moment)
+            row.reader.name = self._name_of(node)
+        return row
 
     def _replica(self, partition: Partition, broker: str, leader: str, moment: int) -> Replica:
         log = partition.logs[broker]
         end = max(0, log.end.at(moment))
+        truncated, history = self._truncated[partition, broker], self.run.history
+        earlier = history.moment_at(history.time_of(moment) - RECENT_US)
         return Replica(
             start=max(0, log.start.at(moment)),
             end=end,
             shared=_shared_end(log, partition.logs[leader], moment) if leader else end,
             is_in_sync=broker in partition.decided_isr.at(moment),
             is_deposed=broker != leader and self._acts_as_leader[partition, broker].at(moment),
-            truncated=self._truncated[partition, broker].at(moment),
+            truncated=truncated.at(moment),
+            deleted=truncated.at(moment) - truncated.at(earlier),
         )
 
     def _reader(self, partition: Partition, moment: int) -> Reader | None:
@@ -218,23 +233,33 @@ class Past:
             if who:
                 offset = partition.positions[who].at(moment) if hold else ABSENT
                 commit = partition.commits[group.name].at(moment)
-                if offset == ABSENT or (who in self.run.account.outside and commit != ABSENT):
-                    offset = commit
-                is_active = hold == "read" and not group.is_paused[who].at(moment)
-                return self._reader_named(who if hold else "", group.name, offset, is_active)
-        for who, position in reversed(partition.positions.items() if self._shows_loners else ()):
+                is_outside = who in self.run.account.outside
+                is_committed = commit != ABSENT and (offset == ABSENT or is_outside)
+                offset = commit if is_committed else offset
+                return Reader(
+                    name=who if hold else "",
+                    group=group.name,
+                    offset=None if offset == ABSENT else offset,
+                    is_active=hold == "read" and not group.is_paused[who].at(moment),
+                    colour=self.run.colours.of_reader(who if hold else ""),
+                    is_committed=is_committed,
+                    is_closed=hold == "dead" and self._outages[who].at(moment) == "stopped",
+                )
+        loners = self._loners(partition, moment) if self._shows_loners else ()
+        return max(loners, key=lambda reader: reader.is_active, default=None)
+
+    def _loners(self, partition: Partition, moment: int) -> Iterator[Reader]:
+        """The consumers without a group, the latest first."""
+        for who, position in reversed(partition.positions.items()):
             is_member = any(who in group.states for group in self.groups)
             own = self._assignments[who].at(moment)
             is_assigned = own is None or partition.name in own
             if is_assigned and not is_member and position.at(moment) != ABSENT:
-                is_active = not self._outages[who].at(moment)
-                return self._reader_named(who, "", position.at(moment), is_active)
-        return None
-
-    def _reader_named(self, node: str, group: str, offset: int, is_active: bool) -> Reader:
-        known = None if offset == ABSENT else offset
-        colour = self.run.colours.of_reader(node)
-        return Reader(self._name_of(node), group, known, is_active, colour)
+                outages, colour = self._outages[who], self.run.colours.of_reader(who)
+                has_died = outages.since(moment) in self.run.account.deaths.get(who, ())
+                outage = outages.at(moment)
+                is_closed = outage not in ("", "paused") and not has_died
+                yield Reader(who, "", position.at(moment), not outage, colour, is_closed=is_closed)
 
     def _idle_members(self, rows: list[Row], moment: int) -> Iterator[Reader]:
         shown = {row.reader.group for row in rows if row.reader}
@@ -242,11 +267,11 @@ class Past:
             busy = group.readers_at(moment).values() if group.name in shown else group.states
             for who, state in group.states.items():
                 if state.at(moment) == "member" and who not in busy:
-                    yield self._reader_named(who, group.name, ABSENT, is_active=True)
+                    colour = self.run.colours.of_reader(who)
+                    yield Reader(self._name_of(who), group.name, None, colour=colour)
 
-    def notes(self, shown: Snapshot) -> Iterator[str]:
-        """The sentences about what the picture of this snapshot leaves out or simplifies."""
-        names = {row.name for row in shown.rows}
+    def notes(self) -> Iterator[str]:
+        """The sentences about what the picture leaves out."""
         others = [it for it in self.run.history.partitions.values() if it not in self.partitions]
         held = {it.topic for it in others if self.faults.keys() & it.assigned.at(self.run.last)}
         held.discard(METADATA_TOPIC)
@@ -256,19 +281,6 @@ class Past:
             yield "Kafka’s internal topics are hidden."
         if self._has_other_clusters:
             yield f"Only the cluster of {next(iter(self.faults))} is shown."
-        polls = [reads[0] for reads in self.run.account.reads.polls]
-        polls = [read for read in polls if read.partition.name in names]
-        if any(read.group and read.consumer in self.run.account.outside for read in polls):
-            yield "A real consumer’s lag counts from its group’s committed offset."
-        if any(map(self._is_from_follower, polls)):
-            yield "Some records were read from a follower, which the arrows do not show."
-
-    def _is_from_follower(self, read: Read) -> bool:
-        if read.fetched is None or not read.partition.replicas:
-            return False
-        events = self.run.trace.events
-        answered = events[read.fetched].cause
-        return not self._acts_as_leader[read.partition, events[answered].node].at(answered)
 
     # --- what changes ---
     def reads_of(self, partitions: Collection[Partition]) -> list[tuple[int, str]]:
@@ -288,6 +300,8 @@ class Past:
             yield moment, "in sync" if set(new_isr) > set(isr) else "decision"
         for broker in partition.logs:
             yield from ((moment, "truncation") for moment, _ in self._truncated[partition, broker])
+        for who in partition.positions:
+            yield from ((moment, "revoke") for moment, _ in self._outages[who])
         for group in self._groups_of(partition):
             for moment, owner in group.holders(partition.name):
                 yield moment, HOLDS[owner.hold]

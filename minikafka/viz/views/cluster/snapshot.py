@@ -12,16 +12,16 @@ view therefore differ only in where their snapshots come from. Nodes have their 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
+from minikafka.node import MS
 from minikafka.simulator.account.history import Timeline
-from minikafka.viz.views.run import first_few, left_out, listed, paragraph
+from minikafka.simulator.replay.stories import rack_of
 
-MOST_BROKERS = 6
-MOST_ROWS = 6
+RECENT_US = 10_000 * MS  # for so long, a replica says that it has deleted records
 DEAD = ("killed", "crashed", "stopped")
 FAULTS = (*DEAD, "paused")
 """The kinds of event after which a node does not run. "started" and "resumed" end that."""
@@ -39,6 +39,7 @@ class Replica:
     is_in_sync: bool
     is_deposed: bool = False  # its broker still acts as the leader, but another one is elected
     truncated: int = 0  # how many records it has deleted so far, because a leader lacked them
+    deleted: int = 0  # those of them that it has deleted within RECENT_US
 
 
 @dataclass
@@ -50,6 +51,9 @@ class Reader:
     offset: int | None  # its position, or else its group's committed offset, if either is known
     is_active: bool = True  # otherwise it is dead or paused, and still owns the partition
     colour: int = 0  # see viz/shared/colour_assignment.py
+    is_committed: bool = False  # `offset` is the committed one
+    is_closed: bool = False  # it is not active, because it has ended normally
+    source: str = ""  # the broker from which it fetches
 
 
 @dataclass
@@ -65,7 +69,7 @@ class Row:
     moving_to: list[str] = field(default_factory=list)  # the target of a running reassignment
     adding: list[str] = field(default_factory=list)  # those in `moving_to` whose replica is new
     producers: list[str] = field(default_factory=list)  # those that have written to it so far
-    target: str = ""  # a deposed leader, if it has taken the producers' latest batch
+    targets: list[str] = field(default_factory=list)  # the brokers to which they write
     reader: Reader | None = None
     groups: list[str] = field(default_factory=list)  # all that read it now
     has_silent_producers: bool = False  # each of them is killed or paused
@@ -83,9 +87,9 @@ class Row:
         return bool(self.leader) and in_sync < min(self.min_isr, len(self.replicas))
 
     @property
-    def has_trouble(self) -> bool:
-        replicas = self.replicas.values()
-        return not self.leader or any(it.truncated or not it.is_in_sync for it in replicas)
+    def has_diverged(self) -> bool:
+        """Whether a replica has records that the leader lacks, or has just deleted some."""
+        return any(it.deleted or it.shared < it.end for it in self.replicas.values())
 
 
 @dataclass
@@ -93,6 +97,7 @@ class Broker:
     fault: str  # one of FAULTS, "cut off", "partly cut off", "starting", "stopping", or ""
     replicas: int  # how many it has, including those of the rows that are left out
     leaders: int  # how many of them lead
+    rack: str = ""
 
 
 @dataclass
@@ -104,6 +109,12 @@ class Snapshot:
     cuts: list[tuple[str, str]]  # the cut directions between brokers, controllers and clients
     lost: int  # how many acknowledged records are known to be lost
     controllers: dict[str, str]  # the fault of each dedicated controller that has one
+    voters: int  # how many controllers there are, including the brokers that are controllers too
+    together: int  # the most running controllers that one of them can reach, including itself
+
+    @property
+    def has_majority(self) -> bool:
+        return not self.voters or self.together > self.voters // 2
 
 
 class MinIsr:
@@ -124,9 +135,12 @@ class MinIsr:
 
 
 def nodes_of(
-    faults: Mapping[str, str], rows: list[Row], cuts: Collection[tuple[str, str]]
-) -> tuple[dict[str, Broker], dict[str, str]]:
-    """A snapshot's `brokers` and `controllers`. `faults` has each node's state, without cuts.
+    hosts: Iterable[Any],
+    faults: Mapping[str, str],
+    rows: list[Row],
+    cuts: Collection[tuple[str, str]],
+) -> dict[str, Any]:
+    """A snapshot's fields about its nodes. `faults` has each node's state, without cuts.
 
     A cut has two ends. If one end is cut off from all other nodes, the other end has no fault.
     A broker is "starting" from a restart until it is in service again, and "stopping" while it
@@ -139,6 +153,8 @@ def nodes_of(
     isolated = {node for node in faults if 0 < len(unreachable[node]) == len(faults) - 1}
     replicas = Counter(broker for row in rows for broker in row.replicas)
     leaders = Counter(row.leader for row in rows)
+    engines = [host for host in hosts if host._is_engine and host.name in faults]
+    racks = {host.name: rack_of(host) or "" for host in engines}
     brokers = {}
     controllers = {}
     for node, fault in faults.items():
@@ -147,48 +163,17 @@ def nodes_of(
         elif fault not in FAULTS and unreachable[node] - isolated:
             fault = "partly cut off"
         if "controller-" not in node:
-            brokers[node] = Broker(fault, replicas[node], leaders[node])
+            brokers[node] = Broker(fault, replicas[node], leaders[node], racks.get(node, ""))
         elif fault:
             controllers[node] = fault
-    return brokers, controllers
 
-
-class Selection:
-    """The rows and brokers that fit into the picture, chosen from a snapshot that has them all.
-
-    Partitions in trouble come first, and then the busy ones, those in `preferred`, and those with
-    records.
-    """
-
-    def __init__(self, snapshot: Snapshot, preferred: Collection[str] = ()) -> None:
-        def urgency(row: Row) -> tuple[bool, ...]:
-            has_diverged = any(it.truncated or it.shared < it.end for it in row.replicas.values())
-            is_preferred = row.name in preferred
-            return has_diverged, row.has_trouble, row.is_busy, is_preferred, row.high_watermark > 0
-
-        rows = sorted(snapshot.rows, key=urgency, reverse=True)[:MOST_ROWS]
-        brokers = snapshot.brokers
-        wanted = [
-            *(row.leader for row in rows if row.leader in brokers),
-            *(name for name, broker in brokers.items() if broker.fault),
-            *(name for row in rows for name in row.replicas if name in brokers),
-            *brokers,
-        ]
-        self.rows = {row.name for row in rows}
-        self.brokers = first_few(wanted, MOST_BROKERS)
-        omitted = len(snapshot.rows) - len(rows)
-        topics = {row.topic for row in snapshot.rows}
-        groups = [
-            it for row in rows for it in row.groups if not row.reader or it != row.reader.group
-        ]
-        self.note = paragraph(
-            left_out(partition=omitted, broker=len(brokers) - len(self.brokers)),
-            "Choose a topic with topic=." if omitted and len(topics) > 1 else "",
-            f"Some partitions are also read by {listed(groups, 'other groups')}." if groups else "",
-        )
-
-    def of(self, snapshot: Snapshot) -> Snapshot:
-        """The chosen part of any snapshot of the same run."""
-        brokers = {name: it for name, it in snapshot.brokers.items() if name in self.brokers}
-        rows = [row for row in snapshot.rows if row.name in self.rows]
-        return replace(snapshot, brokers=brokers, rows=rows)
+    memberships = {host.name: getattr(host.node, "membership", None) for host in engines}
+    voters = [node for node, it in memberships.items() if it and it.listeners]
+    running = {node for node in voters if faults[node] not in FAULTS}
+    together = max((len(running - unreachable[node]) for node in running), default=0)
+    return {
+        "brokers": brokers,
+        "controllers": controllers,
+        "voters": len(voters),
+        "together": together,
+    }

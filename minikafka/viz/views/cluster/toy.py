@@ -12,7 +12,7 @@ from minikafka.simulator.leaders import newest_metadata
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import trace_of
-from minikafka.viz.views.cluster.snapshot import MOST_BROKERS
+from minikafka.viz.views.cluster.selection import MOST_BROKERS
 from minikafka.viz.views.cluster.words import partitions
 
 REPLICAS = [[1, 2], [2, 3], [3, 1]]

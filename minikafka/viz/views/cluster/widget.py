@@ -15,10 +15,13 @@ from minikafka.viz.views.cluster import words
 from minikafka.viz.views.cluster.film import Film, Replay, scene
 from minikafka.viz.views.cluster.live import Live
 from minikafka.viz.views.cluster.past import Past
-from minikafka.viz.views.cluster.snapshot import Selection, Snapshot
+from minikafka.viz.views.cluster.selection import Selection
+from minikafka.viz.views.cluster.snapshot import Snapshot
 from minikafka.viz.views.cluster.toy import ENDING, MOST_ACTS, OPENING, Toy
 from minikafka.viz.views.run import Missing, Run, paragraph
+from minikafka.viz.views.stall_words import GOALS
 from minikafka.viz.views.view import ClickedView, Part
+from minikafka.viz.views.waiting import stalls_in
 
 FRAME_S = 0.5
 STOPPED = "The simulator no longer listens, so the picture has stopped."
@@ -32,9 +35,9 @@ class Cluster(ClickedView, files="cluster"):
         sim.producer().send("orders", b"tea").result()
         Cluster(sim)
 
-    The view draws up to six brokers and six partitions, giving priority to those with problems.
-    `topic`, `partition`, `since_ms` and `until_ms` select part of the run, and `group` selects the
-    consumers.
+    The view draws up to six brokers and six partitions, first those with problems, and then those
+    that hold the most. `topic`, `partition`, `since_ms` and `until_ms` select part of the run, and
+    `group` selects the consumers.
 
     While the simulator is listening for real clients (see `sim.listen`), the diagram updates live
     until you call `close`. If you pass `since_ms`, `until_ms` or `partition`, it replays the run
@@ -45,6 +48,7 @@ class Cluster(ClickedView, files="cluster"):
     """
 
     shown = ("film",)
+    goals = tuple(GOALS)
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The scenes that cluster.js draws: a `Film` of film.py."""
     buttons: traitlets.Dict[str, str] = traitlets.Dict().tag(sync=True)
@@ -73,7 +77,7 @@ class Cluster(ClickedView, files="cluster"):
         past = Past(run, self._part.group)
         if not any(fault.at(run.last) is not None for fault in past.faults.values()):
             raise Missing("No broker has started. Call sim.cluster() or sim.broker().")
-        replay = Replay(past)
+        replay = Replay(past, stalls_in(run, self.goals, self._part.group))
         return {"film": replay.film, "note": replay.note}
 
     # --- the built-in story ---
@@ -126,15 +130,18 @@ class Cluster(ClickedView, files="cluster"):
     def _show_present(self) -> bool:
         """Move the picture to the present. Returns whether the simulator still listens."""
         live = self._live
-        whole = exclusively(lambda: live and self.sim._listener in listeners and live.snapshot())
-        if not whole:
+        found = exclusively(
+            lambda: live and self.sim._listener in listeners and (live.snapshot(), live.stalls())
+        )
+        if not found:
             self.note = paragraph(self.note.removesuffix(STOPPED).strip(), STOPPED)
             return False
+        whole, stalls = found
         shown = self._shown_last.rows if self._shown_last else []
-        selection = Selection(whole, [row.name for row in shown if row.high_watermark])
+        selection = Selection(whole, [row.name for row in shown if row.high_watermark], stalls)
         present = selection.of(whole)
         before, self._shown_last = self._shown_last or present, present
-        sentence = words.summary(whole)
+        sentence = words.present(whole, stalls)
         is_same = replace(before, time=present.time) == present
         if is_same and (sentence, selection.note) == (self.film.get("summary"), self.note):
             return True

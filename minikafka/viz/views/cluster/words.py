@@ -6,11 +6,16 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
 
+from minikafka.simulator.account.stall import Stall
+from minikafka.support.escaping import escaped
 from minikafka.viz.shared.reassignments import brokers_text
 from minikafka.viz.views.cluster.snapshot import DEAD, FAULTS, Row, Snapshot
 from minikafka.viz.views.run import counted, duration, listed, paragraph
+from minikafka.viz.views.stall_words import stall_sentences
 
 MOST_SENTENCES = 2
+NO_MAJORITY = "controllers have no majority"
+UNEVEN = 1.5  # the ratio between two brokers' numbers of leaders from which it is told
 HAPPENS = {
     "killed": ("is killed", "are killed"),
     "crashed": ("loses power", "lose power"),
@@ -29,7 +34,16 @@ HAPPENS = {
 
 
 def brokers(names: Iterable[str]) -> str:
-    return brokers_text([*set(names)])
+    """Brokers, or else dedicated controllers, as in "brokers 1 and 2" or "5 controllers"."""
+    nodes = [*set(names)]
+    text = brokers_text(nodes)
+    return text.replace(" brokers", " controllers") if "controller-" in nodes[0] else text
+
+
+def _subject(names: Iterable[str]) -> str:
+    """The same at the start of a sentence. The name of a cluster stays as it is."""
+    text = brokers(names)
+    return text if "-" in text else text.capitalize()
 
 
 def partitions(names: Iterable[str]) -> str:
@@ -42,7 +56,7 @@ def _verb(subjects: Collection[object], one: str, several: str) -> str:
 
 def _about(names: Collection[str], one: str, several: str) -> str:
     """A sentence whose subject is these brokers."""
-    return f"{brokers(names).capitalize()} {_verb(names, one, several)}."
+    return f"{_subject(names)} {_verb(names, one, several)}."
 
 
 def _first(sentences: Iterable[str]) -> str:
@@ -64,15 +78,30 @@ def layout(snapshot: Snapshot) -> str:
     return f"{subject} {counted(len(rows), 'partition')}{spread * (len(sizes) == 1)}."
 
 
-def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = False) -> str:
+def summary(
+    snapshot: Snapshot,
+    stalls: Collection[Stall] = (),
+    added: Collection[str] = (),
+    has_moved: bool = False,
+) -> str:
     """What matters most in a snapshot that has all rows.
 
-    `added` names the new brokers that have never had a replica, and `has_moved` says that a
-    reassignment has changed a row.
+    Nothing reassures while there are `stalls`, whose own sentence goes before this. `added` names
+    the new brokers that have never had a replica, and `has_moved` says that a reassignment has
+    changed a row.
     """
     losses = [*islice(_losses(snapshot), 1)]
-    if found := [*_harms(snapshot), *_remarks(snapshot, added)]:
-        return _first([*losses, *found] if snapshot.lost else [*found, *losses])
+    is_fresh = snapshot.lost and any(row.has_diverged for row in snapshot.rows)
+    harms = [*_harms(snapshot, is_calm=not stalls)]
+    remarks = [*_remarks(snapshot, added, stalls)]
+    placement = [] if harms else [*_shared_racks(snapshot), *_uneven_leaders(snapshot)]
+    if stalls or harms or remarks:
+        found = [*harms, *losses, *remarks] if snapshot.lost else [*harms, *remarks, *losses]
+        found = [*(losses if is_fresh else ()), *found, *placement]
+        if stalls:
+            wait = _wait(snapshot, stalls)
+            found = sorted(found, key=lambda it: _repeats(it, wait))[:1]
+        return _first(found) or layout(snapshot)
     sentences = [layout(snapshot)]
     if has_moved:
         sentences = ["After the reassignment, all replicas are in sync."]
@@ -81,7 +110,48 @@ def summary(snapshot: Snapshot, added: Collection[str] = (), has_moved: bool = F
     if spare := [name for name in snapshot.brokers if name not in _running(snapshot)]:
         what = "out of service, and without a replica here"
         sentences.append(_about(spare, f"is {what}", f"are {what}"))
+    else:
+        sentences += placement[:1]
     return paragraph(*losses, *sentences[len(losses) - MOST_SENTENCES :])
+
+
+def present(snapshot: Snapshot, stalls: Collection[Stall]) -> str:
+    """The caption of a live view, which has no line of its own for the leading wait."""
+    wait, state = _wait(snapshot, stalls), summary(snapshot, stalls)
+    return wait if _repeats(state, wait) else paragraph(wait, state)
+
+
+def _wait(snapshot: Snapshot, stalls: Collection[Stall]) -> str:
+    return escaped(paragraph(*stall_sentences(stalls, snapshot.time)[:1]))
+
+
+def _repeats(sentence: str, wait: str) -> bool:
+    return sentence.lower()[:-1] in wait.lower() or all(
+        NO_MAJORITY in it for it in (sentence, wait)
+    )
+
+
+def _uneven_leaders(snapshot: Snapshot) -> Iterator[str]:
+    """Only the brokers that could lead a partition are compared."""
+    able = {name for row in snapshot.rows for name, it in row.replicas.items() if it.is_in_sync}
+    counts = {name: snapshot.brokers[name].leaders for name in able & _running(snapshot)}
+    least, most = min(counts.values(), default=0), max(counts.values(), default=0)
+    if most - least > 1 and most > UNEVEN * least:
+        busy, idle = ([name for name in counts if counts[name] == it] for it in (most, least))
+        yield (
+            f"The leaders are uneven: {brokers(busy)} {_verb(busy, 'leads', 'each lead')} "
+            f"{most:,} partitions, and {brokers(idle)} {_verb(idle, 'leads', 'lead')} "
+            f"{f'{least:,}' if least else 'none'}."
+        )
+
+
+def _shared_racks(snapshot: Snapshot) -> Iterator[str]:
+    racks = {name: broker.rack for name, broker in snapshot.brokers.items()}
+    if len(set(racks.values())) > 1 and all(racks.values()):
+        copied = [row for row in snapshot.rows if len(row.replicas) > 1]
+        if names := [row.name for row in copied if len({*map(racks.get, row.replicas)}) == 1]:
+            has = _verb(names, "has all its", "each have all their")
+            yield f"{partitions(names)} {has} replicas in one rack."
 
 
 def _running(snapshot: Snapshot) -> set[str]:
@@ -97,7 +167,14 @@ def _losses(snapshot: Snapshot) -> Iterator[str]:
         yield _about([name for name, count in truncated if count], f"has {what}", f"have {what}")
 
 
-def _harms(snapshot: Snapshot) -> Iterator[str]:
+def _no_majority(snapshot: Snapshot) -> Iterator[str]:
+    """An only controller's fault is told by its name."""
+    if snapshot.voters > 1 and not snapshot.has_majority:
+        yield f"The {snapshot.voters} {NO_MAJORITY}, so no leader can be elected."
+
+
+def _harms(snapshot: Snapshot, is_calm: bool) -> Iterator[str]:
+    yield from _no_majority(snapshot)
     rows = snapshot.rows
     faults = {name: it.fault for name, it in snapshot.brokers.items() if it.fault and it.replicas}
     ahead = [(row, name) for row in rows for name, it in row.replicas.items() if it.shared < it.end]
@@ -105,7 +182,7 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
         own = row.replicas[name]
         has = "still acts as the leader of" if own.is_deposed else "has a replica of"
         extra = f"{counted(own.end - own.shared, 'record')} that {brokers([row.leader])} lacks"
-        yield f"{brokers([name]).capitalize()} {has} {row.name}, with {extra}."
+        yield f"{_subject([name])} {has} {row.name}, with {extra}."
     orphans = [row for row in rows if not row.leader]
     yield from _no_leader(orphans, snapshot)
     for state, names in _by_state(snapshot.controllers).items():
@@ -113,18 +190,18 @@ def _harms(snapshot: Snapshot) -> Iterator[str]:
     # A leader that has lost only some links may well be doing its work.
     stuck = [row for row in rows if faults.get(row.leader) not in (None, "partly cut off")]
     refusing = [row.name for row in rows if row.is_under_min_isr]
+    is_calm = is_calm and snapshot.has_majority and not (orphans or stuck or refusing)
     states = _by_state(faults).items()
     for state, names in sorted(states, key=lambda it: all(r.leader not in it[1] for r in stuck)):
         if led := [row.name for row in stuck if row.leader in names]:
             rest = f", and nobody has taken over {partitions(led)}"
-        elif orphans or stuck or refusing or state == "partly cut off":
+        elif not is_calm or state == "partly cut off":
             rest = ""
         else:
             rest = ", but every partition has a leader"
         yield _about(names, f"is {state}{rest}", f"are {state}{rest}")
         yield from _refusal(refusing)  # `_first` drops the repetitions
     yield from _refusal(refusing)
-    yield from _cut_clients(snapshot)
 
 
 def _no_leader(rows: list[Row], snapshot: Snapshot) -> Iterator[str]:
@@ -148,20 +225,6 @@ def _clients_of(row: Row) -> list[str]:
     return [*row.producers, row.reader.name] if row.reader else row.producers
 
 
-def _cut_clients(snapshot: Snapshot) -> Iterator[str]:
-    """The clients that cannot exchange messages with a leader that has no fault of its own."""
-    links = {frozenset(ends) for ends in snapshot.cuts}
-    healthy = {name for name, broker in snapshot.brokers.items() if not broker.fault}
-    rows_of = defaultdict(list)
-    for row in snapshot.rows:
-        for client in _clients_of(row):
-            if row.leader in healthy and {client, row.leader} in links:
-                rows_of[client].append(row)
-    for client, rows in rows_of.items():
-        leaders = _verb([row.leader for row in rows], "leader", "leaders")
-        yield f"{client} is cut off from the {leaders} of {partitions(row.name for row in rows)}."
-
-
 def _by_state(faults: Mapping[str, str]) -> dict[str, list[str]]:
     nodes = defaultdict(list)
     for node, fault in faults.items():
@@ -169,9 +232,10 @@ def _by_state(faults: Mapping[str, str]) -> dict[str, list[str]]:
     return nodes
 
 
-def _remarks(snapshot: Snapshot, added: Collection[str]) -> Iterator[str]:
+def _remarks(snapshot: Snapshot, added: Collection[str], stalls: Iterable[Stall]) -> Iterator[str]:
     rows = snapshot.rows
-    if moving := [row.name for row in rows if row.moving_to]:
+    stuck = {stall.place for stall in stalls if stall.goal == "move"}
+    if moving := [row.name for row in rows if row.moving_to and row.name not in stuck]:
         yield f"A reassignment of {partitions(moving)} is running."
     running = _running(snapshot)
     behind = [
@@ -227,6 +291,7 @@ def changes(before: Snapshot, after: Snapshot) -> str:
     return _first(
         [
             *_broker_changes(before, after),
+            *(_no_majority(after) if before.has_majority else ()),
             *_topic_changes(before, after),
             *_replica_changes(pairs, after),
             *_reader_changes(before, after, pairs),
@@ -303,7 +368,7 @@ def _replica_changes(pairs: list[tuple[Row, Row]], after: Snapshot) -> Iterator[
             elif replica.truncated > old.replicas[name].truncated:
                 count = replica.truncated - old.replicas[name].truncated
                 what = f"{counted(count, 'record')} of {new.name} that the leader lacks"
-                yield f"{brokers([name]).capitalize()} deletes {what}."
+                yield f"{_subject([name])} deletes {what}."
             elif replica.is_in_sync != old.replicas[name].is_in_sync:
                 found["in" if replica.is_in_sync else "out"].append((name, new.name))
     if found["gets"]:
@@ -357,15 +422,17 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str], reading: list
     copying: list[str] = []
     filled: list[str] = []
     sources: list[str] = []
+    is_stale = False
     for old, new in _pairs(before, after):
         for name in new.replicas.keys() & old.replicas:
             is_follower = name != new.leader and not new.replicas[name].is_deposed
             if new.replicas[name].end > old.replicas[name].end:
                 (copying if is_follower else filled).append(name)
                 sources += [new.leader] * is_follower
+                is_stale |= new.replicas[name].is_deposed
     clauses = [_writes(written)] if written else []
     if written and not (copying or reading):
-        return f"{_writes(written)} to the leader{'s' * (len(filled) > 1)}."
+        return f"{_writes(written)} to the {'old ' * is_stale}leader{'s' * (len(filled) > 1)}."
     if copying and written:
         clauses.append("followers copy" if copying[1:] else "a follower copies")
     elif copying:
@@ -373,7 +440,10 @@ def flow(before: Snapshot, after: Snapshot, written: Counter[str], reading: list
         clauses.append(_about(copying, f"copies {source}", f"copy {source}")[:-1])
     if reading:
         clauses.append(f"{listed(reading, 'consumers')} {_verb(reading, 'reads', 'read')}")
-        clauses[-1] += " from the leader" * (len(clauses) == len(reading) == 1)
+        if len(clauses) == len(reading) == 1:
+            own = [(it.reader, it.leader) for it in after.rows if it.reader]
+            others = [it.source for it, leader in own if it.name in reading and it.source != leader]
+            clauses[-1] += f" from {brokers(others) if others else 'the leader'}"
     *others, last = clauses or [""]
     return last and f"{', '.join([*others, 'and ' * bool(others) + last])}."
 
