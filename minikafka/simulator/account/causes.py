@@ -68,19 +68,18 @@ class Causes(Conditions):
         `commits` says whether it needs the high watermark to advance.
         """
         leader = partition.leader
+        _, controller = self.controllers[cluster]
         faults = [*self.unreachable([broker], [client])] if broker else []
         if not faults and leader and (not broker or partition.replicas[broker].isr is None):
             broker = leader  # the client hears of it with its next request
             faults = [*self.unreachable([broker], [client])]
 
         if leader == "":
-            controllers = [name for name, is_voter in self.servers[cluster].items() if is_voter]
-            yield from faults or self.unreachable(partition.assigned, controllers)
+            yield from faults or self.unreachable(partition.assigned, [controller])
             yield Fact("no leader", name=partition.name)
         elif leader and broker != leader:
-            if faults := faults or [*self.unreachable([broker], [leader])]:
-                yield from faults
-                yield Fact("failover")
+            yield from faults or self.unreachable([broker], [*dict.fromkeys([leader, controller])])
+            yield Fact("failover")
             return
         elif faults:
             yield from faults
@@ -126,6 +125,9 @@ class Causes(Conditions):
             yield from faults
             if behind and all(leader not in fact.nodes or fact.kind == "cut" for fact in faults):
                 yield Fact("in sync")
+        elif strangers := [it for it in behind if it not in replica.confirmed]:
+            # They have yet to hear from the controller that this broker leads.
+            yield from self.unreachable(strangers, [self.controllers[cluster][1]])
         elif (behind or joining) and now - replica.uncommitted_us >= SLOW_US:
             yield Fact("slow", tuple(sorted(behind or joining)))
 

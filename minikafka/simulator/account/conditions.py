@@ -54,6 +54,8 @@ class Conditions:
         self.programs: dict[str, str | None] = {}  # the program of each node
         self.servers: dict[str, dict[str, bool]] = defaultdict(dict)
         """Whether each broker or controller is a voter, by cluster."""
+        self.controllers: dict[str, tuple[int, str]] = defaultdict(lambda: (-1, ""))
+        """The latest epoch of each cluster's quorum, and its leader."""
         self.configs: dict[tuple[str, str, str], str | None] = {}  # by cluster, resource and name
         self.topics: dict[tuple[str, str], dict[int, Partition]] = defaultdict(dict)  # by cluster
         self._names: dict[str, str] = {}  # of each topic id, or "" once the topic is deleted
@@ -109,6 +111,8 @@ class Conditions:
             self.cuts.discard((node, what["to"]))
         elif kind == "quorum_role" and "epoch" in what:
             self.servers[cluster][node] = what["role"] != "Observer"
+            if what["role"] == "Leader":
+                self.controllers[cluster] = max(self.controllers[cluster], (what["epoch"], node))
         elif kind == "config_changed":
             self.configs[cluster, what["resource"], what["config"]] = what["value"]
         elif kind == "topic_deleted":

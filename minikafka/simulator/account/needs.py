@@ -45,6 +45,7 @@ class Need:
     unsent: dict[object, int] = field(default_factory=dict)
     """When each unfinished batch or blocked `send` of our own producer began, oldest first."""
     offset: int | None = None  # of the latest fetch
+    starved_by: str = ""  # the broker whose latest answer was empty, although a leader had records
     obstacle: str = ""  # as our own producer reports it
     stall: Stall | None = None
     examined: int = 0  # when its cause was last worked out
@@ -143,7 +144,11 @@ class Diagnosis:
         if need.goal == "read":
             log = partition.replicas[partition.leader or broker]
             commits = need.offset is not None and log.high_watermark <= need.offset < log.end
-            if need.offset is not None and broker and not any(causes.unreachable([broker], [name])):
+            if (
+                need.offset is not None
+                and need.starved_by == broker != ""
+                and not any(causes.unreachable([broker], [name]))
+            ):
                 yield causes.of_follower(partition, broker, need.offset)
         yield causes.of_partition(cluster, partition, name, broker, commits, now)
         if need.goal == "write" and client.transactional_id:

@@ -63,7 +63,7 @@ class Stall:
     @property
     def is_usual(self) -> bool:
         """Whether it has no cause but those that a cluster without faults has too."""
-        return all(fact.kind in USUAL for _, cause in self.causes for fact in cause)
+        return all(fact.kind in USUAL for cause, _ in self.shares() for fact in cause)
 
 
 def cost_of(stalls: Iterable[Stall], until: int) -> float:

@@ -284,21 +284,25 @@ class Stalls:
             need.requests.remove(exchange)
             need.active = self._now
             result = results.get(need.key) if need.key else body
+            is_starved = api == "Fetch" and self._is_starved(need, result)
+            need.starved_by = exchange.broker if is_starved else ""
             if api == "FindCoordinator" or _must_retry(result):
                 need.since = min(need.since, self._now) if need in self._open else NEVER
                 need.broker = ""
-            elif not (need.unsent or (api == "Fetch" and self._is_starved(need, result))):
+            elif not (need.unsent or is_starved):
                 self._end(need)
                 if need.requests and api != "Fetch":
                     self._begin(need, self._now)
 
     def _is_starved(self, need: Need, result: Any) -> bool:
-        """Whether a fetch has brought nothing, although the leader has written more."""
+        """Whether a fetch has brought nothing, although a leader has written more."""
         if result and (result.records or result.error_code or result.preferred_read_replica >= 0):
             return False
         partition = self._diagnosis.partition_of(need)
-        log = partition and partition.replicas.get(partition.leader or need.broker)
-        return bool(log and need.offset is not None and need.offset < log.end)
+        if partition is None or need.offset is None:
+            return False
+        brokers = partition.leader or "", need.broker
+        return any(need.offset < partition.replicas[broker].end for broker in brokers)
 
     def _on_metadata(self, client: Client, response: Any) -> None:
         """A client turns to the leader that it is told, even if that answer is outdated."""
@@ -314,6 +318,7 @@ class Stalls:
         for exchange in client.exchanges.pop(closed.channel, {}).values():
             for need in exchange.needs:
                 need.requests.remove(exchange)
+                need.starved_by = ""
                 if need in self._open:
                     need.since = min(need.since, self._now)
                     need.active = self._now

@@ -134,6 +134,10 @@ def _tell(alike: list[tuple[Stall, Cause, int]], is_present: bool, now: int, tim
 def _fact(fact: Fact, stall: Stall, is_present: bool) -> str:
     are_brokers = fact.nodes and all("broker-" in it and SERVER.search(it) for it in fact.nodes)
     names = [spoken(stall.names.get(node, node)) for node in fact.nodes] or [""]
+    names = [
+        f"the earlier {name}" if name == stall.name and fact.kind == "session" else name
+        for name in names
+    ]
     is_one = len(fact.nodes) == 1
     return _in_tense(FACTS[fact.kind], is_present).format(
         nodes=brokers_text([*fact.nodes]) if are_brokers else listed(names, "members"),

@@ -134,7 +134,8 @@ def test_it_fits_a_phone_and_each_call_draws_the_run(play):
     sim = play()
     overview = viz.Overview(sim)
     assert steps_of(overview) and steps_of(overview, 300)
-    assert 1 <= len([each for each in overview.findings if each[0] != NONE_LOST]) <= 3
+    sentences = [sentence for sentence, _ in overview.findings if sentence != NONE_LOST]
+    assert sentences and all(" waited " in each for each in sentences[3:])
     names = {"sim": sim}
     exec(overview.settings, names)
     for call in [call for sentence, call in overview.findings if sentence != NONE_LOST]:
@@ -528,7 +529,9 @@ def test_exactly_once_shows_its_abort_and_neither_a_loss_nor_an_equal_record():
     process.restart()
     sim.run(15_000)
     overview = viz.Overview(sim)
-    assert [sentence for sentence, _ in overview.findings[:2]] == [
+    assert [sentence for sentence, _ in overview.findings[:3]] == [
+        "once-1 waited 6 s to join group g, "
+        "because the session of the earlier once-1 had not expired yet.",
         "2 records were aborted, so read_committed skips them.",
         "Group g read 3 records again after an abort.",
     ]

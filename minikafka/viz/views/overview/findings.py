@@ -9,11 +9,12 @@ import json
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import chain, pairwise
+from itertools import chain, islice, pairwise
 from operator import itemgetter
 from typing import NamedTuple
 
 from minikafka.node import MS
+from minikafka.simulator.account.causes import USUAL
 from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.fates import fate_of, offsets_of
 from minikafka.simulator.account.history import NOT_YET, Partition
@@ -93,7 +94,7 @@ class Findings:
         """The findings in three rounds, each with one of every kind, the most important first."""
         kinds = [
             (Finding(wait.sentence, "") for wait in self.run.account.waits.wrong_addresses),
-            iter(self.long_stalls()[:1]),
+            islice(self.long_stalls(is_usual=False), 1),
             self._quorum(),
             self._vacancies(),
             self._open_transactions(),
@@ -125,9 +126,15 @@ class Findings:
                 has_nothing = finding.call.startswith("Offsets") and not self.topics
                 yield finding._replace(call="") if has_nothing else finding
 
-    def long_stalls(self) -> list[Finding]:
-        """A finding for each cause that still holds a client up, or has done so for long."""
-        return [self._about_stall(told) for told in self._told if is_long(told)]
+    def long_stalls(self, *, is_usual: bool) -> Iterator[Finding]:
+        """A finding for each cause that still holds a client up, or has done so for long.
+
+        A usual cause, such as the delay of a new group, has passed and was no fault.
+        """
+        for told in filter(is_long, self._told):
+            has_no_fault = bool(told.cause) and all(fact.kind in USUAL for fact in told.cause)
+            if is_usual == (has_no_fault and not told.is_present):
+                yield self._about_stall(told)
 
     def plain(self) -> Iterator[Finding]:
         """The findings for a run in which nothing stands out: how much was written and read."""
