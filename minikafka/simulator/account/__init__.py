@@ -4,6 +4,7 @@
                                                    ├─► reads.py ──────────────┘
                                                    ├─► groups.py, clients.py ─► waits.py
                                                    └─► outages.py
+      trace ─► conditions.py ─► causes.py ─► needs.py ─► stalls.py: who has waited, and why
 
 These are the main files. totals.py counts the fates over time, and texts.py shortens values.
 wait_words.py has the sentences of waits.py, and errors.py the errors that real clients have got.

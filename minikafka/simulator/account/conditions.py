@@ -18,8 +18,8 @@ FAULTS = {
     **dict.fromkeys(["paused", "process_paused"], "paused"),
 }
 REPAIRS = ("started", "resumed", "process_started", "process_resumed", "in_service")
-CHANGES = {*FAULTS, *REPAIRS, "cut", "healed", "elected", "decided", "isr_changed"}
-"""The kinds of entry after which a client may wait for something else."""
+CHANGES = {*FAULTS, *REPAIRS, "cut", "healed"}
+"""The kinds of entry that begin or end a fault."""
 
 
 @dataclass(slots=True)

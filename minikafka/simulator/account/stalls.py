@@ -104,7 +104,7 @@ class Stalls:
         if time > self._now:
             self._now = time
         is_change = kind in CHANGES
-        if self._now - self._settled >= (10 * MS if is_change else TICK_US):
+        if self._now - self._settled >= (MS if is_change else TICK_US):
             self._settle()
         if isinstance(what, dict):
             if is_change:
@@ -362,7 +362,7 @@ class Stalls:
         need.stall = stall
         stall.is_over = False
         last = stall.causes[-1][1] if stall.causes else None
-        is_recent = self._now - need.examined < (self._now - need.since) // 20
+        is_recent = self._now - need.examined < (self._now - need.since) // 10
         if not (last and is_recent and self._changed < need.examined):
             need.examined = self._now
             if (cause := self._diagnosis.cause_of(need, self._now)) != last:

@@ -108,12 +108,12 @@ def _tell(alike: list[tuple[Stall, Cause, int]], is_present: bool, now: int, tim
     stall, cause, share = max(alike, key=weight)
     own = [each for each, _, _ in alike if (each.client, each.goal) == (stall.client, stall.goal)]
     length = min(now, stall.until) - stall.since
-    is_repeated = not is_present and any(
-        it.until <= stall.since or stall.until <= it.since for it in own
+    are_alike = all(
+        abs(each.since - stall.since) + abs(each.until - stall.until) < length / 4 for each in own
     )
     words = _in_tense(GOALS[stall.goal], stall.lasts_at(now)).format(
         who=stall.name,
-        time=time or "up to " * is_repeated + duration(length),
+        time="up to " * (len(own) > 1 and not are_alike) + (time or duration(length)),
         place=listed(sorted(each.place for each in own), "partitions"),
     )
     has_others = any(root_of(it) != root_of(cause) for it, _ in stall.shares(now))

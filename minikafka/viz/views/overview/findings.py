@@ -21,7 +21,7 @@ from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.account.stall import LONG_US
+from minikafka.simulator.account.stall import LONG_US, cost_of
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.shared.reassignments import (
     NEW,
@@ -212,23 +212,18 @@ class Findings:
                 yield Finding(sentence, call_of("Offsets", topic=self._if_needed(topic)))
 
     def _slow_sends(self) -> Iterator[Finding]:
-        """The finding about the slowest acknowledgement of a producer that has never stalled."""
+        """The finding about the slowest acknowledgement, unless stalls explain most of its wait."""
         writes = self.run.account.writes
-        stalled = {stall.client for stall in self.stalls if stall.goal == "write"}
         waits = [(0, "", True)]  # a duration in µs, a producer, and whether it asks for acks
         for send in self.fates["stored"]:
             write = send.write
             is_timed = send.sent_us is not None or send.producer in writes.outside
-            if (
-                write
-                and write.outcome == "acknowledged"
-                and is_timed
-                and send.producer not in stalled
-            ):
+            if write and write.outcome == "acknowledged" and is_timed:
                 answered = self.run.history.time_of(write.ended or 0)
                 waits.append((answered - writes.seen_us(send), send.producer, write.acks != 0))
         wait, node, has_acks = max(waits)
-        if wait >= SLOW_US:
+        stalls = [it for it in self.stalls if (it.client, it.goal) == (node, "write")]
+        if wait >= max(SLOW_US, 2 * cost_of(stalls, self.run.until)):
             goal = "for an acknowledgement" if has_acks else "until a record was sent"
             if node in writes.outside:
                 goal += ", counted from the first request"
