@@ -80,6 +80,8 @@ class Kitchen:
         self.start("Ann")
         self.serve(8_000)
         for _ in range(8):
+            if self.random.random() < 0.15:
+                self.reset()
             self.act(self.random.choice(["Ann", "Ann", "Bob", "Cy"]))
             self.serve(self.random.choice([300, 2_000, 5_000, 9_000]))
 
@@ -115,8 +117,6 @@ class Kitchen:
         if state == "absent":
             self.start(name)
             return
-        if state in ("killed", "closed") and self.random.random() < 0.5:
-            self.reset()
         ways = {
             "running": [("kill", "killed"), ("pause", "paused"), ("", "closing")],
             "paused": [("resume", "running"), ("resume", "running"), ("kill", "killed")],
@@ -128,7 +128,11 @@ class Kitchen:
             getattr(self.processes[name], method)()
 
     def reset(self):
-        """Move both committed offsets back, which succeeds only while the group is empty."""
+        """Close the consumers, and move the commits back. That fails unless the group is empty."""
+        for name in self.processes:
+            if self.diary.now(name) == "running":
+                self.diary.note(name, "closing")
+        self.serve(7_000)
         offsets = self.admin.list_consumer_group_offsets("kitchen")
         earlier = {key: each.offset - 1 for key, each in offsets.items() if each.offset}
         with suppress(mk.KafkaError):
@@ -142,6 +146,7 @@ OF_CONSUMERS = {
     "stopped": {"closed", "closing"},
     "paused": {"paused"},
     "reads": {"running", "closing", "paused"},
+    "reading": {"running", "closing"},  # Groups tells of a pause before the group notices it
     "joining": {"running", "closing", "paused"},
     "restarted": {"running", "closing", "paused"},
 }
@@ -188,8 +193,8 @@ def check_groups(story):
         for box in texts_in(frame, r"(Ann|Bob|Cy)(-\w+)?"):
             if box["font-size"] == 12:
                 beside = [it["text"] for it in texts if it["y"] == box["y"] and it["x"] > box["x"]]
-                (label,) = beside or ["reads"]
-                word = re.sub("^(idle|waiting|no poll)$", "reads", label)
+                (label,) = beside or ["reading"]
+                word = re.sub("^(idle|waiting|no poll)$", "reading", label)
                 name = box["text"].partition("-")[0]
                 if word in OF_CONSUMERS:
                     check(story.diary, name, OF_CONSUMERS[word], frame, label)

@@ -278,7 +278,10 @@ class Plot:
         return self.holders[partition].at(first).hold != "read"
 
     def has_paused(self, partition: str) -> bool:
-        """Whether the reading of a partition has resumed in the time that the summary explains."""
+        """Whether the reading of a partition has paused in the time that the summary explains."""
+        since = self.run.history.time_of(self.since)
+        if any(stall.place == partition and stall.until > since for stall in self.stalls):
+            return True
         for (_, old), (moment, new) in pairwise(self.group.owners[partition]):
             if moment >= self.since and new.hold == "read" != old.hold:
                 return True

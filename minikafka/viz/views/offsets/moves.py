@@ -20,6 +20,7 @@ from minikafka.simulator.account.history import ABSENT, Partition
 from minikafka.viz.views.offsets.cursors import Deed
 from minikafka.viz.views.offsets.logs import MOST_EXACT, Logs
 from minikafka.viz.views.offsets.track import Track
+from minikafka.viz.views.run import first_moment
 
 MOST_MOVES = 48  # that play one after the other in a step
 SLICES = 12
@@ -52,7 +53,7 @@ class Move(NamedTuple):
 class State(NamedTuple):
     """A reader stops reading, has a new reason for that, or reads again. It takes no time.
 
-    The kinds "stall" and "go" mark where a client's stall begins and ends, and have only a time.
+    Two kinds have only a time: "clock" where a stall or a reader begins, and "go" after a stall.
     """
 
     kind: str  # otherwise "state"
@@ -79,15 +80,19 @@ class Moves:
     def _find_states(self) -> Iterator[tuple[int, State]]:
         run = self._logs.run
         for stall in run.account.stalls.between(run.since, run.until):
-            for kind, time in ("stall", stall.since), ("go", stall.until):
+            for kind, time in ("clock", stall.since), ("go", stall.until):
                 yield min(run.last, run.history.moment_at(time - 1) + 1), State(kind, 0, "", time)
+        firsts: dict[str, int] = {}
         for partition, track in self._tracks.items():
             lane = self._lanes[partition]
             for who in track.readers:
+                firsts[who] = min(firsts.get(who, run.last), first_moment(track.cursors[who]))
                 for (_, old), (moment, new) in pairwise(track.cursors[who]):
                     if new.ended != old.ended:
                         time = run.history.time_of(moment)
                         yield moment, State("state", lane, self._logs.name(who), time, *new)
+        for moment in firsts.values():
+            yield moment, State("clock", 0, "", run.history.time_of(moment))
 
     def of(self, deeds: list[Deed], before: int, last: int) -> list[Turn]:
         """The moves for these `Deed`s, and the readers' new states between two moments, in order.

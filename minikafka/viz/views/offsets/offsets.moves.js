@@ -72,7 +72,7 @@ const state = (row, _, { who, end, ended }) => withReader(row, who, end, { ended
 
 const unchanged = row => row;
 
-const MOVES = { write, delete: remove, read, begin, seek, commit, state, stall: unchanged, go: unchanged };
+const MOVES = { write, delete: remove, read, begin, seek, commit, state, clock: unchanged, go: unchanged };
 
 // The way from the step `origin` to a `step`. It has a point at each `State` of moves.py, so the labels and the line about
 // stalls are true at the time of each frame. A point knows how many turns have `passed`, how many are `moving` on the
@@ -82,7 +82,7 @@ export function pointsTo(step, origin) {
   const movingUpTo = turn => turn - (points.at(-1)?.passed ?? 0);
   step.turns.forEach((moves, turn) => {
     const [[kind, , , time]] = moves;
-    if (!["state", "stall", "go"].includes(kind)) return;
+    if (!["state", "clock", "go"].includes(kind)) return;
     const endsStall = moves.some(([each]) => each === "go");
     const own = { time, sentence: "", passed: turn + 1, moving: movingUpTo(turn), endsStall };
     points.push({ ...step, origin, moment: origin.moment, ...own });

@@ -49,7 +49,7 @@ function wordingsOf(reader, short, hasGroups) {
   const doing = ended ? endingOf(reader) : reading;
   const state = ended && !isHeldUp(reader) ? "" : ` · ${lagOf(reader)}`;
   const states = isHeldUp(reader) ? [" · held up by the open transaction", state] : [state];
-  const brief = ended ? `${short} ${doing}` : short + state;
+  const brief = ended ? `${short} ${doing.replace(/ the partition|, not reading/, "")}` : short + state;
   return [...states.flatMap(each => names.map(who => `${who} ${doing}${each}`)), brief];
 }
 
