@@ -40,9 +40,9 @@
 #
 # ## What to try
 #
-# The buttons also work while a cell runs, so your program can be in this notebook. That needs the
-# subshells of JupyterLab 4.4 and ipykernel 7. Without them, the buttons are disabled until the cell
-# ends, so start your program in a terminal.
+# The buttons also work while a cell runs, so your program can be in this notebook. That needs kernel
+# subshells, which came with JupyterLab 4.4 and ipykernel 7. Without them, the buttons are disabled
+# until the cell ends, so start your program in a terminal.
 #
 # - **Kill a broker.** As in Apache Kafka, the others need about 10 s to notice it. Until then, a
 #   write with `acks=all` waits, even if the dead broker was only a follower. Does your program
@@ -62,7 +62,8 @@
 #
 # This confluent-kafka program writes ten orders a second, and then reads the topic back. An order
 # is lost if it was acknowledged but never read. Run `count_losses()` in a new cell at the end of
-# the page, and press **isolate broker 1** in the first 30 s. Then try `count_losses(acks="all")`.
+# the page, and press **isolate broker 1** in the first 30 s. The program writes for 50 s, and then
+# heals all links. Try it again with `count_losses(acks="all")`.
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]
@@ -225,6 +226,6 @@ SCROLL = """const waiting = setInterval(() => {
   const button = element.closest(".jp-Notebook")?.querySelector(".mk-buttons button");
   if (!button) return;
   clearInterval(waiting);
-  setTimeout(() => button.closest(".jp-OutputArea").scrollIntoView({ block: "nearest" }), 1000);
+  setTimeout(() => button.closest(".jp-OutputArea")?.scrollIntoView({ block: "nearest" }), 1000);
 }, 500)"""
 display({"application/javascript": SCROLL, "text/plain": ""}, raw=True)

@@ -170,7 +170,7 @@ def test_without_subshells_a_running_cell_disables_the_buttons_and_no_click_fire
 
     wait = f"import os\nwhile not os.path.exists({str(end)!r}): time.sleep(0.1)"
     playground.button("kill broker 1").evaluate(EXECUTE_AND_CLICK, wait)
-    page.get_by_text("The buttons are disabled while a cell runs").wait_for()
+    page.get_by_text("Disabled while a cell runs").wait_for()
     assert page.locator(".mk-buttons").get_by_role("button", disabled=False).count() == 0
     playground.button("kill broker 2").click(force=True)
     with playground.shop:

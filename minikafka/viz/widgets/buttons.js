@@ -5,7 +5,7 @@ import { hasKernelEnded } from "./frame.js";
 
 const CHECK_MS = 500; // Jupyter tells a widget nothing about its kernel
 const NO_KERNEL = "The buttons need their kernel. If it has restarted, run all cells again.";
-const NO_SUBSHELL = "The buttons are disabled while a cell runs, because this notebook has no subshells.";
+const NO_SUBSHELL = "Disabled while a cell runs: no kernel subshell is available.";
 
 // A comm whose messages reach the kernel while a cell runs, or nothing. It is never closed, because JupyterLab would
 // delete its subshell, and ipykernel would still give that subshell the messages for the widgets that it has created.

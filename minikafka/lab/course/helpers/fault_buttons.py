@@ -26,7 +26,7 @@ class FaultButtons(Buttons):
     def __init__(
         self,
         sim: Simulator,
-        more: Callable[[bool], Mapping[str, Callable[[], object] | None]] = lambda _: {},
+        more: Callable[[bool], Mapping[str, Callable[[], object] | None]] | None = None,
     ) -> None:
         if sim._listener not in listeners:
             raise ValueError("these buttons need a simulator that listens; call sim.listen() first")
@@ -55,7 +55,8 @@ class FaultButtons(Buttons):
         columns += map(self._faults_of, sim.broker_hosts())
         if not is_listening:
             columns = [[(text, None) for text, _ in column] for column in columns]
-        columns[0][:0] = self._more(is_listening).items()
+        if self._more:
+            columns[0][:0] = self._more(is_listening).items()
         return [[*row] for row in zip_longest(*columns, fillvalue=("", None))]
 
     def _faults_of(self, broker: SimulatedBroker) -> list[Button]:
