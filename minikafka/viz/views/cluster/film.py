@@ -102,6 +102,10 @@ class Replay:
         later = [it for it in changes if it.last > skipped_until or it.kind == "truncation"]
         told = sorted(later, key=lambda it: (RANKS[it.kind], -it.last))[:MOST_CHANGES]
         self.note = paragraph(self._selection.note, *past.notes())
+        if any(row.reader and row.reader.is_committed for row in self._at(run.last).rows):
+            self.note = paragraph(
+                self.note, "A commit lag counts from the group’s committed offset."
+            )
         if len(told) < len(changes):
             self.note = paragraph(self.note, "The replay skips some changes.")
         self.film = Film(

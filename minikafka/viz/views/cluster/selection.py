@@ -12,7 +12,6 @@ from minikafka.viz.views.run import first_few, left_out, listed, paragraph
 
 MOST_BROKERS = 6
 MOST_ROWS = 6
-FROM_COMMIT = "A commit lag counts from the group’s committed offset."
 
 
 class Selection:
@@ -55,7 +54,6 @@ class Selection:
             left_out(partition=omitted, broker=len(brokers) - len(self.brokers)),
             "Choose a topic with topic=." if omitted and len(topics) > 1 else "",
             f"Some partitions are also read by {listed(groups, 'other groups')}." if groups else "",
-            FROM_COMMIT * any(row.reader and row.reader.is_committed for row in rows),
         )
 
     def of(self, snapshot: Snapshot) -> Snapshot:
