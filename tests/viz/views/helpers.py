@@ -44,6 +44,11 @@ def show(browser):
     assert not errors
 
 
+def own_text(view):
+    """A view's text without its leading sentence about a client that has stalled."""
+    return view.text().removeprefix(view.stalled.get("last", "")).lstrip()
+
+
 def says(page, words):
     expect(page.locator(".mk-now")).to_contain_text(words, timeout=30_000)
 

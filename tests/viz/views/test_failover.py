@@ -17,7 +17,7 @@ from minikafka.viz import Election, Failover, Offsets, Replication, Segments, Th
 from minikafka.viz.views.replica_logs.three_logs import ORDERS
 
 from . import replicated
-from .helpers import FRAMES, click, evaluated, says, steps_of
+from .helpers import FRAMES, click, evaluated, own_text, says, steps_of
 from .helpers import show as show
 from .replicated import events, sell, stored
 
@@ -235,7 +235,7 @@ def test_a_random_run(seed):
 
 
 def test_a_cut_before_the_kill_is_told():
-    text = Failover(replicated.lost(returns=True)).text()
+    text = own_text(Failover(replicated.lost(returns=True)))
     assert re.match(r"Broker \d was cut off. Then it was killed, and broker \d took over", text)
 
 
@@ -409,7 +409,7 @@ def test_a_follower_that_has_failed_falls_behind_and_catches_up():
     sim, till, _, follower, _ = replicated.started()
     follower.kill()
     sell(sim, till, 300)
-    assert Failover(sim).text().startswith("Broker 1 was killed, and broker 2 still leads.")
+    assert own_text(Failover(sim)).startswith("Broker 1 was killed, and broker 2 still leads.")
     assert {"300 offsets behind", "301 acknowledged"} <= {*last_labels(sim)}
     follower.restart()
     sim.run(5_000)
@@ -511,6 +511,6 @@ def test_a_duplicate_is_not_explained_by_the_link_of_another_producer():
     sent.result()
     sim.cut("till", "broker-1")
     sim.run(100)
-    said = Failover(sim).text()
+    said = own_text(Failover(sim))
     assert said.startswith("The link from broker 1 to shop was cut")
     assert "“cake” is written twice" in said

@@ -21,7 +21,7 @@ from minikafka.wire.messages import consumer_protocol as protocol
 from minikafka.wire.topics import partitions_of
 
 from .controls import places_of, resize
-from .helpers import click, says, steps_of
+from .helpers import click, own_text, says, steps_of
 from .helpers import show as show
 from .log_programs import ODD, PROTOCOLS, Cook, colours_of, kitchen, marked, shop, state_of
 
@@ -198,7 +198,7 @@ def test_the_costs_of_your_own_run_count_the_records_that_were_read_twice():
 def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
     view = Groups(kitchen("join", name, 6))
     paused = 6 if name == "eager" else 2
-    assert view.text().startswith("Cy joined.") and f"{paused} of 6 partitions." in view.text()
+    assert own_text(view).startswith("Cy joined.") and f"{paused} of 6 partitions." in view.text()
     assert sum(bool(gaps_of(view, index, since=15e6)) for index in range(6)) == paused
     assert f" · {name}" in str(labels_of(view))
 
@@ -211,7 +211,7 @@ def test_only_the_eager_protocol_stops_everybody_for_a_join(name):
 @pytest.mark.slow
 def test_the_records_after_a_commit_are_read_again(name, what, words):
     view = Groups(kitchen(what, name, 2))
-    assert view.text().startswith(f"Bob {words}")
+    assert own_text(view).startswith(f"Bob {words}")
     assert (
         ("2 uncommitted records again" in view.text())
         == ("2 records read twice" in labels_of(view))
@@ -252,7 +252,7 @@ def test_a_pause_counts_from_the_fault(fault):
     sim, ann, bob = two_cooks()
     bob.process.pause() if fault == "paused" else sim.cut("Bob", "broker-1")
     pause, view = pause_until_ann_has_all(sim, ann), Groups(sim)
-    assert view.text().startswith(f"Bob was {fault}.") and "session.timeout.ms" in view.settings
+    assert own_text(view).startswith(f"Bob was {fault}.") and "session.timeout.ms" in view.settings
     assert gaps_of(view, 3) == [pause]
     assert f"no reader for {duration(pause)}" in labels_of(view)
 
@@ -565,7 +565,9 @@ def test_a_coordinator_that_has_lost_power_has_no_members():
     broker.crash()
     broker.restart()
     sim.run(12_000)
-    assert Groups(sim).text().startswith("The group removed Ann and Bob. Ann and Bob joined again.")
+    assert own_text(Groups(sim)).startswith(
+        "The group removed Ann and Bob. Ann and Bob joined again."
+    )
 
 
 @pytest.mark.slow
@@ -580,7 +582,7 @@ def test_a_coordinator_that_is_cut_off_removes_nobody():
         sim.cut(old, other)
     sim.run(40_000)
     assert [event.node for event in sim.trace.of("member_left")] == [old]
-    assert Groups(sim).text() == "Ann joined. Ann got partition 0."
+    assert own_text(Groups(sim)) == "Ann joined. Ann got partition 0."
 
 
 @pytest.mark.slow

@@ -24,7 +24,7 @@ from minikafka.wire.messages.produce import ProduceRequest, ProduceResponse
 
 from ..opened import ADVANCE, STOP_CLOCK
 from . import replicated
-from .helpers import click, says, steps_of
+from .helpers import click, own_text, says, steps_of
 from .helpers import show as show
 from .log_programs import ODD, billing, colours_of, kitchen, large, marked, reader, shop, state_of
 
@@ -295,7 +295,7 @@ def test_only_a_retry_makes_a_copy():
         total(Tally(sim.trace).duplicates) == labels_of(view).count("1 record written again") == 1
     )
     assert marked(view, "original", "copy") == [(0, 1), (0, 2)]
-    assert view.text() == "p wrote 2 records. A retry of p wrote “tea” again."
+    assert own_text(view) == "p wrote 2 records. A retry of p wrote “tea” again."
 
 
 @pytest.mark.slow
@@ -539,7 +539,7 @@ def test_only_an_acknowledged_record_can_be_lost(acks):
     leader.kill()
     sim.run(15_000)
     loss = " The log lost 1 record." if acks == 1 else ""
-    assert Offsets(sim).text() == f"till wrote 2 records.{loss}"
+    assert own_text(Offsets(sim)) == f"till wrote 2 records.{loss}"
 
 
 def test_a_record_with_acks_0_is_lost_before_any_log_has_it():

@@ -388,7 +388,7 @@ def test_a_brokers_outage_and_a_long_calm_have_their_own_sentences():
     count = sum(read["read_ms"] * 1_000 > since for read in sim.reads())
     assert sentences_of(view)[-4:] == [
         "broker-1 was killed.",
-        "Time passed, and the group read no new records.",
+        "Ann got nothing from meals-0 and meals-1 for 20.4 s, because broker 1 was down.",
         "broker-1 started again.",
         f"Time passed, and Ann read {count} records.",
     ]

@@ -237,7 +237,7 @@ def test_a_partition_whose_first_leader_is_paused_has_nothing_to_draw():
     for index in range(3):
         till.send("orders", b"cake", partition=index)
     sim.run(20)
-    texts = [Replication(sim, topic="orders", partition=index).text() for index in range(3)]
+    texts = [Replication(sim, topic="orders", partition=index).missing for index in range(3)]
     assert sum(text.startswith("No broker has led orders-") for text in texts) == 1
 
 

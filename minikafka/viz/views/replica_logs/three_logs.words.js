@@ -46,10 +46,11 @@ export function lagWords(run) {
   const [lag, harm] = [lagOf, harmOf].map(test => name => test(run, name, run.end));
   const followers = peersOf(run, leaderAt(run, run.end)).filter(name => hasReplica(run, name, run.end));
   const most = Math.max(...followers.map(lag));
-  const troubled = followers.filter(name => lag(name) === most || harm(name) || !isInSync(run, name, run.end));
+  const isLeftBehind = name => lag(name) && !isInSync(run, name, run.end);
+  const troubled = followers.filter(name => lag(name) === most || harm(name) || isLeftBehind(name));
   function stateOf(name) {
     if (lag(name)) return `${plural(lag(name), "offset")} behind`;
-    return harm(name) ? harm(name).replace(/killed|lost power/, "down") : "out of sync";
+    return harm(name)?.replace(/killed|lost power/, "down");
   }
   const states = [
     ...grouped(
