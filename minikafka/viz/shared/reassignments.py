@@ -111,5 +111,5 @@ def brokers_text(brokers: list[str]) -> str:
     kind = brokers[0].rpartition("-")[0]
     *others, last = sorted((broker.rpartition("-")[2] for broker in brokers), key=int)
     if len(brokers) > MOST_NAMED:
-        return f"{len(brokers)} brokers"
+        return f"{len(brokers)} {kind.rpartition('-')[2]}s"
     return f"{kind}s {', '.join(others)} and {last}" if others else f"{kind} {last}"

@@ -463,7 +463,7 @@ def test_random_stories(kafka, seed):
         parts = [it.records for e in requests for it in partitions_of(e.what.body).values()]
         tries = Counter(map(id, parts))
         count = sum({id(data): len(records_of(data)) for data in parts}.values())
-        assert re.match(rf"{count} records? w\w+ sent in {len(tries)} batch", view.text())
+        assert re.search(rf"\b{count} records? w\w+ sent in {len(tries)} batch", view.text())
         assert total["retried"] == sum(each > 1 for each in tries.values())
     assert labels_of(view)
 

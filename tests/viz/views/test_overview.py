@@ -15,6 +15,7 @@ from minikafka.viz.views.overview import output
 from tests.viz.views.helpers import show as show
 from tests.viz.views.helpers import steps_of
 
+STALL = r"(waited|got nothing from|unable to commit) .*(because|unexplained)"
 NONE_LOST = "No acknowledged record is lost."
 
 
@@ -135,7 +136,7 @@ def test_it_fits_a_phone_and_each_call_draws_the_run(play):
     overview = viz.Overview(sim)
     assert steps_of(overview) and steps_of(overview, 300)
     sentences = [sentence for sentence, _ in overview.findings if sentence != NONE_LOST]
-    assert sentences and all(" waited " in each for each in sentences[3:])
+    assert 1 <= len([each for each in sentences if not re.search(STALL, each)]) <= 3
     names = {"sim": sim}
     exec(overview.settings, names)
     for call in [call for sentence, call in overview.findings if sentence != NONE_LOST]:

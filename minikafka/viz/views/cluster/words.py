@@ -35,9 +35,7 @@ HAPPENS = {
 
 def brokers(names: Iterable[str]) -> str:
     """Brokers, or else dedicated controllers, as in "brokers 1 and 2" or "5 controllers"."""
-    nodes = [*set(names)]
-    text = brokers_text(nodes)
-    return text.replace(" brokers", " controllers") if "controller-" in nodes[0] else text
+    return brokers_text([*set(names)])
 
 
 def _subject(names: Iterable[str]) -> str:

@@ -1,6 +1,7 @@
 """The overview's findings: sentences on what stands out in a run, and the views that draw it.
 
-The costliest wait comes first, then what still blocks the run, and then the worst of the past.
+What still blocks the run comes first, and then the worst of what has happened. Long stalls are
+apart from these, because the overview has a line for each of their causes.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import json
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import chain, islice, pairwise
+from itertools import chain, pairwise
 from operator import itemgetter
 from typing import NamedTuple
 
@@ -94,7 +95,6 @@ class Findings:
         """The findings in three rounds, each with one of every kind, the most important first."""
         kinds = [
             (Finding(wait.sentence, "") for wait in self.run.account.waits.wrong_addresses),
-            islice(self.long_stalls(is_usual=False), 1),
             self._quorum(),
             self._vacancies(),
             self._open_transactions(),

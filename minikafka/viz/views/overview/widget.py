@@ -66,8 +66,10 @@ class Overview(View, files="overview"):
         findings = Findings(logs, readers_of(logs), self._sends)
         scene, note = scene_of(findings)
         chosen = [*islice(findings, MOST_FINDINGS)] or [*islice(findings.plain(), MOST_FINDINGS)]
-        stalls = [*findings.long_stalls(is_usual=False), *findings.long_stalls(is_usual=True)]
-        chosen += [each for each in stalls[:MOST_STALLS] if each not in chosen]
+        costly = [*findings.long_stalls(is_usual=False)]
+        stalls = [*costly, *findings.long_stalls(is_usual=True)]
+        lead = [] if run.account.waits.wrong_addresses else costly[:1]  # that explains the rest
+        chosen = [*lead, *chosen, *stalls[len(lead) : MOST_STALLS]]
         if others := len(stalls[MOST_STALLS:]):
             note = paragraph(note, f"Not listed: {counted(others, 'other cause')} of waits.")
         chosen += [each for each in findings.verdict() if each not in chosen]
