@@ -6,7 +6,7 @@ earlier request on the same connection, to what causes.py finds in the cluster.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from minikafka.engine.coordinator.coordinator import java_hash
@@ -46,6 +46,7 @@ class Need:
     """When each unfinished batch or blocked `send` of our own producer began, oldest first."""
     offset: int | None = None  # of the latest fetch
     starved_by: str = ""  # the broker whose latest answer was empty, although a leader had records
+    dead_owner: Client | None = None  # the member that still owns it, if the need is a group's
     obstacle: str = ""  # as our own producer reports it
     stall: Stall | None = None
     examined: int = 0  # when its cause was last worked out
@@ -74,11 +75,13 @@ class Client:
     acks: int = -1
     is_read_committed: bool = False
     transactional_id: str | None = None
+    group: Group | None = None
     has_exited: bool = False
 
 
 @dataclass
 class Group:
+    reader: Client  # stands for the group while it cannot read a dead member's partitions
     states: list[str] = field(default_factory=lambda: ["", "Empty"])  # the last two
     members: dict[str, tuple[str, Client]] = field(default_factory=dict)
     """Each member's id and client, by its group.instance.id, or else by its id."""
@@ -87,9 +90,8 @@ class Group:
 class Diagnosis:
     """Finds the cause of a need in the present condition of its cluster."""
 
-    def __init__(self, causes: Causes, groups: Mapping[str, Group]) -> None:
+    def __init__(self, causes: Causes) -> None:
         self._causes = causes
-        self._groups = groups
 
     def cause_of(self, need: Need, now: int) -> Cause:
         return next(filter(None, map(tuple, self._candidates(need, now))), ())
@@ -112,6 +114,11 @@ class Diagnosis:
         if need.goal == "move":
             yield causes.of_move(client.cluster, partition) if partition else ()
             return
+        if (dead := need.dead_owner) and dead.group:
+            alive = [it for _, it in dead.group.members.values() if not it.has_exited]
+            if not all(_is_joining(it) for it in alive):  # or else each of them has a stall
+                yield [Fact("session", (dead.name,))]
+            return
         if causes.faults.get(causes.programs.get(client.name) or client.name) == "paused":
             yield [Fact("own pause")]
         if need.obstacle == "linger" and not need.requests:
@@ -125,8 +132,8 @@ class Diagnosis:
             and not causes.topics[client.cluster, (need.key or [need.place])[0]]
         ):
             yield [Fact("missing")]
-        if need.goal == "join":
-            yield [_rebalance(need.place, self._groups[need.place])]
+        if need.goal == "join" and client.group:
+            yield [_rebalance(client.group)]
         if partition and need.requests and need.offset is not None and client.is_read_committed:
             is_held = need.offset < partition.replicas[need.broker].high_watermark
             yield [Fact("open transaction")] * is_held
@@ -176,17 +183,17 @@ class Diagnosis:
                 yield [Fact("slow link", (client.name, exchange.broker))]
 
 
-def _rebalance(name: str, group: Group) -> Fact:
+def _rebalance(group: Group) -> Fact:
     """What a group's rebalance waits for, if its coordinator works."""
     if group.states == ["Empty", "PreparingRebalance"]:
         return Fact("new group")
     members = [it for _, it in group.members.values() if group.states[1] == "PreparingRebalance"]
-    absent = [it for it in members if it.has_exited or not _is_joining(it, name)]
+    absent = [it for it in members if it.has_exited or not _is_joining(it)]
     dead = [it for it in absent if it.has_exited or not it.exchanges]
     kind = "session" if dead else "rejoin" if absent else "rebalance"
     return Fact(kind, tuple(sorted({client.name for client in dead or absent})))
 
 
-def _is_joining(client: Client, group: str) -> bool:
-    need = client.needs.get(("join", group))
-    return bool(need and need.requests)
+def _is_joining(client: Client) -> bool:
+    requests = (it for queue in client.exchanges.values() for it in queue.values())
+    return any(GOALS.get(it.api) == "join" for it in requests)

@@ -14,6 +14,8 @@ from minikafka.simulator.account.history import Key
 
 LONG_US = 5_000 * MS
 """A stall without a fault or without a known cause is told only if it is at least this long."""
+GROUP = "Group "
+"""The prefix that makes a group's name the `client` of a stall."""
 ESSENTIAL = ("write", "read", "join", "transaction")
 """The goals without which no records flow. A stall with another goal costs half as much."""
 
@@ -22,7 +24,7 @@ ESSENTIAL = ("write", "read", "join", "transaction")
 class Stall:
     """A stretch of time in which one client has made no progress with one goal. Times are in µs."""
 
-    client: str  # the name of its node, or "" for a reassignment
+    client: str  # the name of a node or a group, or "" for a reassignment
     goal: str  # "write", "read", "move", "answer", or a value of needs.GOALS
     place: str  # a partition, a topic, a group, a transactional id, or the API of an "answer"
     key: Key | None  # of the partition, if the place is one

@@ -31,7 +31,7 @@ from minikafka.simulator.account.needs import (
     Group,
     Need,
 )
-from minikafka.simulator.account.stall import LONG_US, Stall, cost_of
+from minikafka.simulator.account.stall import GROUP, LONG_US, Stall, cost_of
 from minikafka.trace import Call, Event, Trace
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.fetch import FetchRequest
@@ -54,8 +54,8 @@ class Stalls:
         self._causes = Causes()
         self._clients: dict[str, Client] = {}
         self._mover = defaultdict[str, Client](lambda: Client(""))  # holds each cluster's moves
-        self._groups: dict[str, Group] = defaultdict(Group)
-        self._diagnosis = Diagnosis(self._causes, self._groups)
+        self._groups: dict[str, Group] = {}
+        self._diagnosis = Diagnosis(self._causes)
         self._open: dict[Need, None] = {}
         self._over: list[Stall] = []
         # `short_names` reads these three.
@@ -116,6 +116,9 @@ class Stalls:
     def _client(self, name: str) -> Client:
         return self._clients.get(name) or self._clients.setdefault(name, Client(name))
 
+    def _group(self, name: str) -> Group:
+        return self._groups.get(name) or self._groups.setdefault(name, Group(Client(GROUP + name)))
+
     def _need(self, client: Client, goal: str, place: Key | str) -> Need:
         if need := client.needs.get((goal, place)):
             return need
@@ -151,16 +154,31 @@ class Stalls:
             case "outside":
                 self.outside.add(node)
             case "group_state" if "group" in what:
-                group = self._groups[what["group"]]
+                group = self._group(what["group"])
                 group.states = [group.states[1], what["state"]]
             case "member_left" if "group" in what:
-                group = self._groups[what["group"]]
+                group = self._group(what["group"])
                 members = group.members.items()
                 group.members = {key: it for key, it in members if it[0] != what.get("member")}
-            case _ if kind in EXITS and node in self._clients:
-                self._clients[node].has_exited = True
-                for need in self._clients.pop(node).needs.values():
+                owners = [client for _, client in group.members.values()]
+                for need in [
+                    it for it in group.reader.needs.values() if it.dead_owner not in owners
+                ]:
                     self._end(need)
+            case _ if kind in EXITS and node in self._clients:
+                self._on_exit(self._clients.pop(node))
+
+    def _on_exit(self, client: Client) -> None:
+        """A client waits no more. If it has not left its group, the group now waits for it."""
+        client.has_exited = True
+        group = client.group
+        is_member = group and any(it is client for _, it in group.members.values())
+        for need in client.needs.values():
+            self._end(need)
+            if group and is_member and need.goal == "read" and need.key:
+                orphan = self._need(group.reader, "read", need.key)
+                orphan.dead_owner = client
+                self._begin(orphan, self._now)
 
     def _on_record(self, client: Client, kind: str, what: dict[str, Any]) -> None:
         """Follow a record or a batch of our own producer."""
@@ -230,6 +248,9 @@ class Stalls:
         if api == "Fetch":
             needs = self._fetched(client, request.channel, body)
             begins += body.max_wait_ms * MS
+            orphans = client.group.reader.needs if client.group else {}
+            for key in orphans.keys() & {("read", it.key) for it in needs} if orphans else ():
+                self._end(orphans.pop(key))
         elif api == "Produce":
             client.acks = body.acks
             keys = self._entries(body.topic_data, "partition_data", "index")
@@ -263,9 +284,11 @@ class Stalls:
         return [*session.values()]
 
     def _note_member(self, client: Client, api: str, body: Any) -> None:
-        if api in ("JoinGroup", "SyncGroup", "Heartbeat") and body.member_id:
-            key = body.group_instance_id or body.member_id
-            self._groups[body.group_id].members[key] = body.member_id, client
+        if api.endswith(("JoinGroup", "SyncGroup", "Heartbeat")) and api in GOALS:
+            client.group = self._group(body.group_id)
+            if body.member_id:
+                key = getattr(body, "group_instance_id", None) or body.member_id
+                client.group.members[key] = body.member_id, client
         client.transactional_id = getattr(body, "transactional_id", None) or client.transactional_id
 
     def _on_response(self, client: Client, exchange: Exchange, body: Any) -> None:
@@ -345,7 +368,7 @@ class Stalls:
         now = self._settled = self._now
         for need in [need for need in self._open if now - need.since >= SLOW_US]:
             client = need.client
-            is_there = client.exchanges or now - client.latest_us < PATIENCE_US
+            is_there = need.dead_owner or client.exchanges or now - client.latest_us < PATIENCE_US
             is_certain = need.requests or need.unsent or need.goal == "move"
             if is_certain or (is_there and self._diagnosis.cause_of(need, self._now)):
                 need.active = now

@@ -6,10 +6,11 @@ import { duration } from "./view.shapes.js";
 const wordsOf = ([, , began, before, after], time) => before + duration(time - began) + after;
 
 // The sentence for one frame, or "" if nobody waits in it. The still picture tells of the whole run.
-export function stalledAt({ last = "", stretches = [] } = {}, { step, next, time }) {
+export function stalledAt({ last = "", stretches = [] } = {}, { step, next, time, sentence }) {
   if (step === next) return last;
   const stretch = stretches.find(([since, until, began]) => since <= time && time < until && began < time);
-  return stretch ? wordsOf(stretch, time) : "";
+  const isInCaption = stretch && sentence.includes(stretch.at(-1));
+  return stretch && !isInCaption ? wordsOf(stretch, time) : "";
 }
 
 export class StalledLine {

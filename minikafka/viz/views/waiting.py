@@ -11,7 +11,7 @@ from minikafka.simulator.account import account_of
 from minikafka.simulator.account.clients import is_library
 from minikafka.simulator.account.errors import refused_sends
 from minikafka.simulator.account.kills import Kill
-from minikafka.simulator.account.stall import Stall
+from minikafka.simulator.account.stall import GROUP, Stall
 from minikafka.simulator.account.waits import Wait
 from minikafka.support.escaping import escaped
 from minikafka.viz.views.run import Run, counted, paragraph
@@ -43,7 +43,10 @@ class Stalled(TypedDict, total=False):
 def stalls_in(
     run: Run, goals: Container[str], group: str | None = None, client: str | None = None
 ) -> list[Stall]:
-    """The stalls with these goals in the part of a run that the user has chosen."""
+    """The stalls with these goals in the part of a run that the user has chosen.
+
+    A view tells of the usual ones itself, such as a rebalance, so these count only at the end.
+    """
     chosen = {(each.topic, each.index) for each in run.partitions}
     known = run.history.partitions
     members = (
@@ -55,7 +58,12 @@ def stalls_in(
         if stall.goal in goals
         and (not run.is_part or stall.key in chosen or stall.key not in known)
         and (client in (None, stall.client, stall.name))
-        and (members is None or stall.client in members or stall.goal in ("write", "move"))
+        and not (stall.is_usual and stall.shares()[0][0] and not stall.lasts_at(run.until))
+        and (
+            members is None
+            or stall.client in (*members, f"{GROUP}{group}")
+            or stall.goal in ("write", "move")
+        )
     ]
 
 

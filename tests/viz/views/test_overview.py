@@ -162,7 +162,9 @@ def test_the_lag_grows_while_a_dead_member_owns_a_partition():
     lags = [lag for time, lag in points if killed < time < rebalance]
     assert lags[0] == 6, "B has read these without a commit"
     assert words == "B killed" and lags[-1] > 30 and points[-1][1] == 0
-    assert overview.text().startswith("late got nothing, because it began at the end")
+    wait, late, *_ = overview.text().splitlines()
+    assert wait.startswith("Group stats got nothing from clicks-2 for 9.1 s, because the session")
+    assert late.startswith("late got nothing, because it began at the end")
     assert 'read 6 records again. Groups(sim, group="stats")' in overview.text()
 
 

@@ -1,5 +1,7 @@
 """Each kind of stall has its sentence, whatever the library, and leads the views in every frame."""
 
+import re
+
 import pytest
 
 import minikafka as mk
@@ -127,6 +129,32 @@ def test_a_group_without_a_coordinator():
     assert shop.said("write") == []
 
 
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_group_waits_for_the_session_of_a_dead_member(protocol):
+    sim = mk.Simulator(seed=3)
+    sim.broker(offsets_topic_num_partitions=1)
+    sim.admin().create_topics([mk.NewTopic("orders", 2)])
+
+    async def member(app):
+        consumer = app.consumer(group_id="g", group_protocol=protocol)
+        consumer.subscribe("orders")
+        while True:
+            await consumer.poll(500)
+
+    _, bob = (sim.process(member, name=name) for name in ("Ann", "Bob"))
+    sim.run(20_000)
+    bob.kill()
+    sim.run(60_000)
+    sentence, call = Overview(sim).findings[0]
+    assert re.fullmatch(
+        r"Group g got nothing from orders-\d for 4\d(\.\d)? s, "
+        r"because the session of Bob had not expired yet\.",
+        sentence,
+    )
+    assert call == "Groups(sim)"
+    assert Groups(sim, group="g").text().startswith(sentence)
+
+
 def test_a_slow_follower():
     shop = Shop()
     shop.sim.network.set_link("broker-2", "broker-1", mk.Link(latency_us=700_000))
@@ -200,7 +228,7 @@ def test_reading_on_in_steps_finds_the_same_stalls():
 LINES = """({ state }) => {
   const film = filmOf(state), count = 8 * (film.steps.length - 1);
   const moments = Array.from({ length: count }, (_, i) => momentOf(film, i / 8));
-  return moments.map(moment => [moment.time, stalledAt(state.stalled, moment)]);
+  return moments.map(moment => [moment.time, stalledAt(state.stalled, moment), moment.sentence]);
 }"""
 
 
@@ -219,7 +247,7 @@ def test_a_view_leads_with_the_stall_in_each_frame_that_has_one(view):
     assert "because broker 1 was paused" in drawn.text().split(". ")[0]
 
     lines = evaluated(drawn.files, LINES, state=drawn._shown)
-    during = [line for time, line in lines if began + 1e6 < time < ended]
+    during = [line + caption for time, line, caption in lines if began + 1e6 < time < ended]
     assert all("broker 1 is paused" in line for line in during)
-    assert not any(line for time, line in lines if not began < time < ended + 2e6)
+    assert not any(line for time, line, _ in lines if not began < time < ended + 2e6)
     assert during or view in (Fetching, Election)  # these enlarge another part of the run

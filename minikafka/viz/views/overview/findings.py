@@ -22,7 +22,7 @@ from minikafka.simulator.account.history import NOT_YET, Partition
 from minikafka.simulator.account.outages import Outages
 from minikafka.simulator.account.reads import by_record, repeats_in
 from minikafka.simulator.account.sends import Send
-from minikafka.simulator.account.stall import LONG_US, cost_of
+from minikafka.simulator.account.stall import GROUP, LONG_US, cost_of
 from minikafka.simulator.account.texts import text_of
 from minikafka.viz.shared.reassignments import (
     NEW,
@@ -480,7 +480,8 @@ class Findings:
         is_drawn = (
             partition in self.run.partitions and partition in self.run.account.writes.by_partition
         )
-        group = self.run.account.groups.by_name.get(stall.place)
+        name = stall.client.removeprefix(GROUP) if partition else stall.place
+        group = self.run.account.groups.by_name.get(name)
         if "no majority" in kinds:
             call = call_of("Election")
         elif partition and is_drawn and len(partition.logs) > 1 and kinds & OF_REPLICAS.keys():
@@ -488,7 +489,7 @@ class Findings:
             call = self._in(views[0], partition)
         elif stall.goal == "write":
             call = self._batching(stall.client)
-        elif group and group.owners and not partition:
+        elif group and group.owners:
             call = self._groups(group.name)
         else:
             call = call_of("Cluster")
