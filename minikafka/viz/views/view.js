@@ -43,7 +43,7 @@ export function stillOf(view, state) {
     for (const each of wrapped(words, width, size)) if (each) p.text(0, (y += line), each, colour, size);
   }
   if (!state.hasNoWords) {
-    write(stalledAt(state.stalled, moment), "lost-text", SENTENCE);
+    write(stalledAt(state.stalled, moment), "ink", SENTENCE);
     write(moment.sentence, "ink", SENTENCE);
     write(smallPrint(state), "ink-2", SMALL_PRINT);
   }

@@ -9,7 +9,7 @@ const wordsOf = ([, , began, before, after], time) => before + duration(time - b
 export function stalledAt({ last = "", stretches = [] } = {}, { step, next, time, sentence }) {
   if (step === next) return last;
   const stretch = stretches.find(([since, until, began]) => since <= time && time < until && began < time);
-  const isInCaption = stretch && sentence.includes(stretch.at(-1));
+  const isInCaption = stretch && sentence.startsWith(stretch[3].replace(" has ", " ")); // in the past tense
   return stretch && !isInCaption ? wordsOf(stretch, time) : "";
 }
 

@@ -248,6 +248,6 @@ def test_a_view_leads_with_the_stall_in_each_frame_that_has_one(view):
 
     lines = evaluated(drawn.files, LINES, state=drawn._shown)
     during = [line + caption for time, line, caption in lines if began + 1e6 < time < ended]
-    assert all("broker 1 is paused" in line for line in during)
+    assert all(re.search("broker 1 (is|was) paused", line) for line in during)
     assert not any(line for time, line, _ in lines if not began < time < ended + 2e6)
     assert during or view in (Fetching, Election)  # these enlarge another part of the run
