@@ -1,6 +1,7 @@
 """playground.ipynb in JupyterLab: a real client writes while the reader presses the buttons."""
 
 import re
+import shutil
 import socket
 from importlib.metadata import version
 from types import SimpleNamespace
@@ -59,8 +60,8 @@ with sim.producer(client_id="web", bootstrap_servers=brokers[0].address) as web:
 class Playground:
     """The notebook after Run All, and a real producer with these configs."""
 
-    def __init__(self, browser, lab, configs):
-        self.session = opened_and_run(browser, lab, "playground.ipynb")
+    def __init__(self, browser, lab, configs, file="playground.ipynb"):
+        self.session = opened_and_run(browser, lab, file)
         self.page = self.session.page
         self.picture = self.page.locator(".mk-widget", has_text="Your cluster")
         label = self.page.get_by_text(re.compile("^bootstrap.servers = [0-9]"))
@@ -137,8 +138,10 @@ def test_an_isolated_leader_diverges_and_its_lost_records_go_after_the_heal(brow
     Version(version("jupyterlab")) < Version("4.4") or Version(version("ipykernel")).major < 7,
     reason="needs subshells",
 )
-def test_the_buttons_and_the_picture_work_while_a_cell_runs(browser, lab):
-    playground = Playground(browser, lab, {})
+def test_the_buttons_and_the_picture_work_while_a_cell_runs(browser, lab, lab_folder):
+    # JupyterLab may save the new cell, which the other tests must not run.
+    shutil.copy(lab_folder / "playground.ipynb", lab_folder / "losses.ipynb")
+    playground = Playground(browser, lab, {}, "losses.ipynb")
     page = playground.page
     page.evaluate(RUN_NEW_CELL, "count_losses()")
     playground.until_it_shows("shop", is_writing=False)
