@@ -16,7 +16,7 @@ from minikafka.simulator.account.history import cluster_of
 
 SLOW_US = 100 * MS
 """A message or a follower that takes longer than this counts as slow."""
-DETAILS = ("no leader", "failover", "in sync", "under min ISR", "stale")
+DETAILS = ("no leader", "failover", "lookup", "in sync", "under min ISR", "stale")
 """The kinds of fact that only say how a fault has affected one client."""
 USUAL = ("linger", "new group", "rebalance", "rejoin", "open transaction", "copying", "missing")
 """The kinds of fact that a cluster without faults has too."""
@@ -25,7 +25,7 @@ USUAL = ("linger", "new group", "rebalance", "rejoin", "open transaction", "copy
 class Fact(NamedTuple):
     kind: str  # such as "paused" or "no majority"; viz/views/stall_words.py has the words for each
     nodes: tuple[str, ...] = ()
-    name: str = ""  # of a partition or a topic
+    name: str = ""  # of a partition, an API or an error
 
 
 type Cause = tuple[Fact, ...]
@@ -52,8 +52,9 @@ class Causes(Conditions):
                 by_kind[fault][node] = None
                 continue
             for peer in [peer for peer in peers if self.is_cut(node, peer)]:
-                are_servers = peer in self.servers[cluster_of(node)]
-                if isolated := [it for it in (node, peer) if are_servers and self.is_isolated(it)]:
+                if isolated := [
+                    it for it in (node, peer) if self.is_isolated(it, cluster_of(node))
+                ]:
                     by_kind["isolated"][isolated[0]] = None
                 else:
                     links.append(Fact("cut", (peer, node)))

@@ -70,17 +70,18 @@ class Conditions:
         name = getattr(topic, topic.FIELDS[0].name)
         return name or self._names.get(uuid_text(getattr(topic, "topic_id", ZERO_UUID)), "")
 
+    def is_paused(self, node: str) -> bool:
+        return self.faults.get(self.programs.get(node) or node) == "paused"
+
     def is_cut(self, one: str, other: str) -> bool:
         one, other = self.programs.get(one) or one, self.programs.get(other) or other
         return (one, other) in self.cuts or (other, one) in self.cuts
 
-    def is_isolated(self, server: str) -> bool:
-        """Whether a server's links to all the other servers of its cluster are cut."""
-        servers = self.servers[cluster_of(server)]
-        others = [each for each in servers if each != server]
-        return (
-            server in servers and len(others) > 1 and all(self.is_cut(server, it) for it in others)
-        )
+    def is_isolated(self, node: str, cluster: str) -> bool:
+        """Whether a server is cut off from all other servers, or a client from all brokers."""
+        servers = self.servers[cluster]
+        others = [it for it in servers if it != node and (node in servers or "broker-" in it)]
+        return len(others) > 1 and all(self.is_cut(node, it) for it in others)
 
     def has_majority(self, cluster: str) -> bool:
         """Whether some voter runs and reaches a majority. A lone broker needs no other node."""

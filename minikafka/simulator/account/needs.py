@@ -10,16 +10,19 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from minikafka.engine.coordinator.coordinator import java_hash
-from minikafka.node import NEVER, Channel
+from minikafka.node import MS, NEVER, Channel
 from minikafka.simulator.account.causes import SLOW_US, Cause, Causes, Fact
 from minikafka.simulator.account.conditions import Partition
 from minikafka.simulator.account.history import Key
 from minikafka.simulator.account.stall import Stall
 
+PATIENCE_US = 1_500 * MS
+"""How long a client may take to try again. Clients back off for up to 1.2 s by default."""
 GOALS = {
     **dict.fromkeys(["JoinGroup", "SyncGroup"], "join"),
     **dict.fromkeys(["OffsetCommit", "TxnOffsetCommit"], "commit"),
-    **dict.fromkeys(["Heartbeat", "ConsumerGroupHeartbeat", "OffsetFetch"], "coordinator"),
+    **dict.fromkeys(["Heartbeat", "ConsumerGroupHeartbeat"], "coordinator"),
+    "OffsetFetch": "offsets",
     **dict.fromkeys(["AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn"], "transaction"),
 }
 """The goal of each request to a coordinator."""
@@ -47,6 +50,10 @@ class Need:
     offset: int | None = None  # of the latest fetch
     starved_by: str = ""  # the broker whose latest answer was empty, although a leader had records
     dead_owner: Client | None = None  # the member that still owns it, if the need is a group's
+    is_presumed: bool = False
+    """Whether only a broken connection shows it. A real client's refused ones leave no trace."""
+    error: str = ""  # in the latest answer, if the client will try again
+    error_us: int = 0
     obstacle: str = ""  # as our own producer reports it
     stall: Stall | None = None
     examined: int = 0  # when its cause was last worked out
@@ -69,14 +76,19 @@ class Client:
     needs: dict[tuple[str, object], Need] = field(default_factory=dict)  # by goal and key or place
     exchanges: dict[Channel, dict[int, Exchange]] = field(default_factory=dict)  # on open channels
     sessions: dict[Channel, dict[Key, Need]] = field(default_factory=dict)  # what each one fetches
-    latest_broker: str = ""
-    latest_us: int = 0  # of its latest request
+    tried: dict[str, None] = field(default_factory=dict)  # the brokers, since its latest answer
+    has_answer: bool = False  # it has got a response from some broker
+    looked_up_us: int = -NEVER  # the time of its latest request of LOOKUPS
+    is_dropped: bool = False  # a real client has lost its last connection to a fault
     throttled_until: int = 0
     acks: int = -1
     is_read_committed: bool = False
     transactional_id: str | None = None
     group: Group | None = None
     has_exited: bool = False
+
+    def lookups(self) -> list[Exchange]:
+        return [it for each in self.exchanges.values() for it in each.values() if it.api in LOOKUPS]
 
 
 @dataclass
@@ -94,7 +106,13 @@ class Diagnosis:
         self._causes = causes
 
     def cause_of(self, need: Need, now: int) -> Cause:
-        return next(filter(None, map(tuple, self._candidates(need, now))), ())
+        cause = next(filter(None, map(tuple, self._candidates(need, now))), ())
+        if Fact("failover") in cause and not need.requests:
+            for lookup in need.client.lookups():  # another broker may keep the news from it
+                facts = [*self._causes.unreachable([lookup.broker], [need.client.name])]
+                if facts and lookup.broker != need.broker:
+                    return *facts, Fact("lookup", name=lookup.api)
+        return cause
 
     def partition_of(self, need: Need) -> Partition | None:
         """The partition that a need is about, or that holds its group or its transaction."""
@@ -119,7 +137,7 @@ class Diagnosis:
             if not all(_is_joining(it) for it in alive):  # or else each of them has a stall
                 yield [Fact("session", (dead.name,))]
             return
-        if causes.faults.get(causes.programs.get(client.name) or client.name) == "paused":
+        if causes.is_paused(client.name):
             yield [Fact("own pause")]
         if need.obstacle == "linger" and not need.requests:
             yield [Fact("linger")]
@@ -132,11 +150,21 @@ class Diagnosis:
             and not causes.topics[client.cluster, (need.key or [need.place])[0]]
         ):
             yield [Fact("missing")]
-        if need.goal == "join" and client.group:
+        if need.goal == "join" and client.group and need.requests:
             yield [_rebalance(client.group)]
         if partition and need.requests and need.offset is not None and client.is_read_committed:
             is_held = need.offset < partition.replicas[need.broker].high_watermark
             yield [Fact("open transaction")] * is_held
+        if need.error and now - need.error_us < PATIENCE_US:
+            is_open = need.error == "UNSTABLE_OFFSET_COMMIT"
+            yield [Fact("open transaction") if is_open else Fact("error", name=need.error)]
+        if need.goal == "read" and need.offset is None:  # it has yet to find its position
+            others = (
+                it
+                for it in client.needs.values()
+                if it.goal in ("coordinator", "offsets") and it.stall
+            )
+            yield from (self.cause_of(other, now) for other in others)
 
     def _in_cluster(self, need: Need, now: int) -> Iterator[Iterable[Fact]]:
         """The causes that lie with the broker to which the client turns, or with the partition."""
@@ -145,7 +173,7 @@ class Diagnosis:
         broker = next((it.broker for it in need.requests if it.api not in LOOKUPS), need.broker)
         partition = self.partition_of(need)
         if partition is None:
-            yield causes.unreachable([broker or client.latest_broker], [name])
+            yield causes.unreachable([broker] if broker and need.requests else client.tried, [name])
             return
         commits = need.goal != "write" or client.acks < 0
         if need.goal == "read":

@@ -16,7 +16,7 @@ LONG_US = 5_000 * MS
 """A stall without a fault or without a known cause is told only if it is at least this long."""
 GROUP = "Group "
 """The prefix that makes a group's name the `client` of a stall."""
-ESSENTIAL = ("write", "read", "join", "transaction")
+ESSENTIAL = ("write", "read", "join", "transaction", "connect")
 """The goals without which no records flow. A stall with another goal costs half as much."""
 
 
@@ -25,12 +25,13 @@ class Stall:
     """A stretch of time in which one client has made no progress with one goal. Times are in µs."""
 
     client: str  # the name of a node or a group, or "" for a reassignment
-    goal: str  # "write", "read", "move", "answer", or a value of needs.GOALS
+    goal: str  # "write", "read", "move", "connect", "answer", or a value of needs.GOALS
     place: str  # a partition, a topic, a group, a transactional id, or the API of an "answer"
     key: Key | None  # of the partition, if the place is one
     since: int
     until: int
     is_over: bool = False
+    is_presumed: bool = False  # see `Need.is_presumed`
     causes: list[tuple[int, Cause]] = field(default_factory=list)  # each with its start
     names: dict[str, str] = field(default_factory=dict, repr=False)  # see `short_names`
 

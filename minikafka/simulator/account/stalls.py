@@ -6,8 +6,8 @@ A client has a *need* for each partition that it writes or reads, and for each s
 coordinator. A reassignment has one too. Needs are read from the messages, so they are the same for
 every library. Only our own clients also tell of what they have not been able to send yet.
 
-A request that has failed may never be repeated. Its need therefore lasts only while the client is
-connected and a cause remains.
+A request that has failed may never be repeated. Its need therefore lasts only while a cause
+remains, and while the client shows that it still tries.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from minikafka.simulator.account.history import Key, cluster_of
 from minikafka.simulator.account.needs import (
     GOALS,
     LOOKUPS,
+    PATIENCE_US,
     Client,
     Diagnosis,
     Exchange,
@@ -40,8 +41,6 @@ from minikafka.wire.schema import Struct
 TICK_US = 200 * MS
 SHORTEST_US = 500 * MS
 """A shorter time without progress is no stall."""
-PATIENCE_US = 1_500 * MS
-"""How long a client may take to try again. Clients back off for up to 1.2 s by default."""
 
 
 class Stalls:
@@ -149,6 +148,11 @@ class Stalls:
                 self._need(self._client(node), "write", key).obstacle = what["obstacle"]
             case "reading" | "stops_reading" | "pause_set":
                 self._on_assignment(self._client(node), what)
+            case "process_paused" | "paused":
+                clients = [it for it in self._clients.values() if self._causes.is_paused(it.name)]
+                for need in [need for it in clients for need in it.needs.values()]:
+                    if need.goal == "read" and need.offset is not None:
+                        self._begin(need, self._now)
             case "configure":
                 self.calls.append(entry)
             case "outside":
@@ -243,8 +247,9 @@ class Stalls:
         api = getattr(body, "NAME", "")
         broker = request.channel.server.partition(":")[0]
         client.cluster = cluster_of(broker)
-        client.latest_broker = broker
-        client.latest_us = begins = self._now
+        client.tried[broker] = None
+        client.is_dropped = False
+        begins = self._now
         if api == "Fetch":
             needs = self._fetched(client, request.channel, body)
             begins += body.max_wait_ms * MS
@@ -258,11 +263,19 @@ class Stalls:
         else:
             needs = [self._need(client, *goal) for goal in _goals_of(api, body)]
             self._note_member(client, api, body)
+        if api in LOOKUPS:
+            client.looked_up_us = self._now
+            if not client.has_answer:
+                needs.append(self._need(client, "connect", ""))
         exchange = Exchange(api, broker, needs, self._now)
         client.exchanges.setdefault(request.channel, {})[request.correlation_id] = exchange
         for need in needs:
             need.requests.append(exchange)
             need.broker = "" if api == "FindCoordinator" else broker
+            if need.error and self._now - need.since >= SLOW_US:  # so it has gone on waiting
+                self._extend(need)
+            if api == "Fetch" and not (need.stall or need.starved_by):
+                need.since = begins
             self._begin(need, begins)
 
     def _entries(self, topics: Any, partitions: str, index: str) -> dict[Key, Any]:
@@ -295,6 +308,8 @@ class Stalls:
         api = exchange.api
         if throttle_ms := getattr(body, "throttle_time_ms", 0):
             client.throttled_until = self._now + throttle_ms * MS
+        client.has_answer = True
+        client.tried.clear()
         results = {}
         if api == "Fetch":
             results = self._entries(body.responses, "partitions", "partition_index")
@@ -309,10 +324,13 @@ class Stalls:
             result = results.get(need.key) if need.key else body
             is_starved = api == "Fetch" and self._is_starved(need, result)
             need.starved_by = exchange.broker if is_starved else ""
-            if api == "FindCoordinator" or _must_retry(result):
+            need.error, need.error_us = _retriable_error(result), self._now
+            if need.goal == "connect":
+                self._end(need)
+            elif api == "FindCoordinator" or need.error:
                 need.since = min(need.since, self._now) if need in self._open else NEVER
                 need.broker = ""
-            elif not (need.unsent or is_starved):
+            elif not (need.unsent or is_starved or self._causes.is_paused(client.name)):
                 self._end(need)
                 if need.requests and api != "Fetch":
                     self._begin(need, self._now)
@@ -346,6 +364,14 @@ class Stalls:
                     need.since = min(need.since, self._now)
                     need.active = self._now
 
+        broker = closed.channel.server.partition(":")[0]
+        if client.name in self.outside and self._causes.faults.get(broker) == "down":
+            client.is_dropped = not client.exchanges
+            for need in client.needs.values():
+                if need.goal == "write" and need.broker == broker and need not in self._open:
+                    self._begin(need, self._now)
+                    need.is_presumed = True
+
     # --- time ---
     def _begin(self, need: Need, since: int) -> None:
         need.active = self._now
@@ -359,6 +385,7 @@ class Stalls:
                 self._extend(need)
             del self._open[need]
             stall, need.stall = need.stall, None
+            need.since, need.error, need.is_presumed = NEVER, "", False
             if stall and stall.until - stall.since >= SHORTEST_US:
                 stall.is_over = True
                 self._over.append(stall)
@@ -367,10 +394,8 @@ class Stalls:
         """Attribute the time since the last call to the causes that the open needs have now."""
         now = self._settled = self._now
         for need in [need for need in self._open if now - need.since >= SLOW_US]:
-            client = need.client
-            is_there = need.dead_owner or client.exchanges or now - client.latest_us < PATIENCE_US
             is_certain = need.requests or need.unsent or need.goal == "move"
-            if is_certain or (is_there and self._diagnosis.cause_of(need, self._now)):
+            if is_certain or (self._is_trying(need) and self._diagnosis.cause_of(need, self._now)):
                 need.active = now
                 self._extend(need)
             elif now - need.active > PATIENCE_US:
@@ -378,12 +403,27 @@ class Stalls:
             elif need.stall:
                 need.stall.is_over = True  # unless the client tries again soon
 
+    def _is_trying(self, need: Need) -> bool:
+        """Whether a client still wants what it has no request for. An idle one asks nothing."""
+        client = need.client
+        if need.dead_owner or client.is_dropped or self._causes.is_paused(client.name):
+            return True
+        partition = self._diagnosis.partition_of(need)
+        has_no_choice = need.is_presumed and partition and partition.leader == need.broker
+        if client.exchanges and (need.goal == "commit" or has_no_choice):
+            return True  # its next attempt may be seconds away
+        is_recent = (
+            self._now - max(client.looked_up_us, need.error_us * bool(need.error)) < PATIENCE_US
+        )
+        return is_recent or bool(client.lookups()) or (need.goal == "read" and need.offset is None)
+
     def _extend(self, need: Need) -> None:
         stall = need.stall or Stall(
             need.client.name, need.goal, need.place, need.key, need.since, need.since
         )
         need.stall = stall
         stall.is_over = False
+        stall.is_presumed = need.is_presumed
         last = stall.causes[-1][1] if stall.causes else None
         is_recent = self._now - need.examined < (self._now - need.since) // 10
         if not (last and is_recent and self._changed < need.examined):
@@ -411,15 +451,11 @@ def _goals_of(api: str, body: Any) -> Iterator[tuple[str, str]]:
         yield "answer", api
 
 
-def _must_retry(result: Any) -> bool:
-    """Whether a response, or a part of one, has an error after which a client tries again."""
-    if isinstance(result, list):
-        return any(map(_must_retry, result))
-    if not isinstance(result, Struct):
-        return False
-    code = getattr(result, "error_code", 0)
-    if code and (ErrorCode.of(code).retriable or code == ErrorCode.MEMBER_ID_REQUIRED):
-        return True
-    return any(
-        _must_retry(getattr(result, name, None)) for name in ("groups", "topics", "partitions")
-    )
+def _retriable_error(result: Any) -> str:
+    """The name of an error in a response, or in a part of one, after which a client tries again."""
+    if isinstance(result, Struct):
+        code = ErrorCode.of(getattr(result, "error_code", 0))
+        if code.retriable or code == ErrorCode.MEMBER_ID_REQUIRED:
+            return code.name
+        result = [getattr(result, name, None) for name in ("groups", "topics", "partitions")]
+    return next(filter(None, map(_retriable_error, result)), "") if isinstance(result, list) else ""

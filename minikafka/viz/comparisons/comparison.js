@@ -83,7 +83,9 @@ export function filmOf({ panels, summary }) {
   const steps = mergedSteps(players);
   steps.slice(1).forEach((step, i) => (step.moves = movesBetween(players, steps[i], step)));
   tell(players, steps);
-  const endings = players.map(({ name, film }) => `${name}: ${momentOf(film).sentence}`);
+  const endings = players.map(({ name, state, film }) =>
+    [`${name}:`, state.stalled?.last, momentOf(film).sentence].filter(Boolean).join(" "),
+  );
   steps.at(-1).sentence = summary || endings.join(" ");
   markEarly(players, steps);
   for (const step of steps.slice(0, steps.findIndex(({ sentence }) => sentence) + 1)) step.isEarly = true;

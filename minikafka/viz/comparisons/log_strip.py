@@ -71,8 +71,10 @@ class LogStrip(Comparison):
             *(panel_of(view, f"Records of {topic}") for topic, view in offsets.items()),
             *(panel_of(view, f"Files of {name}") for name, view in files.items()),
         ]
+        leads = (view.stalled.get("last", "") for view in offsets.values())
         self.summary = paragraph(
-            *(view.missing or view.film["steps"][-1]["sentence"] for view in offsets.values())
+            *dict.fromkeys(leads),
+            *(view.missing or view.film["steps"][-1]["sentence"] for view in offsets.values()),
         )
         self.note = paragraph(
             left_out(topic=len(all_topics) - len(drawn_topics)),

@@ -18,10 +18,13 @@ from minikafka.viz.views.run import counted, duration, listed
 SERVER = re.compile(r"\b(broker|controller)-(\d+)$")
 GOALS = {
     "write": "{who} [has waited|waited] {time} to write to {place}",
+    "presumed": "{who} [has been|was] unable to write to {place} for {time}",
+    "connect": "{who} [has waited|waited] {time} to connect",
     "read": "{who} [has got|got] nothing from {place} for {time}",
     "join": "{who} [has waited|waited] {time} to join group {place}",
     "commit": "{who} [has been|was] unable to commit for {time}",
     "coordinator": "{who} [has waited|waited] {time} for the coordinator of group {place}",
+    "offsets": "{who} [has waited|waited] {time} for the committed offsets of group {place}",
     "transaction": "{who} [has waited|waited] {time} for its transaction coordinator",
     "answer": "{who} [has waited|waited] {time} for an answer to {place}",
     "move": "The reassignment of {place} [has waited|waited] {time}",
@@ -35,6 +38,8 @@ FACTS = {
     "slow link": "the link between {nodes} [is|was] slow",
     "no leader": "{name} [has|had] no leader",
     "failover": "the client [has|had] not switched to the new leader",
+    "lookup": "the client [is|was] waiting for its answer to {name}",
+    "error": "the broker [answers|answered] with {name}",
     "in sync": "the ISR [has|had] not shrunk yet",
     "no majority": "the controllers [have|had] no majority",
     "under min ISR": "the ISR [is|was] below min.insync.replicas",
@@ -111,10 +116,12 @@ def _tell(alike: list[tuple[Stall, Cause, int]], is_present: bool, now: int, tim
     are_alike = all(
         abs(each.since - stall.since) + abs(each.until - stall.until) < length / 4 for each in own
     )
-    words = _in_tense(GOALS[stall.goal], stall.lasts_at(now)).format(
+    words = _in_tense(
+        GOALS["presumed" if stall.is_presumed else stall.goal], stall.lasts_at(now)
+    ).format(
         who=stall.name,
         time="up to " * (len(own) > 1 and not are_alike) + (time or duration(length)),
-        place=listed(sorted(each.place for each in own), "partitions"),
+        place=listed(sorted([it.place for it in own if it.key] or [stall.place]), "partitions"),
     )
     has_others = any(root_of(it) != root_of(cause) for it, _ in stall.shares(now))
     if cause:

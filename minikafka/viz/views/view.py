@@ -87,7 +87,7 @@ class View(Widget):
             traits = {"missing": str(why)}
         if not self.is_built_in:
             traits["note"] = paragraph(*run.notes(), traits.get("note", ""))
-            stalls = stalls_in(run, self.goals, *self._clients) if self.goals else []
+            stalls = stalls_in(run, (*self.goals, "connect"), *self._clients) if self.goals else []
             traits["stalled"] = stalled_of(stalls, run.until)
         with self.hold_sync():
             for name, value in traits.items():

@@ -45,7 +45,7 @@ def stalls_in(
 ) -> list[Stall]:
     """The stalls with these goals in the part of a run that the user has chosen.
 
-    A view tells of the usual ones itself, such as a rebalance, so these count only at the end.
+    A view tells of most usual ones itself, such as a rebalance, so these count only at the end.
     """
     chosen = {(each.topic, each.index) for each in run.partitions}
     known = run.history.partitions
@@ -58,7 +58,12 @@ def stalls_in(
         if stall.goal in goals
         and (not run.is_part or stall.key in chosen or stall.key not in known)
         and (client in (None, stall.client, stall.name))
-        and not (stall.is_usual and stall.shares()[0][0] and not stall.lasts_at(run.until))
+        and not (
+            stall.is_usual
+            and stall.shares()[0][0]
+            and stall.goal != "read"
+            and not stall.lasts_at(run.until)
+        )
         and (
             members is None
             or stall.client in (*members, f"{GROUP}{group}")

@@ -18,6 +18,7 @@ from uuid import uuid4
 
 import IPython
 import traitlets
+from ipywidgets.widgets.widget import _instances as open_widgets
 
 from minikafka.simulator.listening.lock import exclusive
 from minikafka.viz.widgets import cells
@@ -96,7 +97,7 @@ class Buttons(Widget, files="buttons"):
 def _on_comm(comm: Any, _: object) -> None:
     def on_message(message: dict[str, Any]) -> None:
         click = message["content"]["data"]
-        if buttons := cells.open_widgets.get(click["id"]):
+        if buttons := open_widgets.get(click["id"]):
             buttons._on_click(click, is_on_subshell=bool(message["header"].get("subshell_id")))
 
     comm.on_msg(on_message)
@@ -111,6 +112,6 @@ def _on_cell_end(_: object) -> None:
 
 
 def _issue(ticket: str) -> None:
-    for each in [*cells.open_widgets.values()]:
+    for each in [*open_widgets.values()]:
         if isinstance(each, Buttons):
             each.ticket = ticket

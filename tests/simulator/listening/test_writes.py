@@ -333,7 +333,15 @@ def test_the_overview_counts_a_wait_from_the_request(sim, shop, viz):
     sim.run(1_980)
     sim.heal()
     sim.run(20)
-    assert "2 s for an acknowledgement, counted from the first request" in viz.Overview(sim).text()
+    assert viz.Overview(sim).text().startswith("shop waited 2 s to write to t-0, because the link")
+
+
+def test_a_producer_is_unable_to_write_while_its_broker_refuses_connections(sim, shop, viz):
+    shop.produce("tea")
+    sim.leader_of("t", 0).kill()
+    sim.run(7_000)
+    sentence = "shop has been unable to write to t-0 for 7 s, because broker 1 is down."
+    assert viz.Overview(sim).text().startswith(sentence)
 
 
 @pytest.mark.slow

@@ -201,7 +201,7 @@ def test_a_client_that_is_cut_off_is_named_until_the_heal():
     producer.send("orders", b"cake", partition=0)
     sim.run(2_000)
     text = Cluster(sim).text()
-    assert text.startswith("shop has waited 2 s to write to orders-0, because the link between")
+    assert text.startswith("shop has waited 2 s to write to orders-0, because shop is cut off")
     assert "in sync" not in text
     sim.heal()
     producer.flush()

@@ -228,7 +228,7 @@ def judge(seed):
     for line in causes:
         client = line.split()[0]
         seen = [it[-2:] for it in story.waits if it[0] == client]
-        if "nothing from" in line or "coordinator" in line or "to join" in line:
+        if "nothing from" in line or re.search("coordinator|to join|offsets of", line):
             reads = story.reads.values()
             seen = [gap for times in reads for gap in pairwise([*times, story.now])]
             seen += [(0, story.now)] * ("nothing from" not in line)  # a program cannot see these

@@ -155,6 +155,68 @@ def test_a_group_waits_for_the_session_of_a_dead_member(protocol):
     assert Groups(sim, group="g").text().startswith(sentence)
 
 
+def test_a_consumer_that_no_longer_polls_does_not_go_on_waiting():
+    shop = Shop()
+    shop.brokers[0].kill()
+    shop.sim.run(120_000)
+    stalls = account_of(shop.sim.trace).stalls.between(0, shop.sim.now)
+    assert all(it.until - it.since < 12e6 for it in stalls if it.goal == "read")
+
+
+def test_a_call_that_has_failed_waits_no_more():
+    shop = Shop()
+    shop.brokers[3].kill()
+    with pytest.raises(mk.KafkaError):
+        shop.admin.create_topics([mk.NewTopic("logs")])
+    shop.sim.run(100_000)
+    (sentence,) = shop.said("answer")
+    assert re.match(r"admin-1 waited 6\d.* CreateTopics, because the controllers had no", sentence)
+
+
+def test_a_new_consumer_that_reaches_no_broker():
+    shop = Shop()
+    late = shop.sim.consumer(client_id="late", group_id="other")
+    shop.sim.isolate("late")
+    late.subscribe("orders")
+    late.poll(20_000)
+    assert shop.said("connect") == [
+        "late has waited 20 s to connect, because late is cut off from the cluster."
+    ]
+
+
+def test_a_paused_program_gets_nothing():
+    shop = Shop()
+
+    async def audit(app):
+        consumer = app.consumer(group_id="audit")
+        consumer.subscribe("orders")
+        while True:
+            await consumer.poll(500)
+
+    process = shop.sim.process(audit)
+    shop.play(6)
+    process.pause()
+    shop.play(20)
+    (sentence,) = shop.said("read")
+    assert re.fullmatch(
+        r"audit-1 has got nothing .* for (19|20).*, because it is paused\.", sentence
+    )
+
+
+def test_a_new_member_waits_for_the_offsets_of_an_open_transaction():
+    shop = Shop(transaction_state_log_num_partitions=1)
+    producer = shop.sim.producer(transactional_id="once")
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.send_offsets_to_transaction({("orders", 0): 3}, shop.consumer.group_metadata())
+    shop.consumer.close()
+    shop.consumer = shop.sim.consumer(client_id="heir", group_id="g")
+    shop.consumer.subscribe("orders")
+    shop.play(30)
+    (sentence,) = shop.said("read")
+    assert re.fullmatch(r"heir has got .* 2\d.* s, because a transaction is still open\.", sentence)
+
+
 def test_a_slow_follower():
     shop = Shop()
     shop.sim.network.set_link("broker-2", "broker-1", mk.Link(latency_us=700_000))

@@ -32,6 +32,7 @@ class Routes:
         self._topics: dict[str, str] = {}  # by id
         self._fetches, self._writes = _routed(), _routed()
         self._awaited = _routed()  # as `_writes`, but "" once the broker has answered
+        self._is_asking: dict[str, Timeline[bool]] = defaultdict(partial(Timeline, False))
         self._latest: dict[tuple[str, str], tuple[object, int]] = {}  # each of those requests
 
     def on_event(self, moment: int, event: Event | Call) -> None:
@@ -43,6 +44,8 @@ class Routes:
             return
         api = getattr(what.body, "NAME", "")
         broker = what.channel.server.partition(":")[0]
+        if api == "Metadata" or (api == "ApiVersions" and kind == "sent"):
+            self._is_asking[client].set(moment, kind == "sent")
         if api not in ("Produce", "Fetch") or broker not in self._servers:
             return
         request = what.channel, what.correlation_id
@@ -77,14 +80,16 @@ class Routes:
     def targets(self, row: Row, producers: Iterable[str], moment: int) -> list[str]:
         """The brokers of these producers, with the leader last.
 
-        A producer stays with a broker that owes it an answer, or that still acts as the leader.
+        A producer stays with a broker that owes it an answer, or that still acts as the leader. It
+        also stays while it is still asking who leads.
         """
         found = set()
         for producer in producers:
             broker = self._writes[row.name][producer].at(moment)
             replica = row.replicas.get(broker)
             is_awaited = self._awaited[row.name][producer].at(moment)
-            found.add(broker if replica and (replica.is_deposed or is_awaited) else row.leader)
+            stays = is_awaited or self._is_asking[producer].at(moment)
+            found.add(broker if replica and (replica.is_deposed or stays) else row.leader)
         return sorted(found or {row.leader}, key=lambda broker: (broker == row.leader, broker))
 
     def changes(self, partition: str, first: int, last: int) -> list[int]:

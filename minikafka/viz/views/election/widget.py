@@ -17,6 +17,7 @@ from minikafka.simulator.simulator import Simulator
 from minikafka.trace import trace_of
 from minikafka.viz.views.election.ballots import Quorum, Span
 from minikafka.viz.views.run import Run, duration
+from minikafka.viz.views.stall_words import GOALS
 from minikafka.viz.views.view import ClickedView, Part, refuse
 
 OPENING_MS = 2_900  # the built-in story opens just before the quorum's leader is killed
@@ -53,7 +54,7 @@ class Election(ClickedView, files="election"):
     """
 
     shown = ("quorum", "at_ms")
-    goals = ("write", "read", "join", "commit", "coordinator", "transaction", "answer", "move")
+    goals = tuple(GOALS)
     quorum: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """What election.js draws: a `Scene`, and the `Details` of ballots.py."""
     at_ms = traitlets.Int(0, min=0).tag(sync=True)

@@ -49,7 +49,7 @@ class Groups(StoryView, files="groups"):
     """
 
     shown = ("film", "scene")
-    goals = ("read", "join", "commit", "coordinator")
+    goals = ("read", "join", "commit", "offsets", "coordinator")
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """What groups.js draws: the group's name, partitions and steps (`Film` in story.py)."""
     films: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)

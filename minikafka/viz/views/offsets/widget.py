@@ -96,7 +96,7 @@ class Offsets(ClickedView, files="offsets"):
     """
 
     shown = ("film",)
-    goals = ("write", "read", "join", "commit", "coordinator", "transaction")
+    goals = ("write", "read", "join", "commit", "offsets", "coordinator", "transaction")
     film: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
     """The logs and the steps that offsets.js draws: a `Film` of story.py."""
     log: traitlets.Dict[str, Any] = traitlets.Dict().tag(sync=True)
