@@ -18,7 +18,16 @@ SLOW_US = 100 * MS
 """A message or a follower that takes longer than this counts as slow."""
 DETAILS = ("no leader", "failover", "lookup", "in sync", "under min ISR", "stale")
 """The kinds of fact that only say how a fault has affected one client."""
-USUAL = ("linger", "new group", "rebalance", "rejoin", "open transaction", "copying", "missing")
+USUAL = (
+    "linger",
+    "new group",
+    "rebalance",
+    "rejoin",
+    "open transaction",
+    "copying",
+    "missing",
+    "error",
+)
 """The kinds of fact that a cluster without faults has too."""
 
 

@@ -11,6 +11,7 @@ import pytest
 import minikafka as mk
 from minikafka.simulator.leaders import newest_metadata
 from minikafka.viz import Overview
+from minikafka.wire.errors import ErrorCode
 
 LONG = 5.0  # all times are in seconds
 SLACK = 1.0  # a client backs off, and a consumer's fetch waits, for about this long
@@ -174,6 +175,12 @@ class Story:
             return any(link & names for link in self.active(time, "slow", later=3))
         if "no majority" in claim:
             return not self.has_majority(time)
+        if "the broker answer" in claim:
+            error = rf"error_code={ErrorCode[claim.split()[-1]].value}\b"
+            events = (
+                it for it in self.sim.trace.of("delivered") if abs(it.time / 1e6 - time) < SLACK
+            )
+            return any(re.search(error, repr(it.what.body)) for it in events if names_in(it.node))
         if "new leader" in claim:
             return bool(self.metadata_near(time, "moved"))
         if "no leader" in claim:
@@ -208,6 +215,7 @@ def names_in(words):
 
 FACT = re.compile(
     r"the link between .*? (?:is|was) (?:cut|slow)|the controllers ha\w+ no majority"
+    r"|the broker answer\w+ with [A-Z_]+"
     r"|\S+ ha\w+ no leader|not switched to the new leader|the ISR \w+ below min.insync.replicas"
     r"|(?:broker|controller)s? \d(?:(?:, | and )(?:controller )?\d\b)* (?:is|are|was|were) "
     r"(?:down|paused|not back in service|cut off from the cluster|slow)"
