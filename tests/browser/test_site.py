@@ -466,7 +466,7 @@ def test_a_chapter_runs_in_the_browser(browser: Any, server: str, folder: Path) 
         return cell.locator(".outputs").inner_text()
 
     run("sim")
-    cell.locator(".mk-findings").get_by_text("Failover(sim)").wait_for()
+    cell.locator(".mk-findings").get_by_text("Failover(sim)").first.wait_for()
     assert_accessible(page)
 
     run('from minikafka.viz import Theatre\nTheatre("kafka_failover", at_ms=4_000, view="plain")')

@@ -35,7 +35,7 @@ LOOK = """() => {
     const box = range.getBoundingClientRect();
     if (!text.data.trim() || !node.checkVisibility() || !box.width) continue;
     const hasNoRoom = box.left >= room.right;
-    if (node.closest(".mk-now") && hasNoRoom) continue; // it is left out as a whole
+    if (node.closest(".mk-now, .mk-stalled") && hasNoRoom) continue; // it is left out as a whole
     const frame = (node.closest(".mk-first, .editor") ?? slide).getBoundingClientRect();
     const overflows = box.right > frame.right + scale || box.bottom > frame.bottom + scale;
     if (overflows) outside.push(text.data);

@@ -82,7 +82,8 @@ def test_the_real_client_writes_twice_unless_it_is_idempotent(is_idempotent: boo
         [remedy] = re.findall(r"Add `(.*?)` to `configs`", README)
         code = code.replace("configs = {", f"configs = {{{remedy}, ")
     retry = "" if is_idempotent else " A retry of shop wrote “cake” again."
-    assert readme.view_of(code).text() == f"shop wrote 2 records.{retry}"
+    wait = r"shop waited [\d.]+ s to write to orders-0, because broker 1 was down\."
+    assert re.fullmatch(rf"{wait} shop wrote 2 records\.{retry}", readme.view_of(code).text())
 
 
 def test_the_animation_reaches_the_loss_within_five_seconds() -> None:

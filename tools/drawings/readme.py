@@ -30,6 +30,7 @@ COLOURS = {Comment: "ink-3", Keyword: "rule-text", Number: "read-text", String: 
 FILM_MS_PER_FRAME = 240  # a frame stays for 100 ms, so this is faster than the film
 LONGEST_MOVE_MS = 1_000
 STEP_FRAMES, FRAMES_PER_WORD = 4, 2
+ONLY_CAPTION: dict[str, object] = {"settings": "", "note": "", "stalled": {}}
 LABEL = (
     "Python code cuts off a leader and kills it. With acks=1, an acknowledged order is lost. "
     'With acks="all", the producer sends it again, and it survives.'
@@ -70,7 +71,7 @@ def failover(acks: str, heading: str) -> list[Picture]:
     background = listing(code)
     background.text(0, 16, heading, size=17, bold=1)
     background.text(CODE_WIDTH + GAP, 16, view.title, size=17, bold=1)
-    without_small_print = view._shown | {"settings": "", "note": ""}
+    without_small_print = view._shown | ONLY_CAPTION
     frames = []
     for position, count in positions(view):
         drawn = still(view.files, width=VIEW_WIDTH, position=position, **without_small_print)
@@ -83,7 +84,7 @@ def failover(acks: str, heading: str) -> list[Picture]:
 def preview() -> Picture:
     """The picture for a shared link to the website: the name, beside the end of the first run."""
     view = view_of(example("Failover(sim)"))
-    drawn = still(view.files, width=VIEW_WIDTH, **view._shown | {"settings": "", "note": ""})
+    drawn = still(view.files, width=VIEW_WIDTH, **view._shown | ONLY_CAPTION)
     shapes = [*map(beside_the_code, drawn.shapes)]
     picture = Picture(CODE_WIDTH + GAP + VIEW_WIDTH, TOP + drawn.height + TOP, "minikafka", shapes)
     picture.text(16, 170, "minikafka", size=58, bold=1)

@@ -15,6 +15,7 @@ from tests.simulator.account.random_story import (
     Tiny,
     Transactions,
 )
+from tests.viz.views.helpers import STALL, own_text
 from tests.viz.views.log_programs import marked
 
 VIEWS = "Offsets Segments Batching Fetching Groups Replication Election Failover Overview"
@@ -174,7 +175,7 @@ def test_a_random_story(seed):
     reads = story.sim.reads()
     price = scene_of(story.sim).price
     views = {name: getattr(viz, name)(story.sim) for name in VIEWS.split()}
-    texts = {name: view.text() for name, view in views.items()}
+    texts = {name: own_text(view) for name, view in views.items()}
     story.audit()
     check_records(story, records)
     check_reads(story, reads, records)
@@ -222,7 +223,8 @@ def test_a_story_that_ends_unhealthy(seed):
         if leader:
             check_disk(story, story.values_on(leader, place), records, place[1])
     blocks = {"no working leader": None in leaders, "still open": isinstance(story, Transactions)}
-    sentences = [each for each, _ in views["Overview"].findings if "controllers" not in each]
+    findings = views["Overview"].findings
+    sentences = [each for each, _ in findings if not re.search(f"controllers|{STALL}", each)]
     for words in filter(blocks.get, blocks):
         assert words in sentences.pop(0)
     assert not re.search("has (had )?no working leader|still open", " ".join(sentences))

@@ -44,6 +44,10 @@ def show(browser):
     assert not errors
 
 
+STALL = r"(waited|got nothing from|unable to) .*(because|unexplained)"
+"""Matches a sentence about a stall."""
+
+
 def own_text(view):
     """A view's text without its leading sentence about a client that has stalled."""
     return view.text().removeprefix(view.stalled.get("last", "")).lstrip()

@@ -12,10 +12,9 @@ from IPython.core.formatters import DisplayFormatter
 import minikafka as mk
 from minikafka import viz
 from minikafka.viz.views.overview import output
+from tests.viz.views.helpers import STALL, steps_of
 from tests.viz.views.helpers import show as show
-from tests.viz.views.helpers import steps_of
 
-STALL = r"(waited|got nothing from|unable to commit) .*(because|unexplained)"
 NONE_LOST = "No acknowledged record is lost."
 
 

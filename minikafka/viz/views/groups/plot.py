@@ -9,6 +9,7 @@ from typing import NamedTuple, TypedDict
 
 from minikafka.engine.consumer.config import ConsumerConfig
 from minikafka.node import MS
+from minikafka.simulator.account.causes import Fact
 from minikafka.simulator.account.history import ABSENT, ADMINISTRATOR, NOT_YET, Partition, Timeline
 from minikafka.simulator.account.kills import KILLS
 from minikafka.simulator.account.members import ENDS, SILENCES, Change, Group
@@ -114,6 +115,7 @@ class Plot:
             for stall in run.account.stalls.between(run.since, self.until)
             if stall.goal == "read" and stall.place in self.partitions
             if stall.client in group.states
+            if stall.shares()[0][0] != (Fact("own pause"),)  # a pause is drawn as such
         ]
 
     @property
