@@ -53,7 +53,7 @@ class Need:
     is_presumed: bool = False
     """Whether only a broken connection shows it. A real client's refused ones leave no trace."""
     error: str = ""  # in the latest answer, if the client will try again
-    error_us: int = 0
+    answered_us: int = 0  # the time of that answer
     obstacle: str = ""  # as our own producer reports it
     stall: Stall | None = None
     examined: int = 0  # when its cause was last worked out
@@ -155,7 +155,7 @@ class Diagnosis:
         if partition and need.requests and need.offset is not None and client.is_read_committed:
             is_held = need.offset < partition.replicas[need.broker].high_watermark
             yield [Fact("open transaction")] * is_held
-        if need.error and now - need.error_us < PATIENCE_US:
+        if need.error and now - need.answered_us < PATIENCE_US:
             is_open = need.error == "UNSTABLE_OFFSET_COMMIT"
             yield [Fact("open transaction") if is_open else Fact("error", name=need.error)]
         if need.goal == "read" and need.offset is None:  # it has yet to find its position

@@ -324,7 +324,7 @@ class Stalls:
             result = results.get(need.key) if need.key else body
             is_starved = api == "Fetch" and self._is_starved(need, result)
             need.starved_by = exchange.broker if is_starved else ""
-            need.error, need.error_us = _retriable_error(result), self._now
+            need.error, need.answered_us = _retriable_error(result), self._now
             if need.goal == "connect":
                 self._end(need)
             elif api == "FindCoordinator" or need.error:
@@ -412,9 +412,8 @@ class Stalls:
         has_no_choice = need.is_presumed and partition and partition.leader == need.broker
         if client.exchanges and (need.goal == "commit" or has_no_choice):
             return True  # its next attempt may be seconds away
-        is_recent = (
-            self._now - max(client.looked_up_us, need.error_us * bool(need.error)) < PATIENCE_US
-        )
+        refused_us = need.answered_us if need.error or need.starved_by else -NEVER
+        is_recent = self._now - max(client.looked_up_us, refused_us) < PATIENCE_US
         return is_recent or bool(client.lookups()) or (need.goal == "read" and need.offset is None)
 
     def _extend(self, need: Need) -> None:

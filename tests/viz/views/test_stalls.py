@@ -234,9 +234,10 @@ def test_a_consumer_reads_from_a_stale_follower():
     )
     shop.sim.cut("broker-1", "broker-2")
     shop.play(60)
-    assert shop.said("read")[0].endswith(
-        "is cut and it reads from broker 2, a follower that is behind."
-    )
+    for _ in range(10):  # also while it has no fetch in flight
+        shop.sim.run(100)
+        sentence = shop.said("read")[0]
+        assert sentence.endswith("is cut and it reads from broker 2, a follower that is behind.")
 
 
 def test_a_move_waits_for_a_throttle_and_then_for_a_dead_broker():
