@@ -19,7 +19,7 @@ Helpers for the chapters:
     show_rule, show_tiny                 show the source of a rule or of the tiny Kafka
     show_case, show_logs, show_tables    draw simple diagrams
     LiveChart, goal                      control a diagram or plotly chart with sliders
-    FaultButtons                         break a listening cluster, also while a cell runs
+    fault_buttons                        break a listening cluster, also while a cell runs
     real_brokers, real_process           run brokers on real ports, or a function in a process
     RealCluster, still_of, shop_layout   three broker processes, their diagram and a layout
     Database, run_service                a database, and the billing service

@@ -13,7 +13,7 @@ from .course.helpers.billing import run_service as run_service
 from .course.helpers.database import Database as Database
 from .course.helpers.diagrams import show_case as show_case
 from .course.helpers.diagrams import show_logs as show_logs
-from .course.helpers.fault_buttons import FaultButtons as FaultButtons
+from .course.helpers.fault_buttons import fault_buttons as fault_buttons
 from .course.helpers.live_chart import LiveChart as LiveChart
 from .course.helpers.live_chart import goal as goal
 from .course.helpers.optional_packages import has_package as has_package

@@ -184,7 +184,7 @@ def switch_demo():
 # The buttons. To add one, give `more_buttons` its text and a function, and Run All
 from ipywidgets import VBox
 
-from minikafka.lab import FaultButtons
+from minikafka.lab import fault_buttons
 from minikafka.viz import Overview
 
 
@@ -200,7 +200,7 @@ def with_buttons(picture):
 
     demo_is_on.clear()
     overview = VBox()
-    return VBox([picture, FaultButtons(sim, more_buttons), overview])
+    return VBox([picture, fault_buttons(sim, more_buttons), overview])
 
 
 # %% tags=["needs-sockets", "real-time", "nbval-ignore-output"]

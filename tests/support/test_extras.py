@@ -95,6 +95,7 @@ CALLS = {
     "from minikafka.viz import Theatre": "lab",
     "import minikafka.viz.render.plots": "lab",
     "lab.LiveChart(print)": "lab",
+    "lab.fault_buttons(mk.Simulator())": "lab",
     "from minikafka.viz.render import theme; theme.plotly_template()": "lab",
     "lab.Progress()": "lab",
     "lab.predict('01.a', 'Which?')": "lab",
