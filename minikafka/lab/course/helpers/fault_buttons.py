@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from typing import Any
 
-if TYPE_CHECKING:
-    from minikafka.lab.course.helpers.fault_buttons_widget import FaultButtons
-    from minikafka.simulator.simulator import Simulator
+from minikafka.simulator.simulator import Simulator
 
 
 def fault_buttons(
     sim: Simulator, more: Callable[[bool], Mapping[str, Callable[[], object] | None]] | None = None
-) -> FaultButtons:
+) -> Any:
     """Buttons that kill, pause and isolate the brokers of a listening simulator, and repair them.
 
     In JupyterLab 4.4 or later with ipykernel 7, they also work while a cell runs, on another
