@@ -153,6 +153,7 @@ def test_run_all_needs_no_confluent_kafka(page, monkeypatch):
     monkeypatch.setitem(sys.modules, "confluent_kafka", None)
     page.run_all()
     page.press("kill broker 1")
+    assert "restart broker 1" in page.enabled()
 
 
 def test_another_port_is_used_if_the_usual_one_is_taken(page, capsys):

@@ -63,16 +63,16 @@ class Stalls:
         self.outside: set[str] = set()
 
     # --- results ---
-    def between(self, since: int, until: int, *, all_kinds: bool = False) -> list[Stall]:
+    def between(self, since: int, until: int) -> list[Stall]:
         """The stalls that overlap a span of time, costliest first.
 
-        Short ones that no fault explains are left out, unless `all_kinds` is set.
+        Short ones that no fault explains are left out.
         """
         names = short_names(cast(Any, self))
         stalls = []
         for stall in *self._over, *(need.stall for need in self._open):
             if stall and stall.since <= until and (since <= stall.until or not stall.is_over):
-                least = LONG_US if stall.is_usual and not all_kinds else SHORTEST_US
+                least = LONG_US if stall.is_usual else SHORTEST_US
                 if stall.until - stall.since >= least:
                     stall.names = names
                     stalls.append(stall)

@@ -20,7 +20,7 @@ from minikafka.viz.views.offsets.sentences import LARGE, skew_text, unfinished_t
 from minikafka.viz.views.offsets.sentences import Sentences as LogSentences
 from minikafka.viz.views.offsets.track import MOST_READERS
 from minikafka.viz.views.run import counted, duration, listed, moment_of, paragraph, settings_text
-from minikafka.viz.views.waiting import stall_sentences
+from minikafka.viz.views.stall_words import stall_sentences
 
 MOST_WORDS = 23
 """The most words of a summary that still gets the sentence "Reading paused in … partitions"."""
