@@ -41,7 +41,7 @@ from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import PROTOCOLS
 from minikafka.wire.types import uuid_text
 
-KAFKA_VERSION = "4.3.1"
+KAFKA_VERSION = "4.4.0"
 
 LIGHT = "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"
 """JVM options for tests: a fast start, at the cost of peak speed."""
