@@ -38,7 +38,7 @@ This page lists each config with its default. Write a name with dots in a file o
 config is not set. `make configs` writes this page from the code.
 
 Where a default differs from that of Apache Kafka 4.3, its line gives Kafka's too.
-`PostgresConnector` and `ExtractNewRecordState` are compared with Debezium 3.7 instead. The two JDBC
+`PostgresConnector` and `ExtractNewRecordState` are compared with Debezium 3.8 instead. The two JDBC
 connectors are not compared; [their known differences](../docs/FIDELITY.md#connect) are listed."""
 TRANSFORMS = (
     *("Cast", "ExtractField", "ExtractNewRecordState", "HoistField", "InsertField"),

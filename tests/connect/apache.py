@@ -19,7 +19,7 @@ import pytest
 from minikafka.bench import connect, servers
 from tests.interop.calls import needs
 
-DEBEZIUM_VERSION = "3.7.1.Final"
+DEBEZIUM_VERSION = "3.8.0.Final"
 POSTGRES = "io.debezium.connector.postgresql.PostgresConnector"
 
 
