@@ -16,7 +16,9 @@
 # make fidelity    FIDELITY.md: what is as in Kafka, what is simpler, which tests show it
 # make configs     CONFIGS.md: every config with its default
 # make size        code lines per folder and per part, without comments and docstrings
-# make bench       this broker beside Apache Kafka on this machine
+# make bench       this broker beside Apache Kafka on this machine; ARGS=--help lists the others
+# make chaos       random faults in a simulated cluster, to find the engine's bugs (tests/chaos)
+# make fuzz        malformed requests, likewise
 # make sim         one simulated scenario: make sim SCENARIO=name SEED=7
 #
 # make lock        write requirements.lock and its part for the course, requirements-lab.lock, with
@@ -34,13 +36,14 @@ SHELL := bash
 VENV := .venv
 BIN := $(VENV)/bin
 VERSIONS := $(if $(NEWEST),newest)
+MODULE := PYTHONPATH=tools $(BIN)/python -m
 SEED ?= 7
 
 # uv compiles no bytecode, so Python must be allowed to store it at the first import.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: setup ready lock lab check test test-deterministic test-real-time test-slow test-all soak \
-	newest test-lowest notebooks site figures fidelity size configs format bench sim apache-kafka test-wine
+	newest test-lowest notebooks site figures fidelity size configs format bench chaos fuzz sim apache-kafka test-wine
 
 setup:
 	@tools/setup.sh $(VENV) $(or $(VERSIONS),locked)
@@ -48,7 +51,7 @@ setup:
 # What the other targets need: the environment as `make setup` left it, brought up to date.
 # Compiled here, because where bytecode may not be written every start would pay for it.
 ready:
-	@tools/setup.sh $(VENV) $(VERSIONS)
+	@tools/setup.sh $(VENV) $(VERSIONS) >&2
 	@$(BIN)/python -m compileall -q minikafka
 
 # Each file serves every Python and every system, and has the hash of each package.
@@ -146,11 +149,14 @@ size: ready
 	@$(BIN)/python tools/size.py $(ARGS)
 
 bench: ready
-	$(BIN)/minikafka bench broker $(ARGS)
+	@$(MODULE) bench $(or $(ARGS),broker)
+
+chaos fuzz: ready
+	@$(MODULE) tests.chaos.$@_command $(ARGS)
 
 sim: ready
 	$(BIN)/minikafka sim $(if $(SCENARIO),$(SCENARIO) --seed $(SEED),--list) $(ARGS)
 
 # Apache Kafka's published jars, into a cache, for the tests and the benchmark.
 apache-kafka: ready
-	$(BIN)/python -m minikafka.bench.servers
+	$(MODULE) bench.servers

@@ -1,3 +1,3 @@
 """The version of this package. The build reads it from here, and no other file states it."""
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"

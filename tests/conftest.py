@@ -29,8 +29,8 @@ from functools import cache
 import pytest
 from hypothesis import HealthCheck, settings
 
-from minikafka.bench.chromium import chromium, executable
-from minikafka.bench.servers import ApacheKafka, Server, Unavailable, keep_classes
+from bench.chromium import chromium, executable
+from bench.servers import ApacheKafka, Server, Unavailable, keep_classes
 
 # How long an example takes depends on what else the machine does.
 settings.register_profile("busy", deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -57,7 +57,7 @@ BY_SUBJECT = {
     "engine/runtime/logins.py": "security",
 }
 """The files that are listed with another folder, because their subject belongs there."""
-NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "bench", "cli", "compat"}
+NOT_IN_KAFKA = {"simulator", "watch", "testing", "viz", "lab", "cli", "compat"}
 JUDGES = (
     "tests/interop/test_*.py",
     "tests/**/test_*against_apache_kafka.py",

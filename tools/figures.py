@@ -17,9 +17,9 @@ from drawings import language, libraries, linger, readme, speed, tuning
 from drawings.moving import moving_svg
 from drawings.states import state_diagram
 
-from minikafka.bench import trade_chart
-from minikafka.bench.charts import stored
-from minikafka.bench.chromium import chromium, executable, png_of_svg
+from bench import trade_chart
+from bench.charts import stored
+from bench.chromium import chromium, executable, png_of_svg
 from minikafka.engine.admin import NewTopic
 from minikafka.engine.group import consumer, reconciliation
 from minikafka.engine.group.classic_states import TRANSITIONS

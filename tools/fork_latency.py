@@ -21,8 +21,8 @@ from inspect import getsource
 
 from playwright.sync_api import Browser, Page
 
-from minikafka.bench.chromium import chromium
-from minikafka.bench.lab import in_jupyterlab
+from bench.chromium import chromium
+from bench.lab import in_jupyterlab
 from minikafka.viz.replay import failover
 
 LIMIT_MS = 300

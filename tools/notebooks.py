@@ -43,7 +43,7 @@ from editions import Edition, TranslationError, editions
 from kernels import NbclientManager
 from nbclient import NotebookClient
 
-from minikafka.bench.chromium import chromium, executable, png_of_svg, with_palette
+from bench.chromium import chromium, executable, png_of_svg, with_palette
 from minikafka.lab.course.chapters import MINUTES
 from minikafka.lab.course.exercises import untouched
 from minikafka.lab.course.notebook_copies import CONTENTS

@@ -20,7 +20,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from minikafka.bench.chromium import chromium
+from bench.chromium import chromium
 
 ROUNDS = 5
 MEGABITS_PER_SECOND = None, 20

@@ -11,9 +11,9 @@ from __future__ import annotations
 import sys
 from statistics import median
 
+from bench.chromium import chromium
+from bench.lab import in_jupyterlab
 from minikafka import viz
-from minikafka.bench.chromium import chromium
-from minikafka.bench.lab import in_jupyterlab
 
 ROUNDS = 5
 CONTROLS = ".mk-controls :is(button, input), .mk-picture svg[tabindex]"

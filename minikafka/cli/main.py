@@ -39,10 +39,15 @@ COMPLETION = "_MINIKAFKA_COMPLETE"
 
 def main(arguments: list[str] | None = None) -> NoReturn:
     """Run the command line and exit."""
+    run_and_exit(commands, "minikafka", arguments)
+
+
+def run_and_exit(command: click.Command, name: str, arguments: list[str] | None) -> NoReturn:
+    """Run a command as the program `name`, and report an expected error in one line."""
     prepare_streams()
     ended_by = end_on_signals()
     try:
-        run(sys.argv[1:] if arguments is None else arguments)
+        run(command, name, sys.argv[1:] if arguments is None else arguments)
         sys.stdout.flush()
         code = 0
     except click.exceptions.Exit as over:
@@ -54,7 +59,7 @@ def main(arguments: list[str] | None = None) -> NoReturn:
         if failed is None:
             raise
         if failed:
-            click.echo(f"minikafka: {in_one_line(error)}", err=True)
+            click.echo(f"{name}: {in_one_line(error)}", err=True)
         code = failed
     finish_output()
     sys.exit(code)
@@ -95,7 +100,7 @@ def prepare_streams() -> None:
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
-def run(arguments: list[str]) -> None:
+def run(command: click.Command, name: str, arguments: list[str]) -> None:
     """Like `click.Command.main`, but leaves error handling to the caller.
 
     For example, click would exit with code 1 on a broken pipe.
@@ -103,9 +108,9 @@ def run(arguments: list[str]) -> None:
     for argument in arguments:
         check_is_text(argument)
     if COMPLETION in os.environ:
-        commands.main(arguments, prog_name="minikafka", complete_var=COMPLETION)
-    with commands.make_context("minikafka", list(arguments)) as ctx:
-        commands.invoke(ctx)
+        command.main(arguments, prog_name=name, complete_var=COMPLETION)
+    with command.make_context(name, list(arguments)) as ctx:
+        command.invoke(ctx)
 
 
 def finish_output() -> None:
@@ -185,7 +190,6 @@ _SECTIONS = {
         "rehearse": ["rehearse"],
     },
     "To move data": {"connect": ["connect"], "mirror": ["mirror"], "rest": ["rest"]},
-    "To work on minikafka itself": {"bench": ["bench"], "fuzz": ["fuzz"], "chaos": ["chaos"]},
 }
 """The headings of `--help`. Under each are files, with the commands that they define."""
 _FILE_OF = {name: file for files in _SECTIONS.values() for file in files for name in files[file]}

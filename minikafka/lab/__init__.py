@@ -9,7 +9,6 @@ Tools for experiments. Most run a story: a function that runs a scenario on a si
     count_work               count the work that programs lost or repeated
     rehearse                 simulate failures in a copy of a real cluster
     museum                   bugs from the history of Kafka and Raft
-    minikafka.lab.chaos      search for faults with a built-in workload
 
 Helpers for the chapters:
 

@@ -10,7 +10,7 @@
 A rule restores the old decision inside today's engine. It is not the code of that time.
 
 A search of these shops can lose records with our rules too, if one broker is killed and the other
-loses power, as on Apache Kafka (chaos/unclean.py).
+loses power, as on Apache Kafka (docs/design.md#trusting-a-killed-brokers-log).
 
 The last two exhibits have only their written schedule, so `search()` refuses them.
 """

@@ -1,7 +1,6 @@
 """The faults of machines, links and election timers.
 
-The theatre's acts (replay/fault_phrases.py) and the fault search's steps (lab/chaos/faults.py) have
-different text formats, but a name such as "power" means the same in both. `disturb` and `harm`
+Acts (replay/fault_phrases.py) use these faults by name, such as "power". `disturb` and `harm`
 start a fault, and return the function that ends it.
 
 `set_timeouts` replaces random election timeouts with fixed ones, to force or prevent a split vote:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import json
-from importlib import util
 from itertools import chain
 from pathlib import Path
 
 import pytest
 
-from minikafka.bench.clients import Cell, Plan, in_turn, report, run, summary
-from minikafka.bench.drivers import FIRST, LIBRARIES, SENDING, Inbox, Minikafka, measure, values
-from minikafka.bench.servers import topic
-from minikafka.cli.main import main
+from bench.clients import Cell, Plan, in_turn, report, run, summary
+from bench.commands import main
+from bench.drivers import FIRST, LIBRARIES, SENDING, Inbox, Minikafka, measure, values
+from bench.servers import topic
 from minikafka.engine.launch.serve import local_broker
 from minikafka.record.batch import batches
 from minikafka.record.compression import Compression
@@ -149,25 +148,17 @@ def test_a_small_run_fills_every_row() -> None:
 def test_it_says_which_library_is_missing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    find = util.find_spec
-    missing = ("kafka", "lz4")
-    monkeypatch.setattr(
-        "minikafka.cli.bench.find_spec", lambda name: None if name in missing else find(name)
-    )
+    monkeypatch.setattr("bench.commands.find_spec", lambda name: None)
     with pytest.raises(SystemExit, match="1"):
-        main(["bench", "clients"])
-    assert capsys.readouterr().err.endswith(
-        'kafka-python, lz4: run pip install ".[test]" in the clone of minikafka, '
-        "or add [test] to the path of its wheel\n"
-    )
+        main(["clients"])
+    assert capsys.readouterr().err == "bench: this benchmark needs lz4: pip install lz4\n"
 
 
 def test_it_says_that_java_is_missing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("minikafka.bench.drivers.NEEDS", {})
     monkeypatch.setenv("PATH", "")
     with pytest.raises(SystemExit, match="1"):
-        main(["bench", "clients", "--rounds", "2"])
+        main(["clients", "--rounds", "2"])
     complaint = capsys.readouterr().err
     assert "`java` was not found; use --alone to run without it" in complaint

@@ -7,8 +7,8 @@ from contextlib import nullcontext
 
 import pytest
 
-from minikafka.bench import cluster
-from minikafka.bench.cluster import MEASURES, Plan, report, run
+from bench import cluster
+from bench.cluster import MEASURES, Plan, report, run
 
 
 @pytest.mark.soak

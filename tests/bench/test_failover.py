@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from minikafka.bench.failover import FAULTS, KILLS, Violation, check_replicas, report
-from minikafka.bench.numbered_records import Ledger
-from minikafka.cli.main import main
+from bench.commands import main
+from bench.failover import FAULTS, KILLS, Violation, check_replicas, report
+from bench.numbered_records import Ledger
 
 
 class Read(NamedTuple):
@@ -98,9 +98,9 @@ def test_the_report_has_the_median_and_the_longest_time() -> None:
 
 def test_the_help_names_every_fault(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit, match="0"):
-        main(["bench", "failover", "--help"])
+        main(["failover", "--help"])
     told = capsys.readouterr().out.replace("-\n", "-")
     assert not [name for name in FAULTS if name not in told]
     with pytest.raises(SystemExit, match="2"):
-        main(["bench", "failover", "--fault", "flood"])
+        main(["failover", "--fault", "flood"])
     assert "unknown fault flood; choices: leader, controller" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""`minikafka bench growth` measures what it claims to. Speed is not tested."""
+"""`make bench ARGS=growth` measures what it claims to. Speed is not tested."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("quickjs", reason="needs the lab extra")
 
+from bench import growth
+from bench.commands import bench
+from bench.growth import CPU, MEMORY, OUTPUT, TINY, USUAL, WIDGETS
 from minikafka import Simulator
-from minikafka.bench import growth
-from minikafka.bench.growth import CPU, MEMORY, OUTPUT, TINY, USUAL, WIDGETS
-from minikafka.cli.bench import bench
 from minikafka.simulator.account.history import History
 
 

@@ -8,8 +8,8 @@ from functools import cache
 
 import pytest
 
-from minikafka.bench import calibrate, trade
-from minikafka.bench.stage import TOPIC, Load, Machines, Simulated, Sockets, perform
+from bench import calibrate, trade
+from bench.stage import TOPIC, Load, Machines, Simulated, Sockets, perform
 from minikafka.engine.launch.serve import local_broker
 from minikafka.simulator.hardware import FREE, Hardware, Link
 

@@ -6,9 +6,9 @@ from math import log
 
 import pytest
 
-from minikafka.bench.charts import stored
-from minikafka.bench.trade import BATCH_SIZES, CELLS, LINGER_MS, MEASURES
-from minikafka.bench.trade_chart import DRAWN, MARK, NAME, ROW, TARGET_ERROR, TOP, chart, cut
+from bench.charts import stored
+from bench.trade import BATCH_SIZES, CELLS, LINGER_MS, MEASURES
+from bench.trade_chart import DRAWN, MARK, NAME, ROW, TARGET_ERROR, TOP, chart, cut
 from minikafka.viz.render.shapes import Picture, Shape
 from tests.viz.widths import left_and_width
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.bench import calibrate, tuning
-from minikafka.bench.stage import Load, Machines, Sockets
-from minikafka.bench.tuning import Goal, contenders, judged, search
+from bench import calibrate, tuning
+from bench.stage import Load, Machines, Sockets
+from bench.tuning import Goal, contenders, judged, search
 from minikafka.engine.launch.serve import local_broker
 
 GOAL = Goal("calm", 2_000, "p99_ms", 10, "requests")

@@ -1,4 +1,4 @@
-"""`minikafka bench widgets` measures what it claims to. Speed is not tested."""
+"""`make bench ARGS=widgets` measures what it claims to. Speed is not tested."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 pytest.importorskip("anywidget", reason="needs the lab extra")
 pytest.importorskip("playwright", reason="needs playwright")
 
-from minikafka.bench.chromium import executable
+from bench.chromium import executable
 
 pytestmark = pytest.mark.soak
 
@@ -25,7 +25,7 @@ def in_a_thread(rows: Iterator[Any]) -> list[Any]:
 def test_each_widget_has_a_row() -> None:
     if executable() is None:
         pytest.skip("needs Chromium (apt-get install chromium)")
-    from minikafka.bench.widgets import measure
+    from bench.widgets import measure
 
     rows = in_a_thread(measure(events=(200,), plays_ms=200, rounds=1))
     assert [row["widget"] for row in rows] == [

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.chromium import executable
-from minikafka.bench.lab import jupyterlab
+from bench.chromium import executable
+from bench.lab import jupyterlab
 
 ROOT = Path(__file__).parent.parent.parent
 

@@ -301,7 +301,6 @@ def test_the_search_works_without_a_server(browser: Any, folder: Path) -> None:
         "install": "Learn Kafka by running it › Install it",
         "pytest": "Test a program that uses Kafka",
         "lesson plan": "Teaching with minikafka",
-        "chaos": "Fault search",
         "What is compaction?": "Glossary › compaction",  # and not the manual's page
         "Address already in use": "Command line › Write and read",
         "ModuleNotFoundError: No module named 'anywidget'": "Linux, macOS and Windows › Extras",

@@ -17,7 +17,7 @@ pytest.importorskip("playwright", reason="needs playwright")
 
 from playwright.sync_api import expect
 
-from minikafka.bench.lab import jupyterlab
+from bench.lab import jupyterlab
 
 from .test_lab import ROOT, Session, wait_until
 

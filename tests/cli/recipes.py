@@ -20,7 +20,7 @@ from time import monotonic, sleep
 
 import pytest
 
-from minikafka.bench.servers import LIGHT, Unavailable, java
+from bench.servers import LIGHT, Unavailable, java
 
 SCRIPTS = {"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka"}
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
@@ -32,7 +32,7 @@ DEFAULTS = [  # a command, the options that replace its default address, and tha
     ("rest", "--listen", "--listen 127.0.0.1:8082"),
     ("connect", "--listen", "--listen 127.0.0.1:8083"),
     ("watch", "--listen", "--listen 127.0.0.1:8090"),
-    (r"(?!broker|cluster|storage|chaos|rehearse \w)\w+", " -b ", "-b 127.0.0.1:9092"),
+    (r"(?!broker|cluster|storage|rehearse \w)\w+", " -b ", "-b 127.0.0.1:9092"),
 ]
 
 

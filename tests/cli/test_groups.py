@@ -15,7 +15,7 @@ import pytest
 from confluent_kafka import Consumer
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Minikafka, Server
+from bench.servers import ApacheKafka, Minikafka, Server
 from minikafka.engine.consumer.records import ConsumerRecord
 
 from .conftest import Call, Done

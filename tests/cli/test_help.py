@@ -14,7 +14,7 @@ from minikafka.cli.main import commands
 
 from .conftest import Call
 
-GROUPS = [[], ["topics"], ["configs"], ["quotas"], ["groups"], ["transactions"], ["bench"]]
+GROUPS = [[], ["topics"], ["configs"], ["quotas"], ["groups"], ["transactions"]]
 
 
 def every_command() -> Iterator[click.Command]:
@@ -36,11 +36,11 @@ def test_a_group_without_a_command_prints_its_help(group: list[str], call: Call)
     assert "..." not in bare.output.partition("Commands:")[2], "a summary is cut off"
 
 
-def test_the_help_begins_with_the_course_and_ends_with_the_maintainers_commands(call: Call) -> None:
+def test_the_help_begins_with_the_course_and_has_no_command_for_maintainers(call: Call) -> None:
     _, *sections = call("--help").output.partition("Options:")[2].split("\n\n")
     names = [[line.split()[0] for line in each.splitlines()[1:]] for each in sections]
     assert names[0][:2] == ["lab", "broker"]
-    assert sorted(names[-1]) == ["bench", "chaos", "fuzz"]
+    assert {"bench", "chaos", "fuzz"}.isdisjoint(it for each in names for it in each)
     assert [it for each in names for it in each] == commands.list_commands(click.Context(commands))
 
 

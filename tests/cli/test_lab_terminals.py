@@ -21,7 +21,7 @@ import pytest
 import websocket
 
 import minikafka as mk
-from minikafka.bench.lab import _wait_for
+from bench.lab import _wait_for
 from minikafka.engine.launch.ports import free_ports
 from tests.compat.test_upgrade import build_wheel
 

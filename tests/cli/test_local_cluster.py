@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.cluster_servers import Cluster
+from bench.cluster_servers import Cluster
 from minikafka.cli.connection_check import ask
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.broker.settings.cluster_file import (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 
 COMMAND = [sys.executable, "-m", "minikafka"]
 TIMEOUT_S = 60

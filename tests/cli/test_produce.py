@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Unavailable, kafka_libraries, run_tool
+from bench.servers import Unavailable, kafka_libraries, run_tool
 
 from .conftest import Call
 

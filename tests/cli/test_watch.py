@@ -11,7 +11,7 @@ from urllib.request import urlopen
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import Cluster
+from bench.cluster_servers import Cluster
 from minikafka.engine import alarms
 from tests.waiting import wait_until
 

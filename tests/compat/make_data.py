@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 
 BEGAN_MS = 1_700_000_000_000
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]

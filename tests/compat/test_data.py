@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 from tests.interop import transactions
 
 from .make_data import BEGAN_MS, CONFIGS, COUNT, QUOTA, TRIMMED, values

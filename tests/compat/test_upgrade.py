@@ -23,8 +23,8 @@ import minikafka as mk
 from .git_history import unpack
 
 ROOT = Path(__file__).parents[2]
-LATEST_RELEASE = "5479c0c25bc1eb8e31f19b2ac9c0a6527c08d4e3"
-"""The commit of 0.7.0. The repository has no tags."""
+LATEST_RELEASE = "8e1d7ee746d1b7cf57ff31776e5e72dad5f37736"
+"""The commit of 0.8.0. The repository has no tags."""
 
 
 def run(*command: str | Path, cwd: Path) -> str:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench import connect, servers
+from bench import connect, servers
 from tests.interop.calls import needs
 
 DEBEZIUM_VERSION = "3.8.0.Final"

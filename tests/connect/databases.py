@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.servers import free_port
+from bench.servers import free_port
 from minikafka.connect.connector import Context
 from minikafka.connect.converters import converter
 

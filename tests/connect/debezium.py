@@ -5,8 +5,8 @@ import time
 from contextlib import contextmanager
 
 import minikafka as mk
-from minikafka.bench import connect
-from minikafka.bench.servers import Minikafka
+from bench import connect
+from bench.servers import Minikafka
 from tests.connect.apache import POSTGRES, apache_worker
 from tests.connect.databases import postgres_server
 from tests.waiting import wait_until

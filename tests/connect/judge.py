@@ -15,7 +15,7 @@ from decimal import Decimal
 from pathlib import Path
 from struct import pack, unpack
 
-from minikafka.bench import servers
+from bench import servers
 from minikafka.connect import DataError, Record
 from minikafka.connect.connectors.files import FileSink, FileSource
 from minikafka.connect.converters import converter

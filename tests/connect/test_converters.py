@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.bench.servers import Unavailable, java
+from bench.servers import Unavailable, java
 from minikafka.connect import DataError, Record, Schema
 from minikafka.connect import schema as names
 from minikafka.connect.connectors.columns import column

@@ -12,7 +12,7 @@ import minikafka as mk
 from minikafka.connect import Worker
 from minikafka.connect.connectors.mirror import MAX_RUNS, Progress
 from minikafka.engine.config import ConfigError
-from minikafka.lab.chaos.invariants import Invariants
+from minikafka.lab.experiments.search.invariants import Invariants
 
 pytestmark = pytest.mark.slow
 

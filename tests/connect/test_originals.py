@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka, free_port
+from bench.servers import Minikafka, free_port
 from minikafka.connect import DataError, Record, Schema, Worker
 from minikafka.connect.converters import JsonConfig, converter
 from minikafka.connect.schema import MICRO_TIMESTAMP

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.servers import Unavailable, kafka_libraries
+from bench.servers import Unavailable, kafka_libraries
 
 HERE = Path(__file__).parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "minikafka"

@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.cluster_servers import Cluster
-from minikafka.bench.servers import ApacheKafka, Minikafka, Server, Unavailable, java
+from bench.cluster_servers import Cluster
+from bench.servers import ApacheKafka, Minikafka, Server, Unavailable, java
 from tests.conftest import SHARED
 
 from .calls import needs

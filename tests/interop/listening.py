@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import minikafka as mk
-from minikafka.bench.servers import Server
+from bench.servers import Server
 from minikafka.simulator.listening.lock import exclusively
 
 NO_DELAY = {"group_initial_rebalance_delay_ms": "0"}

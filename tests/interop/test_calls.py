@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 
 import pytest
 
-from minikafka.bench.servers import Server
+from bench.servers import Server
 
 from . import calls
 from .conftest import ours_first

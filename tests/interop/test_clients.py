@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import pytest
 
-from minikafka.bench.servers import Server
+from bench.servers import Server
 
 from .clients import CLIENTS, Client, Sent
 from .conftest import ours_first

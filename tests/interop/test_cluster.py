@@ -1,7 +1,7 @@
 """Three broker processes fail in turn while confluent-kafka clients keep running.
 
-The checks are in minikafka/bench/numbered_records.py. For a longer run, use
-`minikafka bench failover --rounds 100`.
+The checks are in tools/bench/numbered_records.py. For a longer run, use
+`make bench ARGS="failover --rounds 100"`.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import threading
 
 import pytest
 
-from minikafka.bench import numbered_records
-from minikafka.bench.failover import Plan, Violation, run
+from bench import numbered_records
+from bench.failover import Plan, Violation, run
 
 
 def test_nothing_is_lost_while_brokers_fail() -> None:
@@ -29,7 +29,7 @@ def test_no_member_needs_a_reset_and_a_violation_stops_the_clients(monkeypatch, 
     monkeypatch.setattr(
         numbered_records, "configs_of_group", lambda servers: configs(servers) | policy
     )
-    monkeypatch.setattr("minikafka.bench.failover.PATIENCE_S", 60)
+    monkeypatch.setattr("bench.failover.PATIENCE_S", 60)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
     def violate():

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from bench.servers import ApacheKafka, Minikafka, Server
 from minikafka import Admin, Consumer, NewTopic, Producer
-from minikafka.bench.servers import ApacheKafka, Minikafka, Server
 from minikafka.record.batch import batches
 from minikafka.record.control import ControlType
 from minikafka.record.records import decode

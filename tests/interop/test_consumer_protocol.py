@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from bench.cluster_servers import Cluster
+from bench.servers import java
 from minikafka import Admin
-from minikafka.bench.cluster_servers import Cluster
-from minikafka.bench.servers import java
 from tests.engine.group.world import consumer_times
 from tests.waiting import wait_until
 

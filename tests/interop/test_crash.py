@@ -23,7 +23,7 @@ from random import Random
 
 import pytest
 
-from minikafka.bench.servers import Server
+from bench.servers import Server
 
 from .conftest import needs_process, ours_first
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from minikafka.bench.servers import ApacheKafka, Server
+from bench.servers import ApacheKafka, Server
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.recovery import open_log

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from minikafka.bench.servers import Server
+from bench.servers import Server
 from minikafka.engine.broker.api_table import served_versions
 from minikafka.node import Channel, Request
 from minikafka.wire.connection import encode_request

@@ -25,7 +25,7 @@ from threading import Event, Thread
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Server, Unavailable, java
+from bench.servers import ApacheKafka, Server, Unavailable, java
 
 from .calls import HERE, built_in_go, installed_for_node, needs
 from .conftest import QUICK_RETURN, ours_first, started

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.malformed_frames import ask
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer
 from minikafka.node import Channel, Request
 from minikafka.wire.connection import encode_request
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from tests.chaos.malformed_frames import ask
 
 from .conftest import ours_first
 

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from minikafka.bench.servers import Minikafka, Server
+from bench.servers import Minikafka, Server
 
 from .clients import Kcat
 from .conftest import only_on, ours_first

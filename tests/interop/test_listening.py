@@ -16,8 +16,8 @@ import pytest
 from confluent_kafka import Producer
 
 import minikafka as mk
+from bench.servers import Unavailable, java
 from minikafka import tiny
-from minikafka.bench.servers import Unavailable, java
 
 from . import test_tiny
 from .calls import HERE, built_in_go, installed_for_node, needs

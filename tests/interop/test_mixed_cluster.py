@@ -19,8 +19,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.cluster_servers import ApacheNode, Cluster, Kind, MinikafkaNode
-from minikafka.bench.numbered_records import (
+from bench.cluster_servers import ApacheNode, Cluster, Kind, MinikafkaNode
+from bench.numbered_records import (
     PARTITIONS,
     TOPIC,
     Ledger,
@@ -30,7 +30,7 @@ from minikafka.bench.numbered_records import (
     create_group,
     read_all,
 )
-from minikafka.bench.servers import Server, Unavailable
+from bench.servers import Server, Unavailable
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.producer.producer import Producer
 from minikafka.wire.errors import KafkaError

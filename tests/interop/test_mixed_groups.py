@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 
 import pytest
 
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.consumer.consumer import Consumer
 from minikafka.engine.producer.producer import Producer

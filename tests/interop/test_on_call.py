@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import run_tool
+from bench.servers import run_tool
 from minikafka.lab.course.incidents.reports import VIEWS
 from tests.lab.course.exercises.chapter_15 import NOTEBOOKS
 

@@ -11,7 +11,7 @@ from contextlib import closing, contextmanager
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka
+from bench.servers import ApacheKafka
 from minikafka.lab.course.helpers.billing import NAMES
 from minikafka.lab.course.helpers.billing import run_service as run
 from tests.lab.course.exercises.chapter_15 import SCRIPT, SERVICE, definitions

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer as Librdkafka
 
-from minikafka.bench.bare_connection import Line
-from minikafka.bench.servers import ApacheKafka, Server
+from bench.bare_connection import Line
+from bench.servers import ApacheKafka, Server
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.client.arguments import TopicPartition
 from minikafka.engine.consumer.consumer import Consumer

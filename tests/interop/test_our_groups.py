@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.servers import Minikafka, Server, Unavailable, java
+from bench.servers import Minikafka, Server, Unavailable, java
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.client.arguments import OffsetAndMetadata
 from minikafka.engine.consumer.consumer import Consumer

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer as Librdkafka
 
+from bench.servers import Minikafka, Server
 from minikafka import Admin, Consumer, NewTopic, Producer
-from minikafka.bench.servers import Minikafka, Server
 from minikafka.engine.launch.serve import local_broker
 from minikafka.wire.errors import ErrorCode, KafkaError
 

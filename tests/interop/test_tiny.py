@@ -10,8 +10,8 @@ from contextlib import ExitStack, closing, contextmanager
 import pytest
 
 import minikafka as mk
+from bench.servers import Tiny, free_port
 from minikafka import tiny
-from minikafka.bench.servers import Tiny, free_port
 
 from .calls import needs
 from .clients import Kcat

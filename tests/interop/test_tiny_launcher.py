@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 
 from .test_tiny import free_row
 

@@ -16,7 +16,7 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Tiny
+from bench.servers import ApacheKafka, Tiny
 
 from .calls import needs
 

@@ -12,8 +12,8 @@ from random import Random
 
 import pytest
 
-from minikafka.bench.cluster_servers import Cluster
-from minikafka.bench.servers import Server
+from bench.cluster_servers import Cluster
+from bench.servers import Server
 from minikafka.engine.admin import Admin
 from tests.cli.test_broker import Started
 from tests.waiting import wait_until

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Minikafka, Server
+from bench.servers import Minikafka, Server
 from minikafka.engine.disk.files import RealFiles
 from minikafka.engine.log.config import LogConfig
 from minikafka.engine.log.recovery import open_log

@@ -10,8 +10,8 @@ from typing import NamedTuple
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster
-from minikafka.bench.servers import Unavailable, kafka_libraries
+from bench.cluster_servers import ApacheNode, Cluster
+from bench.servers import Unavailable, kafka_libraries
 from tests.waiting import wait_until
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"

@@ -5,7 +5,7 @@ import os
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import run_tool
+from bench.servers import run_tool
 from minikafka.lab import real_process
 from tests.notebooks.at_work import apache_kafka, log_of, wait_for_topic
 from tests.waiting import wait_until

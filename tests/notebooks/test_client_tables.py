@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import Unavailable, java
+from bench.servers import Unavailable, java
 from minikafka.rules.batching import partition_of_key
 
 HERE = Path(__file__).parent

@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import LIGHT, ApacheKafka, free_port, java
+from bench.servers import LIGHT, ApacheKafka, free_port, java
 from minikafka.engine.security.config import PROTOCOLS, jaas_text
 from minikafka.testing.security import keystore_of
 from tests.notebooks.at_work import NOTEBOOKS, apache_kafka

@@ -31,7 +31,6 @@ MAY_USE_WORLD = (
         "engine/launch/",
         "engine/disk/",
         "cli/",
-        "bench/",
         "viz/",
         "lab/course/progress.py",
     ),
@@ -115,7 +114,7 @@ def loaded(code: str) -> set[str]:
     return set(done.stdout.split())
 
 
-# How long a start takes is measured by `minikafka bench start`; what makes it short is this.
+# How long a start takes is measured by `make bench ARGS=start`; what makes it short is this.
 def test_import_loads_nothing_that_is_not_used_yet() -> None:
     modules = loaded("import minikafka")
     ours = {name for name in modules if name.startswith("minikafka")}
@@ -136,7 +135,6 @@ def test_a_broker_loads_only_what_it_needs() -> None:
         "engine.consumer",
         "lab",
         "viz",
-        "bench",
         "simulator",
     )
     unused = tuple(f"minikafka.{name}" for name in (*clients, "testing"))
@@ -145,7 +143,7 @@ def test_a_broker_loads_only_what_it_needs() -> None:
 
 def test_a_search_loads_no_picture_and_no_course() -> None:
     modules = loaded("from minikafka.lab import search")
-    unused = "minikafka.viz", "minikafka.lab.course", "minikafka.lab.chaos.chaos"
+    unused = "minikafka.viz", "minikafka.lab.course"
     assert not [name for name in modules if name.startswith(unused)]
 
 

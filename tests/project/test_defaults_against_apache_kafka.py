@@ -10,7 +10,7 @@ pytest.importorskip("anywidget", reason="needs the lab extra")
 
 import configs
 
-from minikafka.bench import servers
+from bench import servers
 from tests.connect.apache import POSTGRES, connector_jars, debezium_jars, fetched
 from tests.interop.calls import needs
 

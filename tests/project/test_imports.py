@@ -15,8 +15,8 @@ LAYERS = """
     engine/runtime engine/client engine/producer engine/consumer engine/admin engine/watch
     engine/program.py streams connect connect/connectors engine/broker/settings
     engine/broker/storage engine/broker engine/broker/apis simulator engine/launch tiny/__main__.py
-    __init__.py testing pytest_plugin.py viz lab/chaos lab/experiments lab/museum.py lab/course lab
-    bench cli/web cli __main__.py
+    __init__.py testing pytest_plugin.py viz lab/experiments lab/museum.py lab/course lab
+    cli/web cli __main__.py
 """.split()  # noqa: SIM905
 """The map in ARCHITECTURE.md. The dot stands for the other files at the top, such as node.py."""
 
@@ -27,9 +27,7 @@ BY_NAME = {
     "wire/messages/__init__.py": "the messages",
     "engine/broker/broker.py": "the handlers in apis/",
     "connect/plugins.py": "the connectors",
-    "cli/bench.py": "the benchmarks",
     "cli/main.py": "the commands",
-    "bench/child_process.py": "the function that a child process runs",
     "viz/token_imports.py": "the story that --story names",
     "lab/course/build_kafka/lessons.py": "the stories",
     "lab/course/build_kafka/diagnosis.py": "the file of tiny/ that has a function",

@@ -42,11 +42,9 @@ ELSEWHERE = {
 }
 NOT_RUN = {
     ("command-line", "docker run"): "it needs Docker, and the page says that it is not tested",
-    ("performance", "minikafka bench broker"): "it needs minutes on an idle machine",
+    ("performance", "make bench"): "it needs minutes on an idle machine",
     ("teaching", "-m http.server"): "Python's own server, for a site that takes minutes to build",
 }
-LANGUAGES = {("chaos", "seed = 11"): "schedule"}
-"""Of the blocks that do not name theirs."""
 
 NEW_RECIPES = {
     "Start a cluster",
@@ -57,7 +55,6 @@ NEW_RECIPES = {
 }
 """At these headings, the reader stops all servers, and begins in a new directory."""
 BEFORE = {"real-clusters": "minikafka broker --data data\nminikafka topics create orders"}
-SHORTER = {"chaos --swarm   ": "chaos --swarm --seeds 5500:5502 --processes 1 "}  # not a hundred
 
 PART = re.compile(
     r"^#+ (?P<heading>[^\n]*)"
@@ -93,17 +90,15 @@ def blocks_of(page, text):
 
 
 BLOCKS = [block for page, text in PAGES.items() for block in blocks_of(page, text)]
-PROGRAMS, RECIPES, SCHEDULES, UNKNOWN = defaultdict(list), defaultdict(list), [], []
+PROGRAMS, RECIPES, UNKNOWN = defaultdict(list), defaultdict(list), []
 for block in BLOCKS:
     if any(map(block.is_named_by, ELSEWHERE | NOT_RUN)):
         continue
-    match next((LANGUAGES[key] for key in LANGUAGES if block.is_named_by(key)), block.language):
+    match block.language:
         case "python" | "output":
             PROGRAMS[block.page].append(block)
         case "sh" | "console" | "properties":
             RECIPES[block.recipe].append(block)
-        case "schedule":
-            SCHEDULES.append(block)
         case _:
             UNKNOWN.append(block)
 
@@ -117,7 +112,7 @@ def test_each_block_runs_or_has_a_reason():
 
 
 def test_the_tables_name_blocks_and_tests_that_exist():
-    for key in ELSEWHERE | NOT_RUN | LANGUAGES:
+    for key in ELSEWHERE | NOT_RUN:
         assert any(block.is_named_by(key) for block in BLOCKS), key
     assert [name for name in ELSEWHERE.values() if not (ROOT / "tests" / name).exists()] == []
     assert RECIPES.keys() >= NEW_RECIPES
@@ -154,10 +149,7 @@ def follow(recipe, folder, ports=()):
     with Reader(folder, ports) as reader:
         reader.follow("sh", BEFORE.get(recipe, ""))
         for block in RECIPES[recipe]:
-            text = block.text
-            for long, short in SHORTER.items():
-                text = text.replace(long, short)
-            reader.follow(block.language, text)
+            reader.follow(block.language, block.text)
 
 
 @pytest.mark.real_time
@@ -177,14 +169,6 @@ def test_the_recipe_for_change_data_capture(tmp_path):
         follow("Change data capture", tmp_path, {"5432": server.port})
 
 
-@pytest.mark.real_time
-@pytest.mark.parametrize("block", SCHEDULES, ids=lambda block: block.page)
-def test_a_schedule_runs(block, tmp_path):
-    (tmp_path / "schedule.txt").write_text(block.text, encoding="utf-8")
-    with Reader(tmp_path) as reader:
-        reader.follow("sh", "minikafka chaos --faults schedule.txt")
-
-
 def rows_below(page, heading):
     """The cells of each row in the table of a section."""
     section = PAGES[page].partition(f"## {heading}\n")[2].partition("\n#")[0]
@@ -202,7 +186,7 @@ def test_the_table_of_commands_names_every_command():
     context = click.Context(cli)
     for name in cli.list_commands(context):
         command = cli.get_command(context, name)
-        if isinstance(command, click.Group) and name != "bench":  # the benchmarks share one entry
+        if isinstance(command, click.Group):
             existing |= {f"{name} {each}" for each in command.list_commands(context)}
         else:
             existing.add(name)
@@ -224,7 +208,12 @@ def anchors_of(path):
 
 def links():
     """Each link's source, its file and its anchor. Code names a page from the project's root."""
-    for path in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("minikafka/**/*.md")]:
+    for path in [
+        *ROOT.glob("*.md"),
+        *ROOT.glob("docs/*.md"),
+        *ROOT.glob("minikafka/**/*.md"),
+        *ROOT.glob("tests/**/*.md"),
+    ]:
         text = CODE.sub("", path.read_text(encoding="utf-8"))
         for target in re.findall(r'(?:\]\(|src="|srcset=")([^)":]+)[)"]', text):
             name, _, anchor = target.partition("#")

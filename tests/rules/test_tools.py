@@ -9,14 +9,15 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import DEFAULT_SWARM_SEEDS, invent_swarm
+from minikafka.lab import search
 from minikafka.ruleset import NAMES, RuleError, RuleSet
 from minikafka.simulator.replay.fault_phrases import Act
 from minikafka.simulator.replay.stories import play
 from minikafka.viz.instruments.theatre.forks import Forks
 from minikafka.viz.replay import replay, scene_of, then_runs
 from minikafka.viz.twins import twins
+from tests.chaos.chaos import Chaos
+from tests.chaos.schedules import DEFAULT_SWARM_SEEDS, invent_swarm
 
 ACTS = (Act(3_000, "isolate", 1),)
 
@@ -115,6 +116,13 @@ def test_the_fault_search_finds_a_wrong_rule_and_raises_a_rule_error():
         Chaos(1, rules={"acknowledges": lambda *given: 1 / 0}).outcome()
 
 
+def test_a_users_search_finds_the_same_invariant_and_raises_a_rule_error():
+    found = search(shop, rules=EAGER, seeds=20, workers=1)
+    assert found.harm.kind == "lost" and " s. WeakIsr: broker-" in str(found)
+    with pytest.raises(RuleError, match="acknowledges"):
+        search(shop, rules={"acknowledges": lambda *given: 1 / 0})
+
+
 def test_checkers_call_no_rule():
     callers = set()
 
@@ -132,7 +140,9 @@ def test_checkers_call_no_rule():
     rules = {name: watched(getattr(RuleSet, name)) for name in NAMES}
     assert Chaos(5, faults, setup=setup, rules=rules).outcome() is None
     assert "partition" in {file for file, _ in callers}
-    assert not [each for each in callers if {"invariants", "history", "check_records"} & {*each}]
+    assert not [
+        each for each in callers if {"invariants", "promises", "history", "check_records"} & {*each}
+    ]
 
 
 def test_the_swarm_tests_both_failovers_and_mostly_kafkas():

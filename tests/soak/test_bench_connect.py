@@ -1,6 +1,6 @@
-"""`minikafka bench connect --alone` measures everything. It starts five processes."""
+"""`make bench ARGS="connect --alone"` measures everything. It starts five processes."""
 
-from minikafka.bench import connect
+from bench import connect
 
 
 def test_a_worker_is_measured() -> None:

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Minikafka, free_port
+from bench.servers import ApacheKafka, Minikafka, free_port
 from tests.waiting import wait_until
 
 LINES_PER_ROUND = 20_000

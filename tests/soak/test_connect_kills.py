@@ -7,7 +7,7 @@ import time
 from contextlib import ExitStack
 from random import Random
 
-from minikafka.bench.servers import Minikafka, free_ports
+from bench.servers import Minikafka, free_ports
 from tests.connect.databases import Sqlite, postgres_server
 
 ROWS, KILLS = 100_000, 20

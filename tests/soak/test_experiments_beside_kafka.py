@@ -17,7 +17,7 @@ from subprocess import PIPE
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import LIGHT, java
+from bench.servers import LIGHT, java
 from tests.notebooks.at_work import apache_kafka
 from tests.simulator.test_patient_clients import hang, kill, longest_waits_s, power_off
 from tests.waiting import wait_until

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import Cluster
+from bench.cluster_servers import Cluster
 
 MB = 1 << 20
 BODY = bytes(99 * MB)

@@ -1,6 +1,6 @@
 """Unmodified confluent-kafka clients use a cluster that is killed and administered at random.
 
-The verdict comes from the same checker as in `minikafka chaos`.
+The verdict comes from the same checker as in `make chaos`.
 """
 
 import time
@@ -14,11 +14,11 @@ import confluent_kafka as ck
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import Cluster
-from minikafka.lab.chaos.history import ClientHistory
+from bench.cluster_servers import Cluster
 from minikafka.record.batch import batches
 from minikafka.record.records import decode
 from minikafka.wire.errors import KafkaError
+from tests.chaos.history import ClientHistory
 
 TOPIC = "orders"
 PARTITIONS = [(TOPIC, index) for index in range(3)]

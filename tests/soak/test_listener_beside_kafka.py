@@ -21,8 +21,8 @@ import confluent_kafka
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster
-from minikafka.bench.servers import LIGHT, Unavailable, java, keep_classes
+from bench.cluster_servers import ApacheNode, Cluster
+from bench.servers import LIGHT, Unavailable, java, keep_classes
 from minikafka.engine.properties import properties_text
 from tests.waiting import wait_until
 

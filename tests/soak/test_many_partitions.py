@@ -20,8 +20,8 @@ from typing import Any, NamedTuple
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import Cluster, MinikafkaNode
-from minikafka.bench.stopwatch import cpu_s
+from bench.cluster_servers import Cluster, MinikafkaNode
+from bench.stopwatch import cpu_s
 from tests import waiting
 
 WRITES = 2_000

@@ -9,7 +9,7 @@ import confluent_kafka
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable
+from bench.servers import ApacheKafka, Minikafka, Unavailable
 from tests.connect.test_mirror import content, offsets, read, require_no_skip, require_same
 
 ROUNDS, PER_ROUND, PARTITIONS = 10, 6_000, 3

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import run_tool
+from bench.servers import run_tool
 from tests.notebooks import test_questions as page
 from tests.notebooks.at_work import apache_kafka, log_of, wait_for_topic
 from tests.soak.test_scaling_out import CLASSES, TOOLS

@@ -10,7 +10,7 @@ from math import inf
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
+from bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
 from minikafka.lab import rehearse
 from tests.waiting import wait_until
 

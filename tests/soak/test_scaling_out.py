@@ -14,7 +14,7 @@ from string import Template
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Unavailable, kafka_libraries, run_tool
+from bench.servers import ApacheKafka, Unavailable, kafka_libraries, run_tool
 from minikafka.engine.properties import properties_text
 from tests.lab.course.exercises.test_broker_chapters import script
 from tests.notebooks.at_work import log_of

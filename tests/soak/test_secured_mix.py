@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from minikafka.bench.cluster_servers import ApacheNode, MinikafkaNode
+from bench.cluster_servers import ApacheNode, MinikafkaNode
 from tests.engine.security.conftest import pem  # noqa: F401
 from tests.engine.security.test_secured_cluster import Cluster, survives_kills
 

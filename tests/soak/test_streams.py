@@ -19,7 +19,7 @@ from random import Random
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import (
+from bench.servers import (
     CACHE,
     KAFKA_VERSION,
     LIGHT,
@@ -28,7 +28,7 @@ from minikafka.bench.servers import (
     Unavailable,
     fetch_jars,
 )
-from minikafka.bench.streams import JAVA
+from bench.streams import JAVA
 from tests.interop.calls import needs
 
 HERE = Path(__file__).parent / "streams"

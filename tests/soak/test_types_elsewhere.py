@@ -21,4 +21,4 @@ def test_mypy_finds_nothing_outside_the_benchmarks(platform: str) -> None:
     )
     *problems, summary = done.stdout.splitlines()
     assert "source files" in summary, done.stdout + done.stderr
-    assert not [line for line in problems if not line.startswith(("minikafka/bench/", "tools/"))]
+    assert not [line for line in problems if not line.startswith(("tools/bench/", "tools/"))]

@@ -12,8 +12,8 @@ from contextlib import suppress
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
-from minikafka.bench.servers import Unavailable
+from bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
+from bench.servers import Unavailable
 from minikafka.record.batch import batches
 from minikafka.simulator.snapshot import Snapshot
 

@@ -12,9 +12,9 @@ from urllib.request import urlopen
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
-from minikafka.bench.servers import free_port, java
-from minikafka.bench.stopwatch import Watch
+from bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
+from bench.servers import free_port, java
+from bench.stopwatch import Watch
 from minikafka.cli.local_cluster import format_only_controller
 from minikafka.engine import alarms
 from minikafka.engine.watch.watcher import Watcher

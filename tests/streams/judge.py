@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from minikafka.bench.servers import CACHE, KAFKA_VERSION, LIGHT, Unavailable, fetch_jars
+from bench.servers import CACHE, KAFKA_VERSION, LIGHT, Unavailable, fetch_jars
 from minikafka.streams import (
     JoinWindows,
     SessionWindows,

@@ -11,7 +11,7 @@ Each library has its own marker and lane, so none covers another. The marker sho
 and its line starts at the median. The scale is logarithmic, so equal ratios span equal distances at
 every record size.
 
-    minikafka bench clients --json build/clients.json
+    make bench ARGS="clients --json build/clients.json"
     python tools/drawings/libraries.py build/clients.json      measured/clients.json, reduced
     make figures                                               figures/clients.svg and its dark twin
 """
@@ -25,11 +25,11 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from minikafka.bench.broker import APACHE, OURS
-from minikafka.bench.charts import LogScale, store
-from minikafka.bench.clients import BROKERS, WAYS, in_words, size
-from minikafka.bench.drivers import LIBRARIES
-from minikafka.bench.servers import KAFKA_VERSION
+from bench.broker import APACHE, OURS
+from bench.charts import LogScale, store
+from bench.clients import BROKERS, WAYS, in_words, size
+from bench.drivers import LIBRARIES
+from bench.servers import KAFKA_VERSION
 from minikafka.viz.render.shapes import Picture
 
 NAME = "clients"

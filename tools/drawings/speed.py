@@ -8,7 +8,7 @@
 The scale is logarithmic, so 2 and 0.5 are equally far from 1. The grey band shows how much Apache
 Kafka varies between runs (`bench/broker.py`), so a mark inside it means no difference.
 
-    minikafka bench broker --json build/bench.json
+    make bench ARGS="broker --json build/bench.json"
     python tools/drawings/speed.py build/bench.json        measured/speed.json, reduced
     make figures                                           figures/speed.svg and its dark twin
 """
@@ -20,9 +20,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from minikafka.bench.broker import APACHE, MEASURES, OURS, short
-from minikafka.bench.charts import LogScale, store
-from minikafka.bench.servers import KAFKA_VERSION
+from bench.broker import APACHE, MEASURES, OURS, short
+from bench.charts import LogScale, store
+from bench.servers import KAFKA_VERSION
 from minikafka.viz.render.shapes import Picture
 
 NAME = "speed"

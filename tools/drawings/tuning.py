@@ -6,7 +6,7 @@
                               ○╌┼■ 7 ms      lower is better; right of the line is over the limit
         └──────── median, ms ───┴────
 
-minikafka bench tuning --json build/tuning.json
+make bench ARGS="tuning --json build/tuning.json"
 python tools/drawings/tuning.py build/tuning.json      measured/tuning.json, reduced
 make figures                                           figures/tuning.svg and its dark twin
 """
@@ -18,9 +18,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from minikafka.bench.charts import LogScale, store
-from minikafka.bench.trade_chart import NAMES, measured_mark, predicted_mark
-from minikafka.bench.tuning import DEFAULTS, GOALS, MEASURES
+from bench.charts import LogScale, store
+from bench.trade_chart import NAMES, measured_mark, predicted_mark
+from bench.tuning import DEFAULTS, GOALS, MEASURES
 from minikafka.viz.render.shapes import Picture
 
 NAME = "tuning"

@@ -24,7 +24,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
-from minikafka.bench.servers import CACHE
+from bench.servers import CACHE
 
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent

@@ -6,7 +6,7 @@ import json
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable
+from bench.servers import ApacheKafka, Minikafka, Unavailable
 from minikafka.cli.connection_check import ask
 from tests.cli.conftest import call  # noqa: F401
 from tests.waiting import wait_until

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Minikafka, Unavailable
+from bench.servers import ApacheKafka, Minikafka, Unavailable
 
 from .judge import Judge, Peer, make_topic
 from .talk import Conversation

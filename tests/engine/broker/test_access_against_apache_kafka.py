@@ -12,7 +12,7 @@ from contextlib import ExitStack
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Unavailable, free_port
+from bench.servers import ApacheKafka, Unavailable, free_port
 from minikafka.engine.broker.api_table import APIS
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages import REQUESTS

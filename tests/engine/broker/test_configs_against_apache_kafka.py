@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from minikafka.bench.servers import Unavailable, java
+from bench.servers import Unavailable, java
 from minikafka.engine.broker.settings import described
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.settings.described import NOT_IN_KAFKA as OUR_OWN

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.bench.servers import Minikafka
+from bench.servers import Minikafka
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.broker.broker import Broker
 from minikafka.engine.broker.settings.config import BrokerConfig

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Server
+from bench.servers import ApacheKafka, Server
 from minikafka.engine.admin import Admin, NewTopic
 from minikafka.engine.admin.answers import ConfigResource, ConfigSource
 from minikafka.engine.client.arguments import TopicPartition

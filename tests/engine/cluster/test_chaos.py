@@ -1,6 +1,6 @@
 """A cluster loses no data under random faults, and each invariant catches a bug.
 
-To run more seeds than the default, set `MINIKAFKA_SEEDS=5000` or use `minikafka chaos`.
+To run more seeds than the default, set `MINIKAFKA_SEEDS=5000` or use `make chaos`.
 """
 
 from __future__ import annotations
@@ -19,10 +19,11 @@ from minikafka.engine.group.records import GroupRecord
 from minikafka.engine.log.producers import Producers
 from minikafka.engine.metadata.image import PartitionImage
 from minikafka.engine.replica.partition import Partition
-from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import Fault, invent, shrink
+from minikafka.lab.experiments.search.shrinking import shrink
 from minikafka.record.batch import BatchHeader
 from minikafka.wire.errors import ErrorCode
+from tests.chaos.chaos import Chaos
+from tests.chaos.schedules import Fault, invent
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +41,7 @@ RARE = {
 @pytest.mark.sample(where=lambda seed: seed < 8 or seed in RARE)
 @pytest.mark.parametrize("seed", sorted({*SEEDS, *RARE}))
 def test_a_cluster_survives(seed: int) -> None:
-    assert Chaos(seed).outcome() is None, f"minikafka chaos --seeds {seed}"
+    assert Chaos(seed).outcome() is None, f"make chaos ARGS='--seeds {seed}'"
 
 
 def test_a_story_can_be_printed_and_read() -> None:

@@ -8,7 +8,6 @@ import pytest
 
 import minikafka as mk
 from minikafka.engine.metadata.image import changed
-from minikafka.lab.chaos.chaos import Chaos, invent
 from minikafka.node import Channel, Closed, Message, Node, Request
 from minikafka.simulator.machine import SimulatedBroker
 from minikafka.wire.errors import ErrorCode
@@ -18,6 +17,7 @@ from minikafka.wire.messages.broker_heartbeat import BrokerHeartbeatRequest
 from minikafka.wire.messages.describe_cluster import DescribeClusterRequest
 from minikafka.wire.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from minikafka.wire.messages.metadata import MetadataRequest
+from tests.chaos.chaos import Chaos, invent
 
 
 class Asker(Node):

@@ -3,7 +3,7 @@
 import pytest
 
 import minikafka as mk
-from minikafka.lab.chaos.chaos import Chaos
+from tests.chaos.chaos import Chaos
 
 
 def isolate_first_broker(sim):

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from minikafka.engine.producer.producer import Producer
-from minikafka.lab.chaos import chaos
-from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import (
+from minikafka.wire.errors import ErrorCode, KafkaError
+from tests.chaos import chaos
+from tests.chaos.chaos import Chaos
+from tests.chaos.schedules import (
     MEMBERSHIP_SEED,
     STEPS,
     TRANSACTION_SEED,
@@ -19,7 +20,6 @@ from minikafka.lab.chaos.schedules import (
     read_schedule,
     schedule_text,
 )
-from minikafka.wire.errors import ErrorCode, KafkaError
 from tests.engine.cluster import bugs
 
 pytestmark = pytest.mark.simulated
@@ -41,7 +41,7 @@ def of_seed(seed):
 @pytest.mark.sample(where=lambda seed: seed < 4 or seed == TRANSACTION_SEED)
 @pytest.mark.parametrize("seed", [*range(20), *range(TRANSACTION_SEED, TRANSACTION_SEED + 5)])
 def test_a_cluster_survives(seed):
-    assert of_seed(seed).outcome() is None, f"minikafka chaos --swarm --seeds {seed}"
+    assert of_seed(seed).outcome() is None, f"make chaos ARGS='--swarm --seeds {seed}'"
 
 
 @pytest.mark.slow

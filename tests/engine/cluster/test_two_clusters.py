@@ -3,7 +3,7 @@
 import pytest
 
 import minikafka as mk
-from minikafka.lab.chaos.invariants import Invariants
+from minikafka.lab.experiments.search.invariants import Invariants
 
 
 def test_each_cluster_has_its_own_topics_clients_and_invariants():

@@ -4,9 +4,9 @@ import pytest
 
 from minikafka.engine.broker import member
 from minikafka.lab import museum
-from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import read_schedule
 from minikafka.lab.experiments.search.search import judge
+from tests.chaos.chaos import Chaos
+from tests.chaos.schedules import read_schedule
 from tests.engine.cluster.test_swarm import STORIES, of_seed
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]

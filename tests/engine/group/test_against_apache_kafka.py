@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.servers import ApacheKafka, Unavailable, run_tool
+from bench.servers import ApacheKafka, Unavailable, run_tool
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescribeRequest
 from minikafka.wire.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Minikafka, Server
+from bench.servers import ApacheKafka, Minikafka, Server
 from minikafka.engine.group.reconciliation import flat
 from minikafka.wire.errors import ErrorCode
 from minikafka.wire.messages.consumer_group_describe import ConsumerGroupDescribeRequest

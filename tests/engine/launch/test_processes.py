@@ -6,8 +6,8 @@ from contextlib import ExitStack, closing
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
-from minikafka.bench.servers import Unavailable
+from bench.cluster_servers import ApacheNode, Cluster, MinikafkaNode
+from bench.servers import Unavailable
 from minikafka.cli.connection_check import ask
 from minikafka.engine.launch import processes
 from minikafka.engine.launch.ports import free_ports

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 from confluent_kafka import Consumer, Producer
 
-from minikafka.bench.servers import Minikafka, Tiny
+from bench.servers import Minikafka, Tiny
 
 BROKERS = {"engine": partial(Minikafka, group_initial_rebalance_delay_ms="0"), "tiny": Tiny}
 

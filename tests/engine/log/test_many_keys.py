@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from bench.servers import Minikafka
 from minikafka import Admin, Consumer, NewTopic, Producer
-from minikafka.bench.servers import Minikafka
 from minikafka.engine.log.checkpoint import CLEANER_OFFSETS
 
 pytestmark = pytest.mark.real_time

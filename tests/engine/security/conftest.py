@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 import minikafka as mk
-from minikafka.bench.servers import ApacheKafka, Unavailable, keep_classes, run_tool
+from bench.servers import ApacheKafka, Unavailable, keep_classes, run_tool
 from minikafka.engine.security import scram
 from minikafka.engine.security.config import MECHANISMS, PROTOCOLS, jaas_text
 from minikafka.testing.security import keystore_of

@@ -2,10 +2,10 @@
 
 import pytest
 
-from minikafka.cli.chaos import play
 from minikafka.engine.broker import forwarding
-from minikafka.lab.chaos.chaos import Chaos
-from minikafka.lab.chaos.schedules import SECURITY_SEED
+from tests.chaos.chaos import Chaos
+from tests.chaos.chaos_command import play
+from tests.chaos.schedules import SECURITY_SEED
 
 pytestmark = pytest.mark.slow
 

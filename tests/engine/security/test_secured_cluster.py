@@ -8,8 +8,8 @@ from contextlib import ExitStack
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import ApacheNode, MinikafkaNode
-from minikafka.bench.servers import free_ports, run_tool
+from bench.cluster_servers import ApacheNode, MinikafkaNode
+from bench.servers import free_ports, run_tool
 from minikafka.engine.broker.settings.config import AUTHORIZER
 from minikafka.engine.properties import properties_text
 from minikafka.engine.security.config import jaas_text

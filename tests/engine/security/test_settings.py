@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import minikafka as mk
-from minikafka.bench.cluster_servers import MinikafkaNode
-from minikafka.bench.servers import free_ports
+from bench.cluster_servers import MinikafkaNode
+from bench.servers import free_ports
 from minikafka.engine.broker.settings.cluster_file import membership_of
 from minikafka.engine.broker.settings.config import BrokerConfig
 from minikafka.engine.broker.storage.credentials import (

@@ -7,9 +7,9 @@ from itertools import pairwise, product
 import pytest
 from drawings.libraries import COLOURS, LABELS_WIDTH, LANE, NAME, SIGN, chart, cut, plots
 
-from minikafka.bench.charts import LogScale, stored
-from minikafka.bench.clients import WAYS, Cell, Plan, summary
-from minikafka.bench.drivers import LIBRARIES
+from bench.charts import LogScale, stored
+from bench.clients import WAYS, Cell, Plan, summary
+from bench.drivers import LIBRARIES
 from minikafka.viz.render.shapes import Picture
 from tests.viz.widths import left_and_width
 

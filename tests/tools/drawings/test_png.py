@@ -6,7 +6,7 @@ import base64
 from pathlib import Path
 from typing import Any
 
-from minikafka.bench.chromium import png_of_svg, with_palette
+from bench.chromium import png_of_svg, with_palette
 
 FIGURES = Path(__file__).parents[3] / "figures"
 # The largest difference of a pixel's part, and the mean one, of two PNG files in base64.

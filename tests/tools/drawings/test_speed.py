@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from drawings.speed import GROUPS, LABELS_WIDTH, NAME, NUMBERS_WIDTH, axis, chart, cut
 
-from minikafka.bench.broker import MEASURES, Plan, summary
-from minikafka.bench.charts import stored
+from bench.broker import MEASURES, Plan, summary
+from bench.charts import stored
 from minikafka.viz.render.shapes import Picture
 from tests.viz.widths import left_and_width
 

@@ -6,8 +6,8 @@ import copy
 
 from drawings.tuning import NAME, chart, cut
 
-from minikafka.bench.charts import stored
-from minikafka.bench.tuning import GOALS
+from bench.charts import stored
+from bench.tuning import GOALS
 from minikafka.viz.render.shapes import Picture
 from tests.viz.widths import left_and_width
 

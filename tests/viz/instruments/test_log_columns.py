@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.bench.widgets import a_world
+from bench.widgets import a_world
 from minikafka.engine.admin import NewTopic
 from minikafka.simulator.simulator import Simulator
 from minikafka.trace import Trace

@@ -13,8 +13,8 @@ import pytest
 
 pytest.importorskip("anywidget", reason="needs the lab extra")
 
+from bench.widgets import a_world
 from figures import a_lost_acknowledgement
-from minikafka.bench.widgets import a_world
 from minikafka.lab.experiments.scenarios import run
 from minikafka.trace import Trace
 from minikafka.viz import SpaceTime

@@ -7,8 +7,8 @@ from itertools import permutations
 
 import pytest
 
+from bench.widgets import a_world
 from figures import a_lost_acknowledgement
-from minikafka.bench.widgets import a_world
 from minikafka.engine.admin import NewTopic
 from minikafka.lab.experiments.scenarios import run as run_scenario
 from minikafka.node import Request

@@ -19,7 +19,6 @@ from functools import partial
 from random import Random
 from typing import Any, NamedTuple
 
-from minikafka.lab.chaos.schedules import Fault, ProgramFault, invent_for
 from minikafka.lab.experiments.findings.traffic import (
     Commit,
     can_be_withdrawn,
@@ -27,6 +26,7 @@ from minikafka.lab.experiments.findings.traffic import (
     watch_commits,
 )
 from minikafka.lab.experiments.findings.verdicts import Harm
+from minikafka.lab.experiments.search.random_faults import Fault, ProgramFault, invent_faults
 from minikafka.node import MS
 from minikafka.simulator.programs.process import closing_programs
 from minikafka.simulator.replay.failover import failover_ms, longest_ms
@@ -119,7 +119,7 @@ class Plan:
 
     def _random_faults(self, last_ms: int) -> list[Fault]:
         trial = self.trial
-        return invent_for(trial.seed, [*trial.nodes], self.first_ms, last_ms, trial.programs)
+        return invent_faults(trial.seed, [*trial.nodes], self.first_ms, last_ms, trial.programs)
 
     def _lasting_faults(self) -> list[Fault]:
         """Random faults, of which some can last for `hold_ms`."""

@@ -11,12 +11,11 @@
 
 The faults are acts of the theatre, so the theatre plays the very same run. A story starts its own
 clients, and the judge needs none of them. It reads the trace for lost and duplicated records
-(simulator/account/), watches the brokers (chaos/invariants.py), notes what the story and its
+(simulator/account/), watches the brokers (invariants.py), notes what the story and its
 programs raise (findings/exceptions.py), and takes the count of their work (findings/count_work.py).
-chaos/ does the same with a built-in workload, about which it knows more.
 
 Clients cannot see a broken invariant or an exception in a node. After such a harm, the search tries
-20 more seeds for one that they can see.
+20 more seeds for one that they can see. That finding then names the invariant too.
 """
 
 from __future__ import annotations
@@ -34,8 +33,6 @@ from typing import TYPE_CHECKING, Any
 
 from minikafka.engine.broker.member import Member
 from minikafka.engine.program import AsyncioProgram
-from minikafka.lab.chaos.invariants import Invariants, Violation
-from minikafka.lab.chaos.schedules import shrink
 from minikafka.lab.experiments.findings.count_work import LONG_PATIENCE_MS, counting
 from minikafka.lab.experiments.findings.exceptions import crashes, first_failure, reporting_failures
 from minikafka.lab.experiments.findings.traffic import last_arrivals_ms
@@ -43,8 +40,10 @@ from minikafka.lab.experiments.findings.verdicts import WORK, explained, harms_o
 from minikafka.lab.experiments.findings.verdicts import Harm as Harm
 from minikafka.lab.experiments.parallel import bar, fan_out, progress, seeds_of
 from minikafka.lab.experiments.search.determinism_check import check_libraries, doubt
+from minikafka.lab.experiments.search.invariants import Invariants, Violation
 from minikafka.lab.experiments.search.plans import Plan, hold_ms, period
 from minikafka.lab.experiments.search.program_faults import runs_of
+from minikafka.lab.experiments.search.shrinking import shrink
 from minikafka.lab.experiments.search.source_export import Script
 from minikafka.lab.experiments.search.summary import Report, describe, warnings_of
 from minikafka.lab.experiments.search.three_partitions import THREE_PARTITIONS, rehearse_wider
@@ -201,7 +200,12 @@ class Trial:
         if not any(harm.kind in VISIBLE for harm in harms):  # or else it explains that harm
             harms += filter(None, [first_failure(sim, self.acts)])
         first = min(harms, key=lambda harm: (harm.kind not in VISIBLE, harm.at_ms), default=None)
-        return sim, explained(sim, first) if first else None, error
+        if first is None:
+            return sim, None, error
+        if harms[0].kind in MEANINGS and first is not harms[0] and harms[0].at_ms <= first.at_ms:
+            cause = f"An invariant was broken at {harms[0].at_ms / 1_000:.2f} s. {harms[0].details}"
+            first = first._replace(details=f"{cause}\n{first.details}")
+        return sim, explained(sim, first), error
 
     def rehearse(self) -> tuple[Trial, Simulator, Harm | None]:
         """Play without faults, to learn the nodes and the length. Raises the story's mistakes."""

@@ -1,1 +1,0 @@
-"""Benchmarks of the broker, clients, simulator and widgets, many compared with Apache Kafka."""

@@ -1,0 +1,5 @@
+"""`make bench`."""
+
+from bench.commands import main
+
+main()
